@@ -2,13 +2,15 @@
 //! reports out.
 //!
 //! Both sides send a heartbeat, so each notices within seconds that the other is gone. Reading
-//! order: [`HubMessage`], [`RemoteLink`], `outbox` (reports that wait to be sent).
+//! order: [`HubMessage`], [`RemoteLink`], `outbox` (reports that wait to be sent), `tunnel` (the
+//! hub's requests to the cluster).
 
 mod outbox;
 mod protocol;
 mod recovery_hints;
 #[cfg(test)]
 mod tests;
+mod tunnel;
 
 use std::{
     sync::{Arc, Mutex},
@@ -26,6 +28,7 @@ use tokio::{
 use self::outbox::Outbox;
 pub use self::protocol::{Dismissal, HubMessage, RELAYED_BY, desired_path, reports_path};
 pub use self::recovery_hints::{Facts, RecoveryHints};
+pub use self::tunnel::VIEWED;
 use crate::{
     link::{Desired, HubLink, Report},
     task_stream::{AbortOnDrop, task_stream},

@@ -2,11 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use http::{Method, Request, header};
+use bytes::Bytes;
+use http::{Method, Request, Response, header};
 use serde_json::{Value, json};
 
 use crate::{
     error::{Error, Fault},
+    forward::{self, Forwarder, ResponseBody},
     kinds::Kinds,
     resource::Resource,
 };
@@ -24,6 +26,8 @@ pub struct Client {
     pub(crate) kube: kube::Client,
     pub(crate) kinds: Arc<Kinds>,
     reconnects: tokio::sync::watch::Sender<()>,
+    /// `None` if `kube` has no timeouts, and so can forward requests itself.
+    forwarder: Option<Arc<Forwarder>>,
 }
 
 /// Options of a server-side apply.
@@ -46,7 +50,23 @@ pub struct DeleteOptions {
 
 impl Client {
     pub fn new(kube: kube::Client) -> Self {
-        Self { kube, kinds: Arc::default(), reconnects: tokio::sync::watch::Sender::new(()) }
+        let reconnects = tokio::sync::watch::Sender::new(());
+        Self { kube, kinds: Arc::default(), reconnects, forwarder: None }
+    }
+
+    pub(crate) fn with_forwarder(self, forwarder: Forwarder) -> Self {
+        Self { forwarder: Some(Arc::new(forwarder)), ..self }
+    }
+
+    /// Sends any request with this client's credentials, without a time limit. Returns the response
+    /// with any status. `hyper::upgrade::on` takes over its connection after status 101.
+    pub async fn forward(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Error> {
+        let path = request.uri().path().to_owned();
+        let response = match &self.forwarder {
+            Some(forwarder) => forwarder.send(request).await,
+            None => forward::send(&self.kube, request).await,
+        };
+        response.map_err(|fault| Error::new("request", path, fault))
     }
 
     /// Aborts the requests of all clones. Watches continue over new connections. Call this when a
@@ -54,6 +74,9 @@ impl Client {
     /// minutes.
     pub fn reconnect(&self) {
         self.reconnects.send_replace(());
+        if let Some(forwarder) = &self.forwarder {
+            forwarder.reset();
+        }
     }
 
     /// Returns at the next call of [`Client::reconnect`].
@@ -275,7 +298,7 @@ pub(crate) fn request(
 }
 
 /// Percent-encodes a query value.
-pub(crate) fn encode(text: &str) -> String {
+pub fn encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {

@@ -18,6 +18,7 @@ use crate::{
     client::Client,
     dial::{self, Dial},
     error::{ConnectError, chain},
+    forward::Forwarder,
 };
 
 /// The content of a Cluster's Secret. `Debug` shows no token.
@@ -101,12 +102,16 @@ fn from_config(mut config: Config, dial: Option<Dial>) -> Result<Client, Connect
     config.read_timeout = Some(std::time::Duration::from_mins(5));
     // The callers decide whether and when to retry, for example after a refused eviction.
     config.default_retry = false;
+    let address: Address = config.cluster_url.to_string().parse()?;
+    let forwarder =
+        Forwarder::new(config.clone(), dial.clone().unwrap_or_else(|| dial::tcp(address.dial)));
     let kube = match dial {
         // `kube` refuses a kubeconfig with a proxy below: this build has no support for proxies.
         Some(dial) if config.proxy_url.is_none() => dial::client(&config, dial),
         _ => kube::Client::try_from(config),
     };
-    kube.map(Client::new).map_err(|it| ConnectError::Client(chain(&it)))
+    let kube = kube.map_err(|it| ConnectError::Client(chain(&it)))?;
+    Ok(Client::new(kube).with_forwarder(forwarder))
 }
 
 /// Describes the fault of a kubeconfig. Never quotes invalid YAML, since the line may have a token.

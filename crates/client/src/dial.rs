@@ -15,13 +15,16 @@ use hyper_util::{
         self,
         connect::{Connected, Connection},
     },
-    rt::{TokioExecutor, TokioIo},
+    rt::{TokioExecutor, TokioIo, TokioTimer},
 };
 use kube::{
     Config,
-    client::{Body, ConfigExt as _},
+    client::{Body, ConfigExt as _, middleware::BaseUriLayer},
 };
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    net::TcpStream,
+};
 use tower::{BoxError, Service, ServiceBuilder};
 
 /// A stream to a server, which can be read and written. The client speaks TLS inside it.
@@ -39,7 +42,7 @@ pub(crate) fn client(config: &Config, dial: Dial) -> kube::Result<kube::Client> 
     connector.set_connect_timeout(config.connect_timeout);
     connector.set_read_timeout(config.read_timeout);
     connector.set_write_timeout(config.write_timeout);
-    let http = legacy::Client::builder(TokioExecutor::new()).build::<_, Body>(connector);
+    let http = pool().build::<_, Body>(connector);
     let service = ServiceBuilder::new()
         .layer(config.base_uri_layer())
         .option_layer(config.auth_layer()?)
@@ -47,6 +50,32 @@ pub(crate) fn client(config: &Config, dial: Dial) -> kube::Result<kube::Client> 
         .map_err(BoxError::from)
         .service(http);
     Ok(kube::Client::new(service, config.default_namespace.clone()))
+}
+
+/// Creates a client without TLS and credentials, for streams that are protected already.
+pub(crate) fn plain_client(dial: Dial) -> kube::Client {
+    let http = pool().build::<_, Body>(Connector(dial));
+    let base = BaseUriLayer::new(Uri::from_static("http://cluster"));
+    kube::Client::new(ServiceBuilder::new().layer(base).service(http), "default")
+}
+
+/// Opens TCP connections to `host:port` that send small writes at once.
+pub(crate) fn tcp(address: String) -> Dial {
+    Arc::new(move || {
+        let connecting = TcpStream::connect(address.clone());
+        Box::pin(async move {
+            let stream = connecting.await?;
+            stream.set_nodelay(true)?;
+            Ok(Box::new(stream) as Box<dyn Stream>)
+        })
+    })
+}
+
+fn pool() -> legacy::Builder {
+    let mut builder = legacy::Client::builder(TokioExecutor::new());
+    // Without a timer, the connections of a burst would stay open until the next request.
+    builder.pool_timer(TokioTimer::new());
+    builder
 }
 
 #[derive(Clone)]

@@ -2,7 +2,8 @@
 //!
 //! The same client is used for a cluster over TLS and for an API server in this process. It has no
 //! rules of kogge. Reading order: [`Resource`] (kinds and paths), [`Client`] (the verbs),
-//! [`discovery`], [`watch`] (lists that stay up to date).
+//! [`discovery`], [`watch`] (lists that stay up to date), [`forward`] (requests of others),
+//! [`tunnel`] (a cluster that cannot be dialled).
 
 mod address;
 mod client;
@@ -10,14 +11,16 @@ mod connect;
 mod dial;
 mod discovery;
 mod error;
+pub mod forward;
 mod kinds;
 pub mod object;
 mod raw;
 mod resource;
+pub mod tunnel;
 pub mod watch;
 
 pub use address::Address;
-pub use client::{Apply, Client, DeleteOptions};
+pub use client::{Apply, Client, DeleteOptions, encode};
 pub use connect::{
     Credentials, from_kubeconfig, from_kubeconfig_with_dial, from_service, from_token,
     kubeconfig_fault,

@@ -47,7 +47,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Streams to the hub that one member relays at a time.
-const MAX_TO_HUB: usize = 64;
+const MAX_TO_HUB: usize = 96;
 
 /// Streams to the hub that are relayed for one peer at a time.
 const MAX_PER_PEER: usize = 12;

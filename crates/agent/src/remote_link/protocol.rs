@@ -47,6 +47,11 @@ pub fn desired_path(cluster: &str) -> String {
     format!("/kogge/v1/clusters/{cluster}/desired")
 }
 
+/// The path on the hub at which an agent opens the tunnel to its cluster's API.
+pub fn tunnel_path(cluster: &str) -> String {
+    format!("/kogge/v1/clusters/{cluster}/tunnel")
+}
+
 /// The query parameter that names the member which relays a post of reports.
 pub const RELAYED_BY: &str = "carried-by";
 

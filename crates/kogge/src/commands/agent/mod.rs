@@ -102,7 +102,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     };
     data_dir::create(&dir)?;
     let _lock = data_dir::lock(&dir)?;
-    let path = args.kubeconfig_path()?;
+    let path = kubeconfig::direct(&args.kubeconfig_path()?, args.context.as_deref())?;
     let member = kubeconfig::from_file(&path, args.context.as_deref()).await?;
     tokio::select! {
         () = stop.requested() => Ok(()),
@@ -150,6 +150,7 @@ async fn serve(
         () = renew_for_ever(dir, identity, &remote, &proxy) => {}
         () = gossip::run(gossip, dir, &agent, &proxy, announcements) => {}
         () = report_route(&proxy, &remote, &tap) => {}
+        () = remote.serve_tunnel(&member) => {}
         () = remember(dir, &remote) => {}
         dismissal = remote.dismissed() => {
             cached.forget()?;

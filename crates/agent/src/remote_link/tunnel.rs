@@ -1,0 +1,93 @@
+//! Keeps a tunnel open through which the hub reaches the cluster's API.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Method, Request};
+use kogge_client::{Client, chain, forward::IMPERSONATE_USER, tunnel};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{HubContact, REQUEST_TIMEOUT, RemoteLink, protocol::tunnel_path};
+
+/// The groups and resources that the hub reads for the fleet view, with the agent's own rights.
+pub const VIEWED: [(&str, &str); 9] = [
+    ("", "events"),
+    ("", "nodes"),
+    ("", "pods"),
+    ("apps", "controllerrevisions"),
+    ("apps", "replicasets"),
+    ("discovery.k8s.io", "endpointslices"),
+    ("events.k8s.io", "events"),
+    ("metrics.k8s.io", "nodes"),
+    ("metrics.k8s.io", "pods"),
+];
+
+/// The delay between attempts doubles, since a hub of an earlier release refuses all of them.
+const FIRST_RETRY: Duration = Duration::from_millis(200);
+const LONGEST_RETRY: Duration = Duration::from_secs(10);
+
+impl RemoteLink {
+    /// Forwards the hub's requests to the cluster whenever the hub is connected. Never returns.
+    pub async fn serve_tunnel(&self, cluster: &Client) {
+        let (mut contact, mut delay) = (self.contact(), FIRST_RETRY);
+        while contact.wait_for(|it| *it == Some(HubContact::Connected)).await.is_ok() {
+            let opened = Instant::now();
+            if let Err(why) = self.serve_one_tunnel(cluster).await {
+                tracing::debug!(why, "the tunnel to the hub is closed");
+            }
+            if LONGEST_RETRY < opened.elapsed() {
+                delay = FIRST_RETRY;
+            }
+            sleep(delay).await;
+            delay = (delay * 2).min(LONGEST_RETRY);
+        }
+    }
+
+    async fn serve_one_tunnel(&self, cluster: &Client) -> Result<(), String> {
+        let (hub, path) = (self.inner.client.borrow().clone(), tunnel_path(&self.inner.cluster));
+        let opened = timeout(REQUEST_TIMEOUT, tunnel::open(&hub, &path)).await;
+        let opened = opened.map_err(|it| chain(&it))?.map_err(|it| it.chain())?;
+        tunnel::serve(opened, cluster.clone(), is_allowed).await.map_err(|it| chain(&it))
+    }
+}
+
+/// Allows requests that impersonate a user, and reads of the fleet view. So a bug in the hub cannot
+/// give a caller the agent's rights.
+fn is_allowed(request: &Request<Bytes>) -> bool {
+    if request.headers().get(IMPERSONATE_USER).is_some_and(|it| !it.is_empty()) {
+        return true;
+    }
+    let segments: Vec<&str> = request.uri().path().split('/').skip(1).collect();
+    let (group, rest) = match segments.as_slice() {
+        ["api", _, rest @ ..] => ("", rest),
+        ["apis", group, _, rest @ ..] => (*group, rest),
+        _ => return false,
+    };
+    let (["namespaces", _, rest @ ..] | rest) = rest;
+    let ([resource] | [resource, _]) = rest else { return false };
+    let is_plain = segments.iter().all(|it| *it != ".." && !it.contains('%'));
+    request.method() == Method::GET && is_plain && VIEWED.contains(&(group, resource))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn check(method: &str, path: &str, user: &str, allowed: bool) {
+        let request = Request::builder().method(method).uri(path).header(IMPERSONATE_USER, user);
+        assert_eq!(is_allowed(&request.body(Bytes::new()).unwrap()), allowed);
+    }
+
+    #[test]
+    fn agent_uses_its_own_rights_only_for_the_view() {
+        check("GET", "/api/v1/pods?watch=true", "", true);
+        check("GET", "/apis/apps/v1/namespaces/shop/replicasets/web", "", true);
+        check("GET", "/api/v1/secrets", "", false);
+        check("GET", "/api/v1/namespaces/pods", "", false);
+        check("GET", "/api/v1/namespaces/shop/pods/web/log", "", false);
+        check("GET", "/api/v1/namespaces/shop/pods/web%2Flog", "", false);
+        check("DELETE", "/api/v1/nodes/a", "", false);
+        check("DELETE", "/api/v1/nodes/a", "ann", true);
+    }
+}

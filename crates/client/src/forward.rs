@@ -1,0 +1,93 @@
+//! Forwards HTTP requests unchanged, with streamed responses and upgraded connections.
+
+use std::{pin::pin, sync::Mutex, time::Duration};
+
+use bytes::Bytes;
+use futures::future::{Either, select};
+use http::{Request, Response, header};
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use kogge_model::locks;
+use kube::Config;
+pub use kube::client::Body as ResponseBody;
+use tokio::{
+    io::{self, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
+    time::timeout,
+};
+
+use crate::{
+    dial::{self, Dial},
+    error::Fault,
+};
+
+/// The header that names the user on whose behalf a request is made.
+pub const IMPERSONATE_USER: &str = "impersonate-user";
+
+/// The time that one side of an upgraded connection has to finish after the other has closed.
+const LINGER: Duration = Duration::from_secs(5);
+
+const BUFFER_BYTES: usize = 32 << 10;
+
+/// The connections for forwarded requests. They have no read timeout, since a shell or a log may be
+/// silent for hours.
+pub(crate) struct Forwarder {
+    config: Config,
+    dial: Dial,
+    /// Created at the first request.
+    pool: Mutex<Option<kube::Client>>,
+}
+
+impl Forwarder {
+    pub fn new(mut config: Config, dial: Dial) -> Self {
+        (config.read_timeout, config.write_timeout) = (None, None);
+        Self { config, dial, pool: Mutex::default() }
+    }
+
+    /// Closes the idle connections.
+    pub fn reset(&self) {
+        locks::lock(&self.pool).take();
+    }
+
+    pub async fn send(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Fault> {
+        let own = &self.config.auth_info;
+        let impersonates = own.impersonate.is_some() || own.impersonate_groups.is_some();
+        if impersonates && request.headers().contains_key(IMPERSONATE_USER) {
+            // The two identities would merge, and the caller would get the rights of both.
+            let why = "kogge's kubeconfig for this cluster sets `as`, so it cannot act for a user";
+            return Err(Fault::Forbidden(why.to_owned()));
+        }
+        send(&self.pool()?, request).await
+    }
+
+    fn pool(&self) -> kube::Result<kube::Client> {
+        let mut pool = locks::lock(&self.pool);
+        match &*pool {
+            Some(client) => Ok(client.clone()),
+            None => Ok(pool.insert(dial::client(&self.config, self.dial.clone())?).clone()),
+        }
+    }
+}
+
+pub(crate) async fn send(
+    client: &kube::Client,
+    mut request: Request<Bytes>,
+) -> Result<Response<ResponseBody>, Fault> {
+    request.headers_mut().remove(header::HOST);
+    Ok(client.send(request.map(ResponseBody::from)).await?)
+}
+
+/// Copies between two upgraded connections until one of them closes.
+pub async fn splice(one: OnUpgrade, other: OnUpgrade) {
+    let Ok((one, other)) = futures::try_join!(one, other) else { return };
+    let (from_one, to_one) = io::split(TokioIo::new(one));
+    let (from_other, to_other) = io::split(TokioIo::new(other));
+    let (there, back) = (pin!(copy(from_one, to_other)), pin!(copy(from_other, to_one)));
+    let (Either::Left(((), rest)) | Either::Right(((), rest))) = select(there, back).await;
+    let _ = timeout(LINGER, rest).await;
+}
+
+async fn copy(from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) {
+    // An error ends this direction in the same way as a close.
+    let _ = io::copy(&mut BufReader::with_capacity(BUFFER_BYTES, from), &mut to).await;
+    let _ = to.shutdown().await;
+}

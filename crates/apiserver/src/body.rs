@@ -1,7 +1,7 @@
 //! Response bodies: one buffer, or a stream of buffers for watches.
 
 use std::{
-    convert::Infallible,
+    io,
     pin::Pin,
     task::{Context, Poll},
 };
@@ -13,12 +13,12 @@ use http_body::{Frame, SizeHint};
 /// An error of a request body.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// The body of a response. It never fails: a stream that cannot continue ends.
+/// The body of a response.
 pub struct Body(Inner);
 
 enum Inner {
     Whole(Option<Bytes>),
-    Stream(BoxStream<'static, Bytes>),
+    Stream(BoxStream<'static, io::Result<Bytes>>),
 }
 
 impl Body {
@@ -31,6 +31,11 @@ impl Body {
     }
 
     pub fn stream(stream: impl Stream<Item = Bytes> + Send + 'static) -> Self {
+        Self::try_stream(stream.map(Ok))
+    }
+
+    /// A stream that may break. The client then sees an error instead of an end.
+    pub fn try_stream(stream: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> Self {
         Self(Inner::Stream(stream.boxed()))
     }
 
@@ -45,16 +50,16 @@ impl Body {
 
 impl http_body::Body for Body {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = io::Error;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         match &mut self.0 {
             Inner::Whole(bytes) => Poll::Ready(bytes.take().map(|it| Ok(Frame::data(it)))),
             Inner::Stream(stream) => {
-                stream.poll_next_unpin(cx).map(|next| next.map(|it| Ok(Frame::data(it))))
+                stream.poll_next_unpin(cx).map(|next| next.map(|it| it.map(Frame::data)))
             }
         }
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{HeaderMap, header, request::Parts};
+use kogge_store::Store;
 
 use crate::{
     accept::Accept,
@@ -16,6 +17,7 @@ use crate::{
     state::State,
     status::Failure,
     user::User,
+    view::{LabelColumn, Source},
 };
 
 pub(crate) struct Call {
@@ -33,6 +35,9 @@ pub(crate) struct Call {
     pub draining: Option<Draining>,
     /// Sent as `Warning` headers.
     pub warnings: Vec<String>,
+    /// The origin of the objects of a get, list or watch.
+    pub source: Source,
+    pub column: Option<LabelColumn>,
 }
 
 impl Call {
@@ -66,6 +71,8 @@ impl Call {
             duplicates: Vec::new(),
             draining: parts.extensions.get().cloned(),
             warnings,
+            source: Source::Store,
+            column: None,
         })
     }
 
@@ -89,6 +96,22 @@ impl Call {
 
     pub fn name(&self) -> &str {
         self.info.name.as_deref().unwrap_or_default()
+    }
+
+    /// The store that a get, list or watch reads.
+    pub fn store(&self) -> &Arc<dyn Store> {
+        match &self.source {
+            Source::Mirror(mirror) => mirror.store(),
+            _ => &self.state.store,
+        }
+    }
+
+    /// Translates a resourceVersion that the client has read from a mirror. Others stay as they are.
+    pub fn stored_version(&self, given: &str) -> String {
+        let mirror = self.state.views().find_map(|it| it.mirror(&self.resource));
+        let translated =
+            mirror.and_then(|it| it.origin_version(self.namespace(), self.name(), given));
+        translated.unwrap_or_else(|| given.to_owned())
     }
 
     pub fn key(&self) -> String {
@@ -129,6 +152,7 @@ fn check_scope(resource: &Resource, info: &RequestInfo) -> Result<(), Failure> {
         Verbs::All => true,
         Verbs::NoCollection => info.verb != "deletecollection",
         Verbs::CreateOnly => creates,
+        Verbs::ReadOnly => matches!(info.verb.as_str(), "get" | "list"),
     };
     if info.verb.is_empty() || !known { Err(Failure::method_not_allowed()) } else { Ok(()) }
 }

@@ -15,6 +15,7 @@ use crate::{
 const ALL: [&str; 8] =
     ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
 const NO_COLLECTION: [&str; 7] = ["create", "delete", "get", "list", "patch", "update", "watch"];
+const CONNECT: [&str; 2] = ["create", "get"];
 const CHANGE: [&str; 3] = ["get", "patch", "update"];
 
 /// A subresource.
@@ -123,6 +124,7 @@ fn verbs(resource: &Resource) -> &'static [&'static str] {
         Verbs::All => &ALL,
         Verbs::NoCollection => &NO_COLLECTION,
         Verbs::CreateOnly => &["create"],
+        Verbs::ReadOnly => &["get", "list"],
     }
 }
 
@@ -130,11 +132,21 @@ fn subresources(resource: &Resource) -> Vec<Subresource> {
     let mut found = Vec::new();
     let of = |name, group, version, kind, verbs| Subresource { name, group, version, kind, verbs };
     if resource.is("", "pods") {
+        found.push(of("attach", "", "v1", "PodAttachOptions", &CONNECT));
         found.push(of("binding", "", "v1", "Binding", &["create"]));
         found.push(of("eviction", "policy", "v1", "Eviction", &["create"]));
+        found.push(of("exec", "", "v1", "PodExecOptions", &CONNECT));
+        found.push(of("log", "", "", "", &["get"]));
+        found.push(of("portforward", "", "v1", "PodPortForwardOptions", &CONNECT));
     }
     if resource.is("", "namespaces") {
         found.push(of("finalize", "", "", "", &["update"]));
+    }
+    if resource.is("", "serviceaccounts") {
+        found.push(of("token", "authentication.k8s.io", "v1", "TokenRequest", &["create"]));
+    }
+    if resource.is("certificates.k8s.io", "certificatesigningrequests") {
+        found.push(of("approval", "", "", "", &CHANGE));
     }
     if resource.scale.is_some() {
         found.push(of("scale", "autoscaling", "v1", "Scale", &CHANGE));

@@ -26,8 +26,7 @@ pub(crate) struct InFlight {
 
 impl InFlight {
     pub fn new(max_reads: usize, max_writes: usize) -> Self {
-        let permits =
-            |limit: usize| (limit > 0).then(|| Arc::new(Permits { limit, held: Mutex::default() }));
+        let permits = |limit: usize| (limit > 0).then(|| Permits::new(limit));
         Self { reads: permits(max_reads), writes: permits(max_writes) }
     }
 
@@ -46,15 +45,19 @@ impl InFlight {
     }
 }
 
-/// A limited number of permits, counted for each user.
+/// A limited number of permits. One user can have a quarter of them.
 #[derive(Debug)]
-struct Permits {
+pub struct Permits {
     limit: usize,
     held: Mutex<BTreeMap<String, usize>>,
 }
 
 impl Permits {
-    fn acquire(self: &Arc<Self>, user: &str) -> Option<Permit> {
+    pub fn new(limit: usize) -> Arc<Self> {
+        Arc::new(Self { limit, held: Mutex::default() })
+    }
+
+    pub fn acquire(self: &Arc<Self>, user: &str) -> Option<Permit> {
         let mut held = locks::lock(&self.held);
         let own = held.get(user).copied().unwrap_or_default();
         if self.limit <= held.values().sum() || self.limit.div_ceil(MAX_USER_SHARE) <= own {
@@ -67,7 +70,7 @@ impl Permits {
 
 /// Held from the admission of a request until its response is sent. See `serve::sending`.
 #[derive(Debug)]
-pub(crate) struct Permit {
+pub struct Permit {
     permits: Arc<Permits>,
     user: String,
 }

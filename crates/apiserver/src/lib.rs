@@ -20,6 +20,7 @@ mod controllers;
 mod convert;
 mod crd;
 pub mod decode;
+mod delegate;
 pub mod depth;
 mod discovery;
 mod draining;
@@ -31,6 +32,7 @@ mod in_flight;
 pub mod intent;
 mod local;
 mod metrics;
+mod mirror;
 mod names;
 mod nonresource;
 mod object;
@@ -41,7 +43,8 @@ pub mod pki;
 mod receive;
 mod registry;
 mod request;
-mod response;
+pub mod resource_metrics;
+pub mod response;
 pub mod schema;
 mod selector;
 pub mod serve;
@@ -57,12 +60,15 @@ pub use self::{
     admission::{Admission, AdmissionRequest, Operation},
     body::{Body, BoxError},
     changes::{Change, Changes, ObjectChange},
+    delegate::Delegate,
+    in_flight::{Permit, Permits},
     local::LocalService,
+    mirror::{Mirror, MirrorReader},
     registry::{Column, KindRow, Registry, Resource, ScalePaths, Scope, VersionRow},
     request::RequestInfo,
     server::ApiServer,
     start::StartError,
     state::{Authorization, Config},
     user::User,
-    view::View,
+    view::{LabelColumn, Reading, Source, View, ViewRequest},
 };

@@ -39,7 +39,8 @@ pub(crate) fn serve(
 
 fn openapi(state: &State, path: &[&str], parts: &Parts) -> Result<Response<Body>, Failure> {
     let registry = state.registry();
-    let kinds: Vec<Kind> = registry.iter().map(|it| described(it)).collect();
+    let writable = registry.iter().filter(|it| it.verbs != Verbs::ReadOnly);
+    let kinds: Vec<Kind> = writable.map(|it| described(it)).collect();
     state.openapi.serve(&kinds, path, &parts.headers)
 }
 

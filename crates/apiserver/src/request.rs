@@ -22,6 +22,10 @@ pub struct RequestInfo {
     /// The command that kubectl reports, such as `kubectl top node`. Only used for warnings. Empty
     /// for other clients.
     pub command: String,
+    /// Whether the request is a server-side apply, which may create its object.
+    pub is_apply: bool,
+    /// Whether the request comes from a controller in this process.
+    pub is_local: bool,
 }
 
 impl RequestInfo {
@@ -66,7 +70,11 @@ impl RequestInfo {
         resource.clone_into(&mut self.resource);
         self.name = name.map(|it| (*it).to_owned());
         self.namespace = namespace.map(|it| (*it).to_owned());
-        self.subresource = sub.join("/");
+        self.subresource = match sub {
+            // The rest of the path belongs to the proxy's destination.
+            ["proxy", ..] => "proxy".to_owned(),
+            _ => sub.join("/"),
+        };
     }
 
     /// A request to a non-resource path.
@@ -84,9 +92,12 @@ impl RequestInfo {
 
     /// Whether the response has no time limit: watches, followed logs, shells and the like.
     pub(crate) fn is_long_running(&self) -> bool {
-        self.verb == "watch"
-            || matches!(self.subresource.as_str(), "attach" | "exec" | "log" | "portforward")
-            || self.subresource.split('/').next() == Some("proxy")
+        self.verb == "watch" || self.is_stream()
+    }
+
+    /// Whether the subresource is a stream of bytes instead of an object.
+    pub fn is_stream(&self) -> bool {
+        matches!(self.subresource.as_str(), "attach" | "exec" | "log" | "portforward" | "proxy")
     }
 
     /// `deployments.apps`, the format of messages.
@@ -153,6 +164,7 @@ mod tests {
             "/api/v1/namespaces/a/pods",
             "deletecollection /v1 pods/ ns=a name=",
         );
+        check(&Method::GET, "/api/v1/nodes/a/proxy/b/c", "get /v1 nodes/proxy ns= name=a");
         check(&Method::GET, "/api/v1/watch/pods", "watch /v1 pods/ ns= name=");
         check(&Method::POST, "/api/v1/namespaces", "create /v1 namespaces/ ns= name=");
     }

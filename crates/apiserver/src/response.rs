@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::{body::Body, status::Failure};
 
 /// A JSON value as a response.
-pub(crate) fn json(code: u16, value: &Value, pretty: bool) -> Response<Body> {
+pub fn json(code: u16, value: &Value, pretty: bool) -> Response<Body> {
     let bytes = if pretty { serde_json::to_vec_pretty(value) } else { serde_json::to_vec(value) };
     json_bytes(code, bytes.expect("JSON always serialises into memory").into())
 }
@@ -35,7 +35,7 @@ pub(crate) fn typed(code: u16, content_type: &'static str, body: Body) -> Respon
 }
 
 /// Adds a header `Warning: 299 - "text"` for each warning.
-pub(crate) fn add_warnings(response: &mut Response<Body>, warnings: &[String]) {
+pub fn add_warnings(response: &mut Response<Body>, warnings: &[String]) {
     for warning in warnings {
         let clean: String = warning.chars().filter(|it| !it.is_control()).collect();
         let quoted = clean.replace('\\', "\\\\").replace('"', "\\\"");

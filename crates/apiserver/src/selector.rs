@@ -3,7 +3,7 @@
 use std::{borrow::Cow, collections::BTreeMap};
 
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, value::RawValue};
 
 use crate::status::Failure;
 
@@ -84,6 +84,16 @@ impl Selector {
             .map(|it| it.value.as_str())
     }
 
+    /// Whether an object with this label can match.
+    pub fn allows_label(&self, key: &str, value: &str) -> bool {
+        self.labels.iter().all(|it| it.key != key || it.matches(Some(value)))
+    }
+
+    /// Whether only objects without this label can match.
+    pub fn excludes_label(&self, key: &str) -> bool {
+        self.labels.iter().any(|it| it.key == key && it.test == Test::Absent)
+    }
+
     /// Whether an encoded object matches. Invalid JSON never does.
     pub fn matches(&self, bytes: &[u8]) -> bool {
         if self.is_empty() {
@@ -108,6 +118,7 @@ impl Selector {
             let found = match path.as_slice() {
                 ["metadata", "name"] => metadata.name.to_string(),
                 ["metadata", "namespace"] => metadata.namespace.to_string(),
+                path if let Some(text) = string_at(bytes, path) => text,
                 path => {
                     let object = whole
                         .get_or_insert_with(|| serde_json::from_slice(bytes).unwrap_or_default());
@@ -117,6 +128,15 @@ impl Selector {
             (found == term.value) == term.equal
         })
     }
+}
+
+/// The string at a path. Skips all other fields, which is several times faster than parsing them.
+fn string_at(bytes: &[u8], path: &[&str]) -> Option<String> {
+    let found = path.iter().try_fold(bytes, |object, field| {
+        let fields: BTreeMap<&str, &RawValue> = serde_json::from_slice(object).ok()?;
+        fields.get(field).copied().map(|it| it.get().as_bytes())
+    });
+    serde_json::from_slice(found?).ok()
 }
 
 /// The scalar at a path as text. Empty if it is missing.

@@ -3,7 +3,7 @@
 use std::{pin::pin, sync::Arc};
 
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, Response, StatusCode, request::Parts};
+use http::{HeaderMap, Method, Request, Response, StatusCode, header, request::Parts};
 use http_body_util::{BodyExt, Full};
 use kogge_store::{Revision, Store};
 use serde_json::Value;
@@ -15,6 +15,7 @@ use crate::{
     body::{Body, BoxError},
     call::Call,
     changes::Changes,
+    delegate::Delegate,
     impersonation,
     in_flight::InFlight,
     nonresource,
@@ -36,15 +37,24 @@ pub struct ApiServer {
     pub(crate) state: Arc<State>,
 }
 
+/// Marks a request from this process.
+#[derive(Clone, Copy)]
+pub(crate) struct Local;
+
 impl ApiServer {
     /// Streams all stored objects and then every change. With a revision, only later changes.
     pub fn changes(&self, after: Option<Revision>) -> Result<Changes, kogge_store::HistoryError> {
         Changes::open(&self.state, after)
     }
 
-    /// Serves the kinds that `view` computes. Only the first call has an effect.
-    pub fn serve_view(&self, view: Arc<dyn View>) {
-        let _ = self.state.view.set(view);
+    /// Serves the objects that `views` supply. Only the first call has an effect.
+    pub fn serve_views(&self, views: Vec<Arc<dyn View>>) {
+        let _ = self.state.views.set(views);
+    }
+
+    /// Passes the requests that `delegate` claims to it. Only the first call has an effect.
+    pub fn delegate_to(&self, delegate: Arc<dyn Delegate>) {
+        let _ = self.state.delegate.set(delegate);
     }
 
     /// The kinds that are currently served.
@@ -99,6 +109,7 @@ impl ApiServer {
         B: http_body::Body<Data = Bytes> + Send,
         B::Error: Into<BoxError>,
     {
+        request.extensions_mut().insert(Local);
         let audited = audit::begin_internal(self.audit(), &user, &mut request);
         audit::answered(audited, self.handle(user, request).await)
     }
@@ -137,12 +148,14 @@ impl ApiServer {
     ) -> Result<(Arc<User>, RequestInfo), Failure> {
         let query = parts.uri.query().unwrap_or_default();
         let mut info = RequestInfo::parse(&parts.method, parts.uri.path(), asks_watch(query));
-        let command = parts.headers.get("kubectl-command").and_then(|it| it.to_str().ok());
-        command.unwrap_or_default().clone_into(&mut info.command);
+        header_text(parts, "kubectl-command").clone_into(&mut info.command);
+        info.is_apply = header_text(parts, "content-type").starts_with("application/apply-patch");
+        info.is_local = parts.extensions.get::<Local>().is_some();
         let user = self.impersonate(caller.clone(), &parts.headers)?;
         let admissions = &self.state.config.admission;
         let named = authz::with_selected_name(&info, query);
         let allowed = authz::check(&*self.state.authorizer, &user, &named)
+            .and_then(|()| self.authorize_upgrade(&user, &info, parts))
             .and_then(|()| admissions.iter().try_for_each(|it| it.authorize(&user, &info)));
         if let Some(notes) = parts.extensions.get::<Notes>() {
             let reason = || self.state.authorizer.authorize(&user, &named).reason;
@@ -150,6 +163,22 @@ impl ApiServer {
         }
         allowed?;
         Ok((user, info))
+    }
+
+    /// A WebSocket starts with a GET, but it can run commands. So it also needs the verb `create`,
+    /// as in Kubernetes.
+    fn authorize_upgrade(
+        &self,
+        user: &User,
+        info: &RequestInfo,
+        parts: &Parts,
+    ) -> Result<(), Failure> {
+        let is_upgrade = parts.headers.contains_key(header::UPGRADE);
+        if !is_upgrade || !info.is_stream() || info.subresource == "log" {
+            return Ok(());
+        }
+        let creation = RequestInfo { verb: "create".into(), ..info.clone() };
+        authz::check(&*self.state.authorizer, user, &creation)
     }
 
     /// Answers an authorized request. Reads the body if the verb needs it.
@@ -172,6 +201,15 @@ impl ApiServer {
         }
         let limit = parts.extensions.get::<InFlight>();
         let permit = limit.map(|it| it.enter(&user, &info)).transpose()?.flatten();
+        if let Some(delegate) = self.state.delegate.get().filter(|it| it.claims(&user, &info)) {
+            let request = read_request(parts, body).await?;
+            // A slow destination must not use up the permits of other requests.
+            drop(permit);
+            let answer = delegate.answer(user, info.clone(), request).await;
+            let response = answer.unwrap_or_else(|failure| response::failure(&failure, false));
+            self.count(&info, &response, started);
+            return Ok(response);
+        }
         let mut call = Call::new(self.state.clone(), user, info, parts)?;
         let answer = match call.receive(body).await {
             Ok(()) => {
@@ -185,14 +223,18 @@ impl ApiServer {
         let pretty = call.options.pretty;
         let mut response = answer.unwrap_or_else(|failure| response::failure(&failure, pretty));
         response::add_warnings(&mut response, &call.warnings);
-        let RequestInfo { verb, group, resource, .. } = &call.info;
-        let code = response.status().as_u16();
-        self.state.metrics.request(verb, group, resource, code, started.elapsed());
+        self.count(&call.info, &response, started);
         if let Some(permit) = permit {
             // The response stays in memory until the client has read it.
             response.extensions_mut().insert(Arc::new(permit));
         }
         Ok(response)
+    }
+
+    fn count(&self, info: &RequestInfo, response: &Response<Body>, started: Instant) {
+        let RequestInfo { verb, group, resource, .. } = info;
+        let code = response.status().as_u16();
+        self.state.metrics.request(verb, group, resource, code, started.elapsed());
     }
 
     /// Sends a request from the server to itself. Returns the status code and the response as JSON.
@@ -217,10 +259,27 @@ impl ApiServer {
             .expect("paths made of checked names are URIs");
         let response = Box::pin(self.handle_own(user, request)).await;
         let code = response.status().as_u16();
-        let bytes = match response.into_body().collect().await {
-            Ok(collected) => collected.to_bytes(),
-            Err(never) => match never {},
-        };
+        let bytes = response.into_body().collect().await.unwrap_or_default().to_bytes();
         (code, serde_json::from_slice(&bytes).unwrap_or_default())
     }
+}
+
+fn header_text<'a>(parts: &'a Parts, name: &str) -> &'a str {
+    parts.headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
+}
+
+/// Reads a whole request for a delegate.
+async fn read_request<B>(parts: &Parts, body: &mut Option<B>) -> Result<Request<Bytes>, Failure>
+where
+    B: http_body::Body<Data = Bytes> + Send,
+    B::Error: Into<BoxError>,
+{
+    let bytes = match body.take() {
+        Some(body) => receive::read(body).await?,
+        None => Bytes::new(),
+    };
+    if let Some(notes) = parts.extensions.get::<Notes>() {
+        notes.received(header_text(parts, "content-type"), &bytes);
+    }
+    Ok(Request::from_parts(parts.clone(), bytes))
 }

@@ -40,10 +40,12 @@ impl ApiServer {
             metrics: Arc::default(),
             registry: Arc::default(),
             fixed,
+            authenticators: OnceLock::new(),
             rbac,
             authorizer,
             openapi: OpenApi::default(),
-            view: OnceLock::new(),
+            views: OnceLock::new(),
+            delegate: OnceLock::new(),
             followed: watch::Sender::new(0),
             tasks: Mutex::default(),
         };

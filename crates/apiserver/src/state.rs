@@ -13,7 +13,9 @@ use tokio::{sync::watch, task::JoinSet, time::timeout};
 use crate::{
     admission::Admission,
     audit::Audit,
+    authn::Authenticators,
     authz::{Authorizer, Rbac},
+    delegate::Delegate,
     metrics::Metrics,
     openapi::OpenApi,
     registry::{Current, KindRow, Registry, Resource},
@@ -52,10 +54,13 @@ pub(crate) struct State {
     pub registry: Arc<Current>,
     /// The kinds that never change: built-in ones and those of the embedder.
     pub fixed: Vec<Arc<Resource>>,
+    /// Set when the server starts to listen.
+    pub authenticators: OnceLock<Arc<Authenticators>>,
     pub rbac: Rbac,
     pub authorizer: Box<dyn Authorizer>,
     pub openapi: OpenApi,
-    pub view: OnceLock<Arc<dyn View>>,
+    pub views: OnceLock<Vec<Arc<dyn View>>>,
+    pub delegate: OnceLock<Arc<dyn Delegate>>,
     /// The revision up to which `follow` has handled roles and custom kinds.
     pub followed: watch::Sender<Revision>,
     pub tasks: Mutex<JoinSet<()>>,
@@ -69,6 +74,10 @@ impl State {
     /// Replaces the custom kinds.
     pub fn set_custom_kinds(&self, custom: impl Iterator<Item = Arc<Resource>>) {
         self.registry.set(Registry::new(self.fixed.iter().cloned().chain(custom)));
+    }
+
+    pub fn views(&self) -> impl Iterator<Item = &Arc<dyn View>> {
+        self.views.get().into_iter().flatten()
     }
 
     pub fn now(&self) -> Timestamp {

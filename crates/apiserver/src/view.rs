@@ -1,10 +1,90 @@
-//! Kinds with computed objects, which are never stored.
+//! Views: the embedder supplies objects that the server does not store.
 
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
 use serde_json::Value;
 
-use crate::registry::Resource;
+use crate::{
+    mirror::{Mirror, MirrorReader},
+    registry::Resource,
+    request::RequestInfo,
+    selector::Selector,
+    status::Failure,
+    user::User,
+};
 
 pub trait View: Send + Sync {
-    /// Computes the objects of a kind in one namespace or in all. `None` if the kind is stored.
-    fn objects(&self, resource: &Resource, namespace: Option<&str>) -> Option<Vec<Value>>;
+    /// Whether this view supplies the objects of a request. Otherwise the store does.
+    fn serves(&self, request: &ViewRequest<'_>) -> bool;
+
+    /// Supplies the objects. The server applies the name, the selectors and the limit.
+    fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>>;
+
+    /// The running mirror of a kind. Writes to stored objects may name its resourceVersions.
+    fn mirror(&self, _resource: &Resource) -> Option<Arc<Mirror>> {
+        None
+    }
+}
+
+/// An authorized get, list or watch.
+#[derive(Clone, Copy)]
+pub struct ViewRequest<'a> {
+    pub user: &'a User,
+    pub info: &'a RequestInfo,
+    pub resource: &'a Arc<Resource>,
+    pub(crate) selector: &'a Selector,
+}
+
+impl ViewRequest<'_> {
+    /// The namespace of the request. `None` for all, and for kinds without namespaces.
+    pub fn namespace(&self) -> Option<&str> {
+        self.info.namespace.as_deref().filter(|_| self.resource.is_namespaced())
+    }
+
+    /// Whether the label selector can match an object with this label.
+    pub fn allows_label(&self, key: &str, value: &str) -> bool {
+        self.selector.allows_label(key, value)
+    }
+
+    /// Whether the label selector matches only objects without this label.
+    pub fn excludes_label(&self, key: &str) -> bool {
+        self.selector.excludes_label(key)
+    }
+}
+
+/// The result of [`View::read`].
+#[derive(Default)]
+pub struct Reading {
+    pub source: Source,
+    /// Sent as `Warning` headers.
+    pub warnings: Vec<String>,
+    pub column: Option<LabelColumn>,
+}
+
+impl From<Source> for Reading {
+    fn from(source: Source) -> Self {
+        Self { source, ..Self::default() }
+    }
+}
+
+/// The origin of the objects of one request.
+#[derive(Default)]
+pub enum Source {
+    #[default]
+    Store,
+    /// Objects for this request alone. They cannot be watched.
+    Computed(Vec<Value>),
+    /// Like `Computed`, but a list ignores its limit, since each page would cost as much as all.
+    Unpaged(Vec<Value>),
+    Mirror(MirrorReader),
+}
+
+/// An additional second column of tables, with the value of a label.
+#[derive(Clone, Copy, Debug)]
+pub struct LabelColumn {
+    pub name: &'static str,
+    pub label: &'static str,
+    /// The cell of objects without the label.
+    pub absent: &'static str,
 }

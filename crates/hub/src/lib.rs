@@ -4,8 +4,9 @@
 //! `hub/dispatch` -> `controllers/placement` -> `works` -> the cluster's agent -> `reports` ->
 //! `controllers/status`. `hub` starts all of them. `engine` is shared by the controllers, `pull`
 //! and `routes` serve agents that dial the hub, and `connectors` reach the clusters that the hub
-//! dials.
+//! dials. `access` forwards users' requests to clusters, and `view` shows their pods on the hub.
 
+mod access;
 mod admission;
 mod connectors;
 mod controllers;
@@ -17,6 +18,7 @@ mod reports;
 mod routes;
 mod state;
 mod tenancy;
+mod view;
 mod works;
 
 pub use controllers::{

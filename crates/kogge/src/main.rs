@@ -7,6 +7,7 @@ mod data_dir;
 mod examples;
 mod gossip_port;
 mod hub_identity;
+mod kinds;
 mod kubeconfig;
 mod memory;
 mod serving;
@@ -16,6 +17,7 @@ mod tenancy;
 use std::{io, process::ExitCode};
 
 use clap::Parser as _;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 fn main() -> ExitCode {
     if let Some(code) = kogge_git::try_system_calls() {
@@ -28,6 +30,7 @@ fn main() -> ExitCode {
         return failed(&anyhow::Error::new(error).context("could not start the agent"));
     }
     cli.log();
+    raise_open_file_limit();
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     if cli.is_agent() {
         // An agent has little to do, and each thread costs memory.
@@ -43,6 +46,15 @@ fn main() -> ExitCode {
     match done {
         Err(error) if cli.serves() || !is_closed_pipe(&error) => failed(&error),
         _ => ExitCode::SUCCESS,
+    }
+}
+
+/// Raises the soft limit to the hard one, as Go programs do. Each forwarded watch needs a socket,
+/// and the usual soft limit is 1,024.
+fn raise_open_file_limit() {
+    let limit = getrlimit(Resource::Nofile);
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+        tracing::debug!(%error, "could not raise the limit of open files");
     }
 }
 

@@ -83,7 +83,12 @@ impl Embedded {
     }
 
     pub fn in_memory_with(options: Options) -> Self {
-        let shared = Shared::new(State::new([], 0, options.retention()));
+        Self::in_memory_at(0, options)
+    }
+
+    /// Creates an empty store in memory that starts at `revision`. Earlier ones count as compacted.
+    pub fn in_memory_at(revision: Revision, options: Options) -> Self {
+        let shared = Shared::new(State::new([], revision, options.retention()));
         let writer = Writer::Memory(Mutex::new(()));
         Self { id: options.id.unwrap_or_else(Uuid::new_v4), shared, writer, directory: None }
     }

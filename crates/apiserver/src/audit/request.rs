@@ -133,13 +133,9 @@ impl AuditedRequest {
         let audited = self;
         response.map(|body| {
             let frames = BodyDataStream::new(body);
-            Body::stream(frames.map(move |frame| {
+            Body::try_stream(frames.inspect(move |_| {
                 // The request is logged when the stream is dropped.
                 let _audited = &audited;
-                match frame {
-                    Ok(bytes) => bytes,
-                    Err(never) => match never {},
-                }
             }))
         })
     }

@@ -6,7 +6,10 @@ use http::{Method, Request};
 use http_body_util::{BodyExt, Full};
 use serde_json::Value;
 
-use crate::{server::ApiServer, user::User};
+use crate::{
+    server::{ApiServer, Local},
+    user::User,
+};
 
 /// An error response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -78,6 +81,7 @@ impl Caller {
             .header("content-type", media)
             .header("accept", "application/json")
             .header("user-agent", &self.user.name)
+            .extension(Local)
             .body(Full::new(body.into()))
             .map_err(|error| ResponseError { code: 400, message: error.to_string() })?;
         let response = self.server.handle(self.user.clone(), request).await;

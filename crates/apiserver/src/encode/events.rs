@@ -9,13 +9,14 @@ use super::{
     Form, partial,
     table::{Include, Tables},
 };
-use crate::{call::Call, registry::Resource};
+use crate::{call::Call, registry::Resource, view::LabelColumn};
 
 /// Writes the events of one watch.
 pub(crate) struct Events {
     resource: Arc<Resource>,
     form: Form,
     include: Include,
+    column: Option<LabelColumn>,
     now: fn() -> Timestamp,
     /// Whether a table with columns has been sent.
     columns_sent: bool,
@@ -27,6 +28,7 @@ impl Events {
             resource: call.resource.clone(),
             form: call.accept.form,
             include: Include::parse(&call.options.include_object),
+            column: call.column,
             now: call.state.config.now,
             columns_sent: false,
         }
@@ -46,7 +48,7 @@ impl Events {
         let object = self.resource.read(stored, revision);
         let metadata = json!({"resourceVersion": revision.to_string()});
         let with_columns = !std::mem::replace(&mut self.columns_sent, true);
-        let tables = Tables::new(&self.resource, version, self.include);
+        let tables = Tables::new(&self.resource, version, self.include).with_column(self.column);
         let table = tables.render([&object], &metadata, with_columns, (self.now)());
         out.extend_from_slice(table.to_string().as_bytes());
     }

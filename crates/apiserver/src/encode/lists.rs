@@ -89,13 +89,12 @@ pub(super) fn table(
     items: &[Stored],
     meta: Option<&ListMeta>,
 ) -> Bytes {
-    let objects: Vec<Value> =
-        items.iter().map(|it| call.resource.read(&it.bytes, it.revision)).collect();
-    let metadata = match (meta, objects.first()) {
+    let objects = items.iter().map(|it| call.resource.read(&it.bytes, it.revision));
+    let metadata = match (meta, items.first()) {
         (Some(meta), _) => meta.to_value(),
-        (None, Some(one)) => json!({"resourceVersion": one["metadata"]["resourceVersion"]}),
+        (None, Some(one)) => json!({"resourceVersion": one.revision.to_string()}),
         (None, None) => json!({}),
     };
     let tables = Tables::new(&call.resource, version, Include::parse(&call.options.include_object));
-    tables.render(&objects, &metadata, true, call.state.now()).to_string().into()
+    tables.with_column(call.column).encode(objects, &metadata, call.state.now()).into()
 }

@@ -58,6 +58,8 @@ pub enum Verbs {
     NoCollection,
     /// Never stored (access reviews).
     CreateOnly,
+    /// Never stored, with `get` and `list` (metrics).
+    ReadOnly,
 }
 
 impl Resource {
@@ -93,6 +95,7 @@ impl Resource {
             columns: version.columns.clone(),
             selectable: version.selectable.clone(),
             verbs: match (version.create_only, version.no_collection) {
+                _ if version.read_only => Verbs::ReadOnly,
                 (true, _) => Verbs::CreateOnly,
                 (false, true) => Verbs::NoCollection,
                 (false, false) => Verbs::All,
@@ -192,7 +195,7 @@ impl Resource {
     }
 
     /// The storage key of an object.
-    pub(crate) fn key(&self, namespace: Option<&str>, name: &str) -> String {
+    pub fn key(&self, namespace: Option<&str>, name: &str) -> String {
         match namespace.filter(|_| self.is_namespaced()) {
             Some(namespace) => format!("{}{namespace}/{name}", self.prefix),
             None => format!("{}{name}", self.prefix),
@@ -207,7 +210,7 @@ impl Resource {
         }
     }
 
-    pub(crate) fn not_found(&self, name: &str) -> Failure {
+    pub fn not_found(&self, name: &str) -> Failure {
         Failure::not_found(&self.group, &self.plural, name)
     }
 }

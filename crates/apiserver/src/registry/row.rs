@@ -33,6 +33,8 @@ pub struct VersionRow {
     pub not_served: bool,
     /// Whether objects are never stored.
     pub create_only: bool,
+    /// Whether the only verbs are `get` and `list`.
+    pub read_only: bool,
     /// Whether `deletecollection` is missing.
     pub no_collection: bool,
     /// An OpenAPI v3 schema as in a CustomResourceDefinition. `Null` allows any fields.

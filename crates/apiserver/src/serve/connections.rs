@@ -8,6 +8,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto,
 };
+use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::{Notify, mpsc},
@@ -75,6 +76,9 @@ async fn connection(
     slot: Slot,
 ) -> Result<(), BoxError> {
     stream.set_nodelay(true)?;
+    // An upgraded connection has no pings of HTTP/2 that would reveal a vanished client.
+    let keepalive = TcpKeepalive::new().with_time(PING_INTERVAL).with_interval(PING_TIMEOUT);
+    SockRef::from(&stream).set_tcp_keepalive(&keepalive.with_retries(3))?;
     let remote = Remote(stream.peer_addr()?.ip());
     let stream = tokio::select! {
         done = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)) => {
@@ -113,7 +117,8 @@ async fn connection(
     let mut http2 = builder.http2();
     http2.timer(TokioTimer::new()).max_concurrent_streams((streams > 0).then_some(streams));
     http2.keep_alive_interval(PING_INTERVAL).keep_alive_timeout(PING_TIMEOUT);
-    let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let mut connection =
+        pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
     tokio::select! {
         ended = connection.as_mut() => return ended,
         () = blocked.notified() => return Err("the client does not read its answer".into()),

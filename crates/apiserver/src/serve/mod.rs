@@ -11,7 +11,7 @@ mod tls;
 use std::{net::SocketAddr, sync::Arc};
 
 use futures::future::BoxFuture;
-use http::{Request, Response, StatusCode};
+use http::{Request, Response, StatusCode, Uri};
 pub use hyper::body::Incoming;
 use tokio::{
     net::TcpListener,
@@ -28,10 +28,11 @@ pub use self::{
 pub use crate::draining::Draining;
 use crate::{
     audit::{self, Notes},
-    authn::{TokenAuthenticator, authenticate},
+    authn::{Authenticators, CertifiedUser, TokenAuthenticator, accounts::AccountTokens, oidc::Oidc},
     body::Body,
-    controllers::root_ca,
+    controllers::{root_ca, token_secrets},
     in_flight::InFlight,
+    pki::Authority,
     receive, response,
     server::ApiServer,
     status::Failure,
@@ -53,12 +54,19 @@ pub trait ExtraRoutes: Send + Sync {
     ) -> BoxFuture<'static, Response<Body>>;
 }
 
+/// Replaces a short form of a URI, before the audit log and the authorization see it.
+pub type Alias = fn(&Uri) -> Option<Uri>;
+
 /// The additions of an embedder to a listening server.
 #[derive(Clone, Default)]
 pub struct Extensions {
     /// Authenticators for bearer tokens.
     pub tokens: Vec<Arc<dyn TokenAuthenticator>>,
+    /// With an authority, ServiceAccounts get tokens. They are valid as long as its key stays.
+    pub token_authority: Option<Authority>,
+    pub oidc: Option<Arc<Oidc>>,
     pub extra_routes: Option<Arc<dyn ExtraRoutes>>,
+    pub alias: Option<Alias>,
     pub limits: Limits,
 }
 
@@ -90,8 +98,9 @@ impl Drop for Serving {
 #[derive(Clone)]
 struct Context {
     server: ApiServer,
-    tokens: Arc<[Arc<dyn TokenAuthenticator>]>,
+    authenticators: Arc<Authenticators>,
     extra_routes: Option<Arc<dyn ExtraRoutes>>,
+    alias: Option<Alias>,
     draining: Draining,
     limits: Limits,
     in_flight: InFlight,
@@ -125,12 +134,14 @@ pub fn listen_with(
     if let Some(authority) = &tls.client_authority_pem {
         root_ca::start(&server, authority);
     }
-    let Extensions { tokens, extra_routes, limits } = extensions;
+    let authenticators = start_authentication(&server, tls, &extensions);
+    let Extensions { extra_routes, alias, limits, .. } = extensions;
     let (handshakes, anonymous) = limits::unauthenticated(&limits);
     let context = Context {
         server,
-        tokens: tokens.into(),
+        authenticators,
         extra_routes,
+        alias,
         draining: Draining(stop),
         limits,
         in_flight: InFlight::new(
@@ -144,14 +155,39 @@ pub fn listen_with(
     Ok(Serving { address, stopping, task })
 }
 
+fn start_authentication(
+    server: &ApiServer,
+    tls: &TlsConfig,
+    extensions: &Extensions,
+) -> Arc<Authenticators> {
+    let authenticators = Arc::new(Authenticators {
+        store: server.store().clone(),
+        now: server.state.config.now,
+        expiry_grace_group: tls.expiry_grace_group.clone(),
+        tokens: extensions.tokens.clone(),
+        accounts: extensions.token_authority.as_ref().map(AccountTokens::new),
+        oidc: extensions.oidc.clone(),
+    });
+    // The first listener of a server issues and reviews its tokens.
+    if server.state.authenticators.set(authenticators.clone()).is_ok()
+        && let Some(authority) = &extensions.token_authority
+    {
+        token_secrets::start(server, authority);
+    }
+    authenticators
+}
+
 /// Answers one request. Notifies `authenticated` when the caller is authenticated.
 async fn answer(
     context: &Context,
-    peer: Option<&Arc<User>>,
+    peer: Option<&Arc<CertifiedUser>>,
     authenticated: &Notify,
     mut request: Request<Incoming>,
 ) -> Response<Body> {
-    let caller = authenticate(request.headers(), peer, &context.tokens);
+    if let Some(uri) = context.alias.and_then(|it| it(request.uri())) {
+        *request.uri_mut() = uri;
+    }
+    let caller = context.authenticators.authenticate(request.headers(), peer).await;
     let audited = audit::begin(context.server.audit(), caller.as_deref().ok(), &mut request);
     if peer.is_none() && caller.as_ref().is_ok_and(|it| it.name != ANONYMOUS) {
         authenticated.notify_one();

@@ -127,9 +127,10 @@ async fn apply(call: &Call, live: &Live, object: &Value) -> Result<Outcome, Writ
 
 fn check_preconditions(call: &Call, options: &DeleteOptions, live: &Value) -> Result<(), Failure> {
     let Some(wanted) = &options.preconditions else { return Ok(()) };
+    let version = wanted.resource_version.as_deref().map(|it| call.stored_version(it));
     let checks = [
         ("UID", "uid", wanted.uid.as_deref()),
-        ("ResourceVersion", "resourceVersion", wanted.resource_version.as_deref()),
+        ("ResourceVersion", "resourceVersion", version.as_deref()),
     ];
     for (word, field, wanted) in checks {
         let is = meta(live, field);

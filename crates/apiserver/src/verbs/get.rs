@@ -18,7 +18,7 @@ pub(super) fn stored(call: &Call) -> Result<Stored, Failure> {
     let key = call.key();
     let entry = match computed::entries(call) {
         Some(computed) => computed.into_iter().find(|it| *it.key == *key),
-        None => call.state.store.get(&key),
+        None => call.store().get(&key),
     };
     let entry = entry.ok_or_else(|| call.resource.not_found(call.name()))?;
     Ok(Stored { bytes: entry.value, revision: entry.modified })

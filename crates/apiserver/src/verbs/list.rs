@@ -84,7 +84,7 @@ fn requested_revision(call: &Call) -> Result<Option<Revision>, Failure> {
     if options.version_match == Some(VersionMatch::Exact) {
         return Ok(Some(revision));
     }
-    let newest = call.state.store.revision();
+    let newest = call.store().revision();
     if revision > newest { Err(too_large(revision, newest)) } else { Ok(None) }
 }
 
@@ -158,7 +158,7 @@ fn range(call: &Call, query: &RangeQuery, continues: bool) -> Result<Page, Failu
         entries.retain(|it| it.key.starts_with(&*query.prefix) && !is_before(it));
         return Ok(Page { entries, revision: call.state.store.revision(), remaining: 0 });
     }
-    call.state.store.range(query).map_err(|error| match error {
+    call.store().range(query).map_err(|error| match error {
         HistoryError::Compacted { .. } if continues => Failure::expired(
             "The provided continue parameter is too old to display a consistent list result. \
              You must start a new list without the continue parameter.",

@@ -123,7 +123,7 @@ pub(super) fn carry_over(call: &Call, object: &mut Value, live: &Value) -> Resul
         )));
     }
     let given = meta(object, "resourceVersion");
-    if !matches!(given, "" | "0") && given != meta(live, "resourceVersion") {
+    if !matches!(given, "" | "0") && call.stored_version(given) != meta(live, "resourceVersion") {
         return Err(stale(
             "the object has been modified; please apply your changes to the latest version and \
              try again",

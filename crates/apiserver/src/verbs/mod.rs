@@ -1,5 +1,6 @@
 //! The verbs on resources, each in a file. [`serve`] selects one by verb and subresource.
 
+mod approval;
 mod binding;
 mod computed;
 mod create;
@@ -15,6 +16,7 @@ mod review;
 mod scale;
 mod services;
 mod strategy;
+mod token;
 mod update;
 mod watch;
 mod write;
@@ -33,6 +35,7 @@ use crate::{
 };
 
 pub(crate) async fn serve(call: &mut Call) -> Result<Response<Body>, Failure> {
+    computed::read_view(call).await?;
     let response = dispatch(call).await?;
     let writes = !matches!(call.info.verb.as_str(), "get" | "list" | "watch");
     // The task that follows changes writes definitions itself, and must not wait for itself.
@@ -52,6 +55,9 @@ fn is_followed(resource: &Resource) -> bool {
 async fn dispatch(call: &mut Call) -> Result<Response<Body>, Failure> {
     let (verb, subresource) = (call.info.verb.clone(), call.info.subresource.clone());
     match (verb.as_str(), subresource.as_str()) {
+        ("create", "") if call.resource.is("authentication.k8s.io", "tokenreviews") => {
+            token::review(call).await
+        }
         ("create", "") if call.resource.verbs == Verbs::CreateOnly => review::review(call),
         ("get", "") => get::get(call),
         ("list", "") => list::list(call),
@@ -61,12 +67,10 @@ async fn dispatch(call: &mut Call) -> Result<Response<Body>, Failure> {
         ("patch", "") => patch::patch(call).await,
         ("delete", "") => delete::delete(call).await,
         ("deletecollection", "") => delete::delete_collection(call).await,
-        (verb, "status") if call.resource.status => match verb {
-            "get" => get::get(call),
-            "update" => update::update(call).await,
-            "patch" => patch::patch(call).await,
-            _ => Err(Failure::method_not_allowed()),
-        },
+        (verb, "status") if call.resource.status => status(call, verb).await,
+        (verb, "approval") if approval::is_signing_request(&call.resource) => {
+            status(call, verb).await
+        }
         (verb, "scale") if call.resource.scale.is_some() => match verb {
             "get" => scale::get_scale(call),
             "update" => scale::update_scale(call).await,
@@ -75,8 +79,19 @@ async fn dispatch(call: &mut Call) -> Result<Response<Body>, Failure> {
         },
         ("create", "binding") if call.resource.is("", "pods") => binding::bind(call).await,
         ("create", "eviction") if call.resource.is("", "pods") => eviction::evict(call).await,
+        ("create", "token") if call.resource.is("", "serviceaccounts") => token::request(call),
         ("update", "finalize") if call.resource.is("", "namespaces") => update::update(call).await,
         _ => Err(Failure::no_such_resource()),
+    }
+}
+
+/// The verbs of a subresource that changes the status.
+async fn status(call: &mut Call, verb: &str) -> Result<Response<Body>, Failure> {
+    match verb {
+        "get" => get::get(call),
+        "update" => update::update(call).await,
+        "patch" => patch::patch(call).await,
+        _ => Err(Failure::method_not_allowed()),
     }
 }
 

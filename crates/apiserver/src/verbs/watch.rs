@@ -14,8 +14,8 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_unti
 
 use super::{computed, list, selector};
 use crate::{
-    body::Body, call::Call, draining::Draining, encode::Events, metrics::Metrics,
-    options::VersionMatch, response, selector::Selector, status::Failure,
+    body::Body, call::Call, draining::Draining, encode::Events, metrics::Metrics, mirror,
+    options::VersionMatch, response, selector::Selector, status::Failure, view::Source,
 };
 
 /// The interval of bookmarks with the newest revision.
@@ -25,8 +25,10 @@ const BOOKMARK_INTERVAL: Duration = Duration::from_mins(1);
 const MIN_SECONDS: u64 = 1800;
 /// Existing objects in one chunk of the body.
 const CHUNK: usize = 256;
+/// A chunk takes no further changes at this size.
+const CHUNK_BYTES: usize = 64 << 10;
 
-pub(super) fn watch(call: &Call) -> Result<Response<Body>, Failure> {
+pub(super) fn watch(call: &mut Call) -> Result<Response<Body>, Failure> {
     check_options(call)?;
     if computed::entries(call).is_some() {
         let message = format!(
@@ -62,6 +64,14 @@ fn check_options(call: &Call) -> Result<(), Failure> {
     }
 }
 
+/// The revision after which a watch starts. `None` if it starts with the existing objects.
+fn start_revision(call: &Call, selector: &Selector) -> Result<Option<Revision>, Failure> {
+    let revision = list::revision(&call.options.resource_version)?;
+    // A get or a write returns the version at the object's origin, which has no position in a mirror.
+    let is_single = matches!(call.source, Source::Mirror(_)) && selector.name().is_some();
+    Ok(revision.filter(|it| !is_single || mirror::FIRST_VERSION <= *it))
+}
+
 pub(super) fn error_line(failure: &Failure) -> Bytes {
     let mut line = json!({"type": "ERROR", "object": failure.to_status()}).to_string();
     line.push('\n');
@@ -85,6 +95,8 @@ struct Feed {
     draining: Option<Draining>,
     ended: bool,
     metrics: Arc<Metrics>,
+    /// Keeps a mirror in use.
+    _source: Source,
 }
 
 impl Drop for Feed {
@@ -94,11 +106,11 @@ impl Drop for Feed {
 }
 
 impl Feed {
-    fn open(call: &Call, selector: Selector) -> Result<Self, Failure> {
-        let store = call.state.store.clone();
+    fn open(call: &mut Call, selector: Selector) -> Result<Self, Failure> {
+        let store = call.store().clone();
         let options = &call.options;
         let prefix = list::prefix(call, &selector);
-        let after = list::revision(&options.resource_version)?;
+        let after = start_revision(call, &selector)?;
         let from_start = options.initial_events.unwrap_or(after.is_none());
         let (initial, seen) = if from_start {
             let page = store
@@ -128,6 +140,7 @@ impl Feed {
             ended: false,
             metrics: call.state.metrics.clone(),
             selector,
+            _source: std::mem::take(&mut call.source),
         })
     }
 
@@ -177,24 +190,25 @@ impl Feed {
         self.ended = true;
     }
 
-    /// Adds all events that are available already to the same chunk.
-    fn drain(&mut self, out: &mut Vec<u8>) {
-        while let Some(next) = self.watch.next().now_or_never() {
-            if let Some(event) = next {
-                self.send(out, &event);
-            } else {
-                self.ended = true;
-                return;
+    /// Adds waiting events to the chunk until it is full. Returns whether the watch is up to date.
+    fn drain(&mut self, out: &mut Vec<u8>) -> bool {
+        while out.len() < CHUNK_BYTES && !self.ended {
+            match self.watch.next().now_or_never() {
+                Some(Some(event)) => self.send(out, &event),
+                Some(None) => self.ended = true,
+                None => return true,
             }
         }
+        false
     }
 
     /// Sends a bookmark: all events up to its revision have been sent. The revision is read before
     /// the remaining events are sent, because the store publishes events before their revision.
     fn send_bookmark(&mut self, out: &mut Vec<u8>) {
         let revision = self.store.revision();
-        self.drain(out);
-        self.seen = self.seen.max(revision);
+        if self.drain(out) {
+            self.seen = self.seen.max(revision);
+        }
         self.events.bookmark(out, self.seen, false);
     }
 

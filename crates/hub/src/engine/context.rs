@@ -7,6 +7,7 @@ use kogge_client::{Client, Error, ObjectKey, Resource};
 use serde_json::{Value, json};
 
 use crate::{
+    access::ClusterApis,
     connectors::ClusterConnectors,
     engine::events::Recorder,
     state::{cache::Cache, departures::Departures, recovery::Recovery, revisions::Revisions},
@@ -25,6 +26,7 @@ pub(crate) struct Context {
     pub departures: Departures,
     pub revisions: Revisions,
     pub connectors: ClusterConnectors,
+    pub apis: ClusterApis,
     pub written: Written,
     pub tenants: Tenants,
 }

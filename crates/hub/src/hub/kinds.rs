@@ -1,9 +1,9 @@
 //! Converts the hub's own kinds to rows of the API server's table of kinds.
 
-use kogge_apiserver::{Column, KindRow, Scope, VersionRow};
+use kogge_apiserver::{Column, KindRow, Scope, VersionRow, resource_metrics};
 
 pub(crate) fn rows() -> Vec<KindRow> {
-    kogge_api::rows().into_iter().map(row).collect()
+    kogge_api::rows().into_iter().map(row).chain(resource_metrics::rows()).collect()
 }
 
 fn row(it: kogge_api::Row) -> KindRow {

@@ -20,6 +20,7 @@ use self::{
     dispatch::Dispatch,
 };
 use crate::{
+    access::{ClusterApis, proxy},
     admission::{HUB_USER, HubAdmission, Started},
     connectors::ClusterConnectors,
     engine::{
@@ -40,6 +41,7 @@ use crate::{
         revisions::Revisions,
     },
     tenancy::{Tenancy, Tenants},
+    view::FleetView,
     works::{Works, WorksView, written::Written},
 };
 
@@ -122,6 +124,7 @@ impl Hub {
             departures: Departures::default(),
             revisions: Revisions::default(),
             connectors: ClusterConnectors::default(),
+            apis: cluster_apis(policies.clone()),
             written: Written::new(server.clone()),
             tenants: tenants.map_err(StartError::Tenancy)?,
         });
@@ -130,11 +133,7 @@ impl Hub {
         pull::grant(&client).await?;
         tasks.spawn(events::write(client, recorded, options.now));
         let (reports, report_events) = Reports::new();
-        server.serve_view(Arc::new(WorksView {
-            works: hub.works.clone(),
-            reports: reports.clone(),
-            cache: hub.cache.clone(),
-        }));
+        tasks.spawn(serve_views(&server, &hub, &reports).expire_mirrors());
         let (fleet_health, placement_statuses) =
             (FleetHealth::new(reports.clone()), PlacementStatuses::default());
         let gossip = GossipCell::default();
@@ -163,7 +162,7 @@ impl Hub {
 
     /// The routes and the authentication for agents, for the server of the hub's API.
     pub fn extensions(&self) -> Extensions {
-        self.extensions.clone()
+        Extensions { alias: Some(proxy::expand), ..self.extensions.clone() }
     }
 
     /// Joins the fleet's gossip, until this hub stops.
@@ -193,6 +192,20 @@ impl Hub {
     pub fn fleet_health(&self) -> &FleetHealth {
         &self.fleet_health
     }
+}
+
+fn cluster_apis(policies: Policies) -> ClusterApis {
+    ClusterApis::new(Arc::new(move |namespace| policies.is_reserved(namespace)))
+}
+
+/// Serves the objects that the hub does not store: works, and those of the clusters.
+fn serve_views(server: &ApiServer, hub: &Context, reports: &Reports) -> Arc<FleetView> {
+    let (works, cache) = (hub.works.clone(), hub.cache.clone());
+    let fleet = FleetView::new(server, hub.apis.clone(), cache.clone(), hub.now);
+    let works = WorksView { works, reports: reports.clone(), cache };
+    server.serve_views(vec![Arc::new(works), fleet.clone()]);
+    server.delegate_to(fleet.clone());
+    fleet
 }
 
 fn config(admission: HubAdmission, now: fn() -> Timestamp, audit: Option<Arc<Audit>>) -> Config {

@@ -1,5 +1,5 @@
-//! The routes for agents that dial the hub: desired state, reports, and admission to the gossip.
-//! Each agent can use only the paths of its own cluster.
+//! The routes for agents that dial the hub: desired state, reports, the tunnel, and admission to
+//! the gossip. Each agent can use only the paths of its own cluster.
 
 use futures::StreamExt as _;
 use http::{Method, Request, Response, StatusCode};
@@ -68,6 +68,10 @@ impl Routes {
             (&Method::POST, "gossip") => {
                 self.check_member(name, id)?;
                 self.admit(name, id, request.into_body()).await
+            }
+            (&Method::GET, "tunnel") => {
+                self.check_member(name, id)?;
+                self.accept_tunnel(name, id, request)
             }
             _ => Err(not_found()),
         }

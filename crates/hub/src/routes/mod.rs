@@ -6,6 +6,7 @@
 mod admin;
 mod agents;
 mod response;
+mod tunnel;
 
 use std::sync::Arc;
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use futures::future::{self, BoxFuture};
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::{
     Condition,
     work::{ManifestIdentifier, ManifestStatus, WorkSpec, WorkStatus, Workload},
 };
-use kogge_apiserver::{Resource, View};
+use kogge_apiserver::{Reading, Source, View, ViewRequest, status::Failure};
 use kogge_client::ObjectKey;
 use serde_json::{Value, json};
 
@@ -30,11 +31,12 @@ pub(crate) struct WorksView {
 }
 
 impl View for WorksView {
-    fn objects(&self, resource: &Resource, namespace: Option<&str>) -> Option<Vec<Value>> {
-        if resource.group != bindings::GROUP || resource.kind != "Work" {
-            return None;
-        }
-        let clusters = match namespace {
+    fn serves(&self, request: &ViewRequest<'_>) -> bool {
+        request.resource.group == bindings::GROUP && request.resource.kind == "Work"
+    }
+
+    fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>> {
+        let clusters = match request.namespace() {
             Some(it) => it.strip_prefix(NAMESPACE).map(str::to_owned).into_iter().collect(),
             None => self.works.clusters(),
         };
@@ -42,7 +44,8 @@ impl View for WorksView {
             let works = self.works.of_cluster(&cluster).into_iter();
             works.map(move |it| self.object(&cluster, &it)).collect::<Vec<_>>()
         };
-        Some(clusters.into_iter().flat_map(works_of).collect())
+        let works = clusters.into_iter().flat_map(works_of).collect();
+        Box::pin(future::ok(Source::Computed(works).into()))
     }
 }
 

@@ -24,7 +24,7 @@ mod tests;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::registry::Resource;
+use crate::{registry::Resource, view::LabelColumn};
 
 /// Name, type and priority of a column.
 type Column = (&'static str, &'static str, u8);
@@ -63,13 +63,41 @@ pub(crate) struct Tables<'a> {
     /// `v1` or `v1beta1` of meta.k8s.io.
     version: &'a str,
     include: Include,
+    label: Option<LabelColumn>,
 }
 
 impl<'a> Tables<'a> {
     pub fn new(resource: &'a Resource, version: &'a str, include: Include) -> Self {
         let printer = if resource.custom { None } else { printer(&resource.group, &resource.kind) };
         let custom = if resource.custom { custom::columns(&resource.columns) } else { Vec::new() };
-        Self { resource, printer, custom, version, include }
+        Self { resource, printer, custom, version, include, label: None }
+    }
+
+    pub fn with_column(self, label: Option<LabelColumn>) -> Self {
+        Self { label, ..self }
+    }
+
+    /// Encodes a table with its columns. Holds only one parsed object at a time.
+    pub fn encode(
+        &self,
+        objects: impl Iterator<Item = Value>,
+        metadata: &Value,
+        now: Timestamp,
+    ) -> Vec<u8> {
+        let (version, columns) = (self.version, self.columns());
+        let mut out = format!(
+            r#"{{"kind":"Table","apiVersion":"meta.k8s.io/{version}","metadata":{metadata},"columnDefinitions":{columns},"rows":["#
+        )
+        .into_bytes();
+        for (index, object) in objects.enumerate() {
+            if index > 0 {
+                out.push(b',');
+            }
+            let row = self.row(&object, now);
+            serde_json::to_writer(&mut out, &row).expect("JSON always serialises into memory");
+        }
+        out.extend_from_slice(b"]}");
+        out
     }
 
     /// Renders a table. `metadata` is the one of the list.
@@ -92,10 +120,14 @@ impl<'a> Tables<'a> {
     }
 
     fn columns(&self) -> Value {
-        let definition = |name: &str, kind: &str, format: &str, about: &str, priority: i32| {
-            json!({"name": name, "type": kind, "format": format, "description": about,
-                "priority": priority})
-        };
+        let mut columns = self.columns_of_kind();
+        if let Some(label) = self.label {
+            columns.insert(1, definition(label.name, "string", "", "", 0));
+        }
+        columns.into()
+    }
+
+    fn columns_of_kind(&self) -> Vec<Value> {
         let plain = |(name, kind, priority): &Column| {
             let format = if *name == "Name" { "name" } else { "" };
             definition(name, kind, format, "", i32::from(*priority))
@@ -115,11 +147,15 @@ impl<'a> Tables<'a> {
     }
 
     fn row(&self, object: &Value, now: Timestamp) -> Value {
-        let cells = match self.printer {
+        let mut cells = match self.printer {
             Some(printer) => (printer.cells)(object, now),
             None if self.resource.custom => custom::cells(&self.custom, object, now),
             None => vec![cells::name(object), object["metadata"]["creationTimestamp"].clone()],
         };
+        if let Some(column) = self.label {
+            let value = object["metadata"]["labels"][column.label].as_str();
+            cells.insert(1, value.unwrap_or(column.absent).into());
+        }
         let mut row = json!({ "cells": cells });
         match self.include {
             Include::None => {}
@@ -137,6 +173,10 @@ impl<'a> Tables<'a> {
         }
         row
     }
+}
+
+fn definition(name: &str, kind: &str, format: &str, about: &str, priority: i32) -> Value {
+    json!({"name": name, "type": kind, "format": format, "description": about, "priority": priority})
 }
 
 fn printer(group: &str, kind: &str) -> Option<&'static Printer> {

@@ -41,6 +41,7 @@ use self::{
 };
 pub(crate) use self::{decide::DUPLICATE, endpoint::missing_record};
 use crate::{
+    access::Connection,
     connectors::{self, ClusterConnector},
     controllers::cluster::link::ClusterLink,
     engine::{
@@ -75,6 +76,7 @@ pub(crate) struct ClusterController {
 struct Running {
     access: Access,
     client: Client,
+    connection: Option<Connection>,
     /// Dropped to stop the agent.
     _stop: watch::Sender<()>,
     _maintenance: JoinSet<()>,
@@ -218,11 +220,21 @@ impl ClusterController {
         let running = Running {
             access,
             client,
+            connection: None,
             _stop: stop,
             _maintenance: maintenance.into_iter().collect(),
         };
         locks::lock(&self.running).insert(cluster.to_owned(), running);
         Ok(())
+    }
+
+    /// Lets users reach a cluster with the client of its running agent.
+    fn connect_api(&self, cluster: &str) {
+        if let Some(it) = locks::lock(&self.running).get_mut(cluster)
+            && !it.connection.as_ref().is_some_and(Connection::is_current)
+        {
+            it.connection = self.hub.apis.get(cluster).map(|api| api.connect(it.client.clone()));
+        }
     }
 
     /// Writes a missing `spec.id` before an agent changes the cluster, which may have joined under
@@ -346,7 +358,7 @@ fn secrets() -> Resource {
 impl Controller for ClusterController {
     const NAME: &'static str = "cluster";
 
-    /// Updates the duplicates and the deleted Clusters.
+    /// Updates the APIs, the duplicates and the deleted Clusters.
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         if !is_cluster(&change.key) {
             return Vec::new();
@@ -357,6 +369,7 @@ impl Controller for ClusterController {
             locks::lock(&self.deleted).insert(name.clone(), previous.value());
         }
         let cluster = object.and_then(|it| serde_json::from_value(it).ok());
+        self.hub.apis.update(name, cluster.as_ref());
         let others = locks::lock(&self.duplicates).update(name, cluster.as_ref());
         others.iter().map(|it| cluster_key(it)).collect()
     }
@@ -382,6 +395,7 @@ impl Controller for ClusterController {
         self.renew(key).await;
         let seen = self.observe(key);
         self.apply(key, decide(&seen)).await?;
+        self.connect_api(&key.name);
         Ok(Some(time_until_silent(&seen).unwrap_or(RESYNC)))
     }
 }

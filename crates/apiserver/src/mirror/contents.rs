@@ -1,0 +1,124 @@
+//! The objects of a mirror, by origin. A stored object hides an origin's object with the same key.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use kogge_store::{Change, Entry, Expect, Key, Op, Revision, Store};
+
+pub(super) struct Contents {
+    /// The store's revision up to which `stored` is complete.
+    pub stored_revision: Option<Revision>,
+    /// The revision of each stored object.
+    stored: BTreeMap<Key, Revision>,
+    origins: BTreeMap<String, Origin>,
+    merged: Arc<dyn Store>,
+}
+
+#[derive(Default)]
+struct Origin {
+    objects: BTreeMap<Key, Mirrored>,
+    bytes: usize,
+}
+
+struct Mirrored {
+    /// The resourceVersion at the origin.
+    version: Box<str>,
+    bytes: Bytes,
+    is_stale: bool,
+}
+
+impl Mirrored {
+    fn size(&self) -> usize {
+        self.version.len() + self.bytes.len()
+    }
+}
+
+impl Contents {
+    pub fn new(merged: Arc<dyn Store>) -> Self {
+        Self { stored_revision: None, stored: BTreeMap::new(), origins: BTreeMap::new(), merged }
+    }
+
+    pub fn upsert(&mut self, origin: &str, key: &str, version: &str, bytes: Bytes) -> usize {
+        let (key, bytes) = match self.merged.get(key) {
+            // An unchanged object keeps sharing its memory with the merged store.
+            Some(known) if known.value == bytes => (known.key, known.value),
+            Some(known) => (known.key, bytes),
+            None => (key.into(), bytes),
+        };
+        if !self.stored.contains_key(&key) {
+            self.publish(&key, Some(bytes.clone()));
+        }
+        let origin = self.origins.entry(origin.to_owned()).or_default();
+        let object = Mirrored { version: version.into(), bytes, is_stale: false };
+        origin.bytes += object.size();
+        origin.bytes -= origin.objects.insert(key, object).map_or(0, |it| it.size());
+        origin.bytes
+    }
+
+    pub fn remove(&mut self, origin: &str, key: &str) {
+        let Some(origin) = self.origins.get_mut(origin) else { return };
+        let Some((key, object)) = origin.objects.remove_entry(key) else { return };
+        origin.bytes -= object.size();
+        if !self.stored.contains_key(&key) {
+            self.publish(&key, None);
+        }
+    }
+
+    pub fn mark_stale(&mut self, origin: &str) {
+        let objects = self.origins.get_mut(origin).into_iter().flat_map(|it| &mut it.objects);
+        objects.for_each(|(_, it)| it.is_stale = true);
+    }
+
+    pub fn remove_stale(&mut self, origin: &str) {
+        let objects = self.origins.get(origin).into_iter().flat_map(|it| &it.objects);
+        let stale: Vec<Key> = objects.filter(|it| it.1.is_stale).map(|it| it.0.clone()).collect();
+        for key in stale {
+            self.remove(origin, &key);
+        }
+        self.origins.retain(|_, it| !it.objects.is_empty());
+    }
+
+    /// Records a stored object, or its deletion.
+    pub fn set_stored(&mut self, key: &Key, entry: Option<Entry>) {
+        if let Some(entry) = entry {
+            self.stored.insert(entry.key, entry.modified);
+            self.publish(key, Some(entry.value));
+        } else if self.stored.remove(key).is_some() {
+            self.publish(key, None);
+            self.publish(key, self.mirrored(key).map(|it| it.bytes.clone()));
+        }
+    }
+
+    pub fn replace_stored(&mut self, entries: Vec<Entry>) {
+        let mut deleted: BTreeSet<Key> = self.stored.keys().cloned().collect();
+        for entry in entries {
+            deleted.remove(&entry.key);
+            self.set_stored(&entry.key.clone(), Some(entry));
+        }
+        for key in deleted {
+            self.set_stored(&key, None);
+        }
+    }
+
+    pub fn origin_version(&self, key: &str, version: Revision) -> Option<String> {
+        self.merged.get(key).filter(|it| it.modified == version)?;
+        let stored = self.stored.get(key).map(ToString::to_string);
+        stored.or_else(|| Some(self.mirrored(key)?.version.to_string()))
+    }
+
+    fn mirrored(&self, key: &str) -> Option<&Mirrored> {
+        self.origins.values().find_map(|it| it.objects.get(key))
+    }
+
+    /// Writes to the merged store, unless that has this value already.
+    fn publish(&self, key: &Key, value: Option<Bytes>) {
+        if self.merged.get(key).map(|it| it.value) != value {
+            let change = value.map_or(Change::Delete, Change::Put);
+            // A store in memory commits during the call, and cannot fail without a condition.
+            drop(self.merged.txn(vec![Op { key: key.clone(), expect: Expect::Anything, change }]));
+        }
+    }
+}

@@ -1,0 +1,261 @@
+//! Sends requests to the API of one cluster.
+
+use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
+use http::{Request, Response, StatusCode, header};
+use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use hyper::upgrade;
+use kogge_apiserver::{Body, Permit, Permits, User, serve::Draining, status::Failure};
+use kogge_client::{
+    Client, chain,
+    forward::{ResponseBody, splice},
+};
+use tokio::{sync::watch, time::timeout};
+
+use super::headers;
+
+/// The time limit for the headers of a response. Kubernetes gives admission webhooks 34 s.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// The time that a request waits for a connection, for example after a restart of the hub.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The open requests of all users to one cluster.
+const MAX_OPEN: usize = 5000;
+
+/// The same through a relay, which must keep streams free for the agent.
+const MAX_OPEN_RELAYED: usize = 200;
+
+pub(crate) type NamespaceFilter = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+
+pub(crate) struct ClusterApi {
+    pub name: String,
+    state: watch::Sender<State>,
+    direct: Arc<Permits>,
+    relayed: Arc<Permits>,
+    is_reserved: NamespaceFilter,
+}
+
+#[derive(Default)]
+struct State {
+    client: Option<Client>,
+    /// Counts the clients, so that the end of an old one does not remove its successor.
+    generation: u64,
+    facts: Facts,
+}
+
+/// The parts of a Cluster that matter for requests.
+#[derive(Default)]
+pub(super) struct Facts {
+    /// The reason why requests would fail, if there is one.
+    pub outage: Option<String>,
+    pub is_relayed: bool,
+    /// The namespaces that are reserved on this cluster alone.
+    pub reserved: BTreeSet<String>,
+}
+
+/// The cluster is reached with one client until this is dropped or replaced.
+pub(crate) struct Connection {
+    state: watch::Sender<State>,
+    generation: u64,
+}
+
+impl Connection {
+    pub fn is_current(&self) -> bool {
+        self.state.borrow().generation == self.generation
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.state
+            .send_if_modified(|it| it.generation == self.generation && it.client.take().is_some());
+    }
+}
+
+impl ClusterApi {
+    pub(super) fn new(name: &str, is_reserved: NamespaceFilter) -> Self {
+        let (direct, relayed) = (Permits::new(MAX_OPEN), Permits::new(MAX_OPEN_RELAYED));
+        Self {
+            name: name.to_owned(),
+            state: watch::Sender::default(),
+            direct,
+            relayed,
+            is_reserved,
+        }
+    }
+
+    pub(super) fn set_facts(&self, facts: Facts) {
+        self.state.send_if_modified(|it| {
+            let has_changed = it.facts.outage != facts.outage;
+            it.facts = facts;
+            has_changed
+        });
+    }
+
+    /// Ends all requests and the connection, since the Cluster is deleted.
+    pub(super) fn close(&self) {
+        self.state.send_modify(|it| {
+            it.facts.outage = Some("it has left the fleet".to_owned());
+            (it.client, it.generation) = (None, it.generation + 1);
+        });
+    }
+
+    /// Sends later requests with `client`, which has the agent's credentials.
+    pub fn connect(&self, client: Client) -> Connection {
+        let mut generation = 0;
+        self.state.send_modify(|it| {
+            generation = it.generation + 1;
+            (it.client, it.generation) = (Some(client), generation);
+        });
+        Connection { state: self.state.clone(), generation }
+    }
+
+    /// Returns at the next change of the connection or of the outage.
+    pub async fn changed(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.state.subscribe().changed().await;
+    }
+
+    /// GETs JSON with the agent's own rights. Only for the kinds of the fleet view.
+    pub async fn read(&self, path: &str) -> Result<Response<Body>, Failure> {
+        let request = Request::get(path).header(header::ACCEPT, "application/json");
+        let request = request.body(Bytes::new()).map_err(|it| Failure::bad_request(chain(&it)))?;
+        Ok(self.send(request).await?.map(|body| streamed(body, self.interruption(None), None)))
+    }
+
+    /// Sends a request as `user`, to a path and query of the cluster. Streams the response, and
+    /// connects both sides after an upgrade.
+    pub async fn forward(
+        &self,
+        user: &User,
+        target: &str,
+        mut request: Request<Bytes>,
+    ) -> Result<Response<Body>, Failure> {
+        let permit = self.permit(user)?;
+        let interruption = self.interruption(request.extensions().get().cloned());
+        let caller = upgrade::on(&mut request);
+        let outgoing = Request::builder().method(request.method()).uri(target);
+        let outgoing = outgoing.body(request.body().clone());
+        let mut outgoing = outgoing.map_err(|it| Failure::bad_request(chain(&it)))?;
+        *outgoing.headers_mut() =
+            headers::of_request(request.headers(), user, &|it| self.is_reserved(it))?;
+        let mut response = self.send(outgoing).await?;
+        let is_upgrade = response.status() == StatusCode::SWITCHING_PROTOCOLS;
+        *response.headers_mut() = headers::of_response(response.headers(), is_upgrade);
+        if !is_upgrade {
+            return Ok(response.map(|body| streamed(body, interruption, Some(permit))));
+        }
+        let cluster = upgrade::on(&mut response);
+        tokio::spawn(async move {
+            let _permit = permit;
+            tokio::select! {
+                () = splice(caller, cluster) => {}
+                _ = interruption => {}
+            }
+        });
+        Ok(response.map(|_| Body::empty()))
+    }
+
+    async fn send(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Failure> {
+        let sent = async {
+            let client = self.client().await?;
+            let response = timeout(RESPONSE_TIMEOUT, client.forward(request)).await;
+            let response = response.map_err(|_| self.too_slow(RESPONSE_TIMEOUT))?;
+            response.map_err(|it| self.unavailable(&it.fault.to_string()))
+        };
+        let response = tokio::select! {
+            biased;
+            why = self.interruption(None) => return Err(self.unavailable(&why)),
+            response = sent => response?,
+        };
+        // A caller would take status 401 for a refusal of its own credentials.
+        if response.status() == StatusCode::UNAUTHORIZED {
+            return Err(self.unavailable("it refuses kogge's credentials"));
+        }
+        Ok(response)
+    }
+
+    async fn client(&self) -> Result<Client, Failure> {
+        let mut state = self.state.subscribe();
+        let connected = timeout(CONNECT_TIMEOUT, state.wait_for(|it| it.client.is_some())).await;
+        connected.ok().and_then(|it| it.ok()?.client.clone()).ok_or_else(|| {
+            self.unavailable("its agent is not connected, or is too old to forward requests")
+        })
+    }
+
+    fn is_reserved(&self, namespace: &str) -> bool {
+        (self.is_reserved)(namespace) || self.state.borrow().facts.reserved.contains(namespace)
+    }
+
+    fn permit(&self, user: &User) -> Result<Permit, Failure> {
+        let permits =
+            if self.state.borrow().facts.is_relayed { &self.relayed } else { &self.direct };
+        permits.acquire(&user.name).ok_or_else(|| {
+            let message = format!("too many requests to cluster {} are open", self.name);
+            Failure {
+                retry_after_seconds: Some(1),
+                ..Failure::new(429, "TooManyRequests", message)
+            }
+        })
+    }
+
+    /// Returns the reason as soon as the cluster has an outage, or the hub stops.
+    fn interruption(&self, draining: Option<Draining>) -> BoxFuture<'static, String> {
+        let mut state = self.state.subscribe();
+        let outage = async move {
+            let state = state.wait_for(|it| it.facts.outage.is_some()).await;
+            state.ok().and_then(|it| it.facts.outage.clone()).unwrap_or_default()
+        };
+        let Some(mut draining) = draining else { return outage.boxed() };
+        Box::pin(async move {
+            tokio::select! {
+                why = outage => why,
+                () = draining.begun() => "the hub stops".to_owned(),
+            }
+        })
+    }
+
+    pub fn unavailable(&self, why: &str) -> Failure {
+        let message = format!("cluster {} is unavailable: {why}", self.name);
+        Failure::new(503, "ServiceUnavailable", message)
+    }
+
+    pub fn too_slow(&self, limit: Duration) -> Failure {
+        let message = format!("cluster {} did not answer within {} s", self.name, limit.as_secs());
+        Failure::new(504, "Timeout", message)
+    }
+
+    /// Reads a response of this cluster into memory. Fails with 413 if it exceeds `limit` bytes.
+    pub async fn collect(&self, body: Body, limit: usize) -> Result<Bytes, Failure> {
+        let collected = timeout(RESPONSE_TIMEOUT, Limited::new(body, limit).collect()).await;
+        match collected.map_err(|_| self.too_slow(RESPONSE_TIMEOUT))? {
+            Ok(collected) => Ok(collected.to_bytes()),
+            Err(error) if error.is::<LengthLimitError>() => Err(self.too_large(limit)),
+            Err(error) => Err(self.unavailable(&chain(&*error))),
+        }
+    }
+
+    pub fn too_large(&self, limit: usize) -> Failure {
+        let message = format!("cluster {} sent more than {} MiB", self.name, limit >> 20);
+        Failure::new(413, "RequestEntityTooLarge", message)
+    }
+}
+
+/// Passes a body on. An interruption is an error, so that no client takes half a log for a whole one.
+fn streamed(
+    body: ResponseBody,
+    interruption: BoxFuture<'static, String>,
+    permit: Option<Permit>,
+) -> Body {
+    let state = (body.into_data_stream(), interruption, permit);
+    Body::try_stream(stream::try_unfold(state, |(mut chunks, mut interruption, permit)| async {
+        let chunk = tokio::select! {
+            chunk = chunks.next() => chunk.transpose().map_err(io::Error::other)?,
+            why = &mut interruption => return Err(io::Error::other(why)),
+        };
+        Ok(chunk.map(|it| (it, (chunks, interruption, permit))))
+    }))
+}

@@ -1,0 +1,136 @@
+//! The headers of forwarded requests and of their responses. Pure.
+
+use http::{HeaderMap, HeaderName, HeaderValue, header};
+use kogge_agent::SYSTEM_NAMESPACE;
+use kogge_apiserver::{User, status::Failure};
+use kogge_client::forward::IMPERSONATE_USER;
+
+/// Headers that apply to one connection only (RFC 9110, 7.6.1).
+const HOP_BY_HOP: [&str; 6] =
+    ["connection", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade"];
+
+/// Prefixes of headers with an identity or a credential.
+const IDENTITY: [&str; 5] = ["authorization", "cookie", "impersonate-", "proxy-", "x-remote-"];
+
+/// Browsers send a token as a WebSocket protocol with this prefix.
+const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.k8s.io.";
+
+/// Replaces the caller's credentials with the impersonation of `user` and its groups.
+pub(super) fn of_request(
+    given: &HeaderMap,
+    user: &User,
+    is_reserved: &dyn Fn(&str) -> bool,
+) -> Result<HeaderMap, Failure> {
+    let refuse = |why: &str| {
+        Failure::forbidden(format!("the hub does not act as {:?} on clusters: {why}", user.name))
+    };
+    if is_system(&user.name, is_reserved) {
+        return Err(refuse("that name belongs to a component of each cluster"));
+    }
+    let is_dropped = |name: &str| {
+        matches!(name, "content-length" | "expect" | "sec-websocket-protocol")
+            || IDENTITY.iter().any(|it| name.starts_with(it))
+    };
+    let mut headers = end_to_end(given, true, is_dropped);
+    headers.extend(protocols(given).map(|it| (header::SEC_WEBSOCKET_PROTOCOL, it)));
+    let groups = user.groups.iter().map(|it| ("impersonate-group", it));
+    for (header, name) in [(IMPERSONATE_USER, &user.name)].into_iter().chain(groups) {
+        // HTTP drops surrounding spaces, and an empty user would turn the impersonation off.
+        let value = HeaderValue::from_str(name).ok();
+        let value = value.filter(|_| !name.is_empty() && name.trim() == name);
+        let value =
+            value.ok_or_else(|| refuse(&format!("{name:?} is not a valid header value")))?;
+        headers.append(HeaderName::from_static(header), value);
+    }
+    Ok(headers)
+}
+
+/// Keeps pages of clusters from running scripts or setting cookies under the hub's address.
+pub(super) fn of_response(given: &HeaderMap, is_upgrade: bool) -> HeaderMap {
+    let mut headers = end_to_end(given, is_upgrade, |name| name == "set-cookie");
+    headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("sandbox"));
+    headers
+}
+
+/// Whether clusters give this name rights of their own, as they do for kogge's ServiceAccount.
+fn is_system(user: &str, is_reserved: &dyn Fn(&str) -> bool) -> bool {
+    match user.strip_prefix("system:serviceaccount:").and_then(|it| it.split_once(':')) {
+        Some((namespace, _)) => {
+            namespace.starts_with("kube-")
+                || namespace == SYSTEM_NAMESPACE
+                || is_reserved(namespace)
+        }
+        None => user.starts_with("system:"),
+    }
+}
+
+fn end_to_end(
+    given: &HeaderMap,
+    may_upgrade: bool,
+    is_dropped: impl Fn(&str) -> bool,
+) -> HeaderMap {
+    let is_kept = |name: &str| !HOP_BY_HOP.contains(&name) && !is_dropped(name);
+    let kept = given.iter().filter(|it| is_kept(it.0.as_str()));
+    let mut headers: HeaderMap = kept.map(|(name, value)| (name.clone(), value.clone())).collect();
+    if let Some(protocol) = given.get(header::UPGRADE).filter(|_| may_upgrade) {
+        headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
+        headers.insert(header::UPGRADE, protocol.clone());
+    }
+    headers
+}
+
+/// The offered WebSocket protocols, without a token.
+fn protocols(given: &HeaderMap) -> Option<HeaderValue> {
+    let values = given.get_all(header::SEC_WEBSOCKET_PROTOCOL).into_iter();
+    let offered = values.filter_map(|it| it.to_str().ok()).flat_map(|it| it.split(','));
+    let kept: Vec<&str> =
+        offered.map(str::trim).filter(|it| !it.starts_with(TOKEN_PROTOCOL)).collect();
+    HeaderValue::from_str(&kept.join(", ")).ok().filter(|it| !it.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn forwarded(user: &str, given: &[(&str, &str)]) -> Result<String, u16> {
+        let given = given.iter().map(|it| (it.0.parse().unwrap(), it.1.parse().unwrap())).collect();
+        let user = User::new(user, ["shop".to_owned()]);
+        let headers = of_request(&given, &user, &|it| it == "argocd").map_err(|it| it.code)?;
+        let mut lines: Vec<_> = headers.iter().map(|it| format!("{}: {:?}", it.0, it.1)).collect();
+        lines.sort();
+        Ok(lines.join("\n"))
+    }
+
+    #[test]
+    fn cluster_gets_the_identity_and_no_credential() {
+        let given = [
+            ("authorization", "Bearer secret"),
+            ("cookie", "session=secret"),
+            ("impersonate-group", "system:masters"),
+            ("x-remote-user", "root"),
+            ("connection", "upgrade, impersonate-user"),
+            ("upgrade", "websocket"),
+            ("sec-websocket-protocol", "base64url.bearer.authorization.k8s.io.secret, v5"),
+        ];
+        insta::assert_snapshot!(forwarded("ann", &given).unwrap(), @r#"
+        connection: "Upgrade"
+        impersonate-group: "shop"
+        impersonate-group: "system:authenticated"
+        impersonate-user: "ann"
+        sec-websocket-protocol: "v5"
+        upgrade: "websocket"
+        "#);
+    }
+
+    #[test]
+    fn names_that_would_borrow_rights_are_refused() {
+        for name in ["", " ", " admin", "a\nb", "system:kube-scheduler", "system:anonymous"] {
+            assert_eq!(forwarded(name, &[]), Err(403), "{name:?}");
+        }
+        let account = |namespace| forwarded(&format!("system:serviceaccount:{namespace}:a"), &[]);
+        for namespace in ["kogge-system", "kube-system", "argocd"] {
+            assert_eq!(account(namespace), Err(403), "{namespace}");
+        }
+        assert!(account("shop").is_ok() && forwarded("zoë@example.com", &[]).is_ok());
+    }
+}

@@ -1,0 +1,75 @@
+//! Access to the API of every cluster, whether the hub dials it or its agent has opened a tunnel.
+//!
+//! Reading order: [`ClusterApis`] lists the clusters, `cluster` sends requests to one, `headers`
+//! sets the caller's identity, and `proxy` serves `/clusters/NAME/`.
+
+mod cluster;
+mod headers;
+pub(crate) mod proxy;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kogge_api::{ConditionStatus, find_condition, fleet::Cluster};
+use tokio::sync::watch;
+
+use self::cluster::Facts;
+pub(crate) use self::cluster::{ClusterApi, Connection, NamespaceFilter};
+use crate::state::reserved;
+
+/// Reasons of a `Ready` condition that is not true, although the cluster may answer.
+const MAY_ANSWER: [&str; 2] = ["Connecting", "ClusterNotReady"];
+
+pub(crate) type ByName = BTreeMap<String, Arc<ClusterApi>>;
+
+/// The APIs of all Clusters. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct ClusterApis {
+    clusters: watch::Sender<ByName>,
+    is_reserved: NamespaceFilter,
+}
+
+impl ClusterApis {
+    /// ServiceAccounts of reserved namespaces are never impersonated.
+    pub fn new(is_reserved: NamespaceFilter) -> Self {
+        Self { clusters: watch::Sender::default(), is_reserved }
+    }
+
+    pub fn get(&self, name: &str) -> Option<Arc<ClusterApi>> {
+        self.clusters.borrow().get(name).cloned()
+    }
+
+    pub fn all(&self) -> Vec<Arc<ClusterApi>> {
+        self.clusters.borrow().values().cloned().collect()
+    }
+
+    /// Changes when a cluster joins or leaves.
+    pub fn subscribe(&self) -> watch::Receiver<ByName> {
+        self.clusters.subscribe()
+    }
+
+    /// Records a Cluster and its state, or its deletion.
+    pub fn update(&self, name: &str, cluster: Option<&Cluster>) {
+        self.clusters.send_if_modified(|all| {
+            let before = all.len();
+            if let Some(cluster) = cluster {
+                let new = || Arc::new(ClusterApi::new(name, self.is_reserved.clone()));
+                let api = all.entry(name.to_owned()).or_insert_with(new);
+                api.set_facts(facts(cluster));
+            } else if let Some(api) = all.remove(name) {
+                api.close();
+            }
+            all.len() != before
+        });
+    }
+}
+
+fn facts(cluster: &Cluster) -> Facts {
+    let condition = |kind| find_condition(&cluster.status.conditions, kind);
+    let unready = condition("Ready").filter(|it| it.status != ConditionStatus::True);
+    let outage = unready.filter(|it| !MAY_ANSWER.contains(&it.reason.as_str()));
+    Facts {
+        outage: outage.map(|it| it.message.clone()),
+        is_relayed: condition("Connected").is_some_and(|it| it.reason == "ThroughMember"),
+        reserved: reserved::on_cluster(&cluster.metadata.annotations),
+    }
+}

@@ -1,0 +1,146 @@
+//! Starts the mirror of a kind at its first list or watch, and drops it after the last.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use jiff::Timestamp;
+use kogge_apiserver::{Mirror, MirrorReader, Resource};
+use kogge_model::locks;
+use kogge_store::Store;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, timeout_at},
+};
+
+use super::feed::{Feed, Progress, ProgressByCluster};
+use crate::access::{ClusterApi, ClusterApis};
+
+/// The time that a list waits for a cluster.
+pub(super) const PATIENCE: Duration = Duration::from_secs(2);
+
+/// A mirror is dropped after this time without a reader.
+const IDLE_TIME: Duration = Duration::from_mins(10);
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
+
+pub(super) struct Mirrors {
+    apis: ClusterApis,
+    store: Arc<dyn Store>,
+    now: fn() -> Timestamp,
+    /// By the qualified name of the resource.
+    running: Mutex<BTreeMap<String, Running>>,
+}
+
+struct Running {
+    mirror: Arc<Mirror>,
+    progress: ProgressByCluster,
+    _tasks: JoinSet<()>,
+}
+
+impl Mirrors {
+    pub fn new(apis: ClusterApis, store: Arc<dyn Store>, now: fn() -> Timestamp) -> Self {
+        Self { apis, store, now, running: Mutex::default() }
+    }
+
+    pub fn get(&self, resource: &Resource) -> Option<Arc<Mirror>> {
+        locks::lock(&self.running).get(&resource.qualified()).map(|it| it.mirror.clone())
+    }
+
+    /// Opens the mirror of a kind. Returns it with a warning for each of `clusters` that is not live.
+    pub async fn read(
+        &self,
+        resource: &Arc<Resource>,
+        clusters: &[Arc<ClusterApi>],
+    ) -> (MirrorReader, Vec<(String, String)>) {
+        let (reader, progress) = {
+            let mut all = locks::lock(&self.running);
+            let running = all.entry(resource.qualified()).or_insert_with(|| self.start(resource));
+            (running.mirror.reader(), running.progress.clone())
+        };
+        wait_for_first_lists(&progress, clusters).await;
+        let progress = progress.borrow();
+        let warning = |api: &Arc<ClusterApi>| {
+            let (state, why) = match progress.get(&api.name) {
+                Some(Progress::Live) => return None,
+                Some(Progress::Outdated(why)) => ("may be outdated", why.clone()),
+                Some(Progress::Missing(why)) => ("are missing", why.clone()),
+                Some(Progress::Listing(_)) | None => {
+                    ("are missing", api.too_slow(PATIENCE).message)
+                }
+            };
+            Some((api.name.clone(), format!("some {} {state}: {why}", resource.plural)))
+        };
+        (reader, clusters.iter().filter_map(warning).collect())
+    }
+
+    /// Drops idle mirrors. Never returns.
+    pub async fn expire(&self) {
+        loop {
+            sleep(EXPIRY_INTERVAL).await;
+            locks::lock(&self.running).retain(|_, it| it.mirror.idle_for() < IDLE_TIME);
+        }
+    }
+
+    fn start(&self, resource: &Arc<Resource>) -> Running {
+        let mirror = Mirror::new(resource.clone(), self.store.clone(), (self.now)());
+        let (progress, mut tasks) = (ProgressByCluster::default(), JoinSet::new());
+        tasks.spawn(run_feeds(
+            self.apis.clone(),
+            resource.clone(),
+            mirror.clone(),
+            progress.clone(),
+        ));
+        let following = mirror.clone();
+        tasks.spawn(async move { following.follow_store().await });
+        Running { mirror, progress, _tasks: tasks }
+    }
+}
+
+/// The patience counts from the start of each feed. So a slow cluster delays only the first list.
+async fn wait_for_first_lists(progress: &ProgressByCluster, clusters: &[Arc<ClusterApi>]) {
+    let (mut progress, now) = (progress.subscribe(), Instant::now());
+    for api in clusters {
+        let listing_since = |all: &BTreeMap<String, Progress>| match all.get(&api.name) {
+            None => Some(now),
+            Some(Progress::Listing(since)) => Some(now.min(*since)),
+            Some(_) => None,
+        };
+        let Some(since) = listing_since(&progress.borrow()) else { continue };
+        let listed = progress.wait_for(|all| listing_since(all).is_none());
+        let _ = timeout_at(since + PATIENCE, listed).await;
+    }
+}
+
+/// Runs one feed for each cluster, as clusters join and leave.
+async fn run_feeds(
+    apis: ClusterApis,
+    resource: Arc<Resource>,
+    mirror: Arc<Mirror>,
+    progress: ProgressByCluster,
+) {
+    let mut feeds: BTreeMap<String, (Arc<ClusterApi>, JoinSet<()>)> = BTreeMap::new();
+    let mut clusters = apis.subscribe();
+    clusters.mark_changed();
+    while clusters.changed().await.is_ok() {
+        let current = clusters.borrow_and_update().clone();
+        let has_left =
+            |api: &Arc<ClusterApi>| current.get(&api.name).is_none_or(|it| !Arc::ptr_eq(it, api));
+        let left: Vec<_> = feeds.extract_if(.., |_, it| has_left(&it.0)).collect();
+        for (name, (_, mut task)) in left {
+            task.shutdown().await;
+            mirror.mark_stale(&name);
+            mirror.remove_stale(&name);
+            progress.send_modify(|all| drop(all.remove(&name)));
+        }
+        for (name, api) in current {
+            feeds.entry(name).or_insert_with(|| {
+                let (resource, mirror, progress) =
+                    (resource.clone(), mirror.clone(), progress.clone());
+                let feed = Feed { api: api.clone(), resource, mirror, progress };
+                (api, JoinSet::from_iter([async move { feed.run().await }]))
+            });
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Get, list and watch on the fleet view. Only the hub's RBAC applies to them.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use http::Request;
+use kogge_apiserver::{
+    LabelColumn, Mirror, Reading, RequestInfo, Resource, Source, User, View, ViewRequest,
+    resource_metrics, status::Failure,
+};
+use tokio::time::timeout;
+
+use super::{
+    FleetView, Located, is_viewed, metrics,
+    names::{self, CLUSTER_LABEL},
+    responses::{self, MAX_OBJECT},
+};
+
+const COLUMN: LabelColumn = LabelColumn { name: "Cluster", label: CLUSTER_LABEL, absent: "<hub>" };
+
+/// Kinds that objects of the view refer to. `kubectl drain` gets the DaemonSet of a pod, and
+/// `kubectl describe node` the Lease of a node.
+const REFERENCED: [(&str, &str); 8] = [
+    ("", "replicationcontrollers"),
+    ("", "services"),
+    ("apps", "daemonsets"),
+    ("apps", "deployments"),
+    ("apps", "statefulsets"),
+    ("batch", "cronjobs"),
+    ("batch", "jobs"),
+    ("coordination.k8s.io", "leases"),
+];
+
+/// The time limit for one object.
+const GET_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The number of clusters with a warning of their own, and of those that one more warning lists.
+const EXPLAINED: usize = 5;
+const LISTED: usize = 100;
+
+impl View for FleetView {
+    fn serves(&self, request: &ViewRequest<'_>) -> bool {
+        is_viewed(request.info) || is_reference(request.info) && self.locate(request.info).is_some()
+    }
+
+    fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>> {
+        Box::pin(async move {
+            let reading = match request.info.name {
+                Some(_) => self.get(request).await?,
+                None => self.list(request).await,
+            };
+            Ok(Reading { column: Some(COLUMN), ..reading })
+        })
+    }
+
+    fn mirror(&self, resource: &Resource) -> Option<Arc<Mirror>> {
+        self.mirrors.get(resource)
+    }
+}
+
+impl FleetView {
+    /// Reads one object from its cluster, so that a client sees its own writes.
+    async fn get(&self, request: ViewRequest<'_>) -> Result<Reading, Failure> {
+        let info = request.info;
+        // These commands check whether a template exists before they create it.
+        let is_deploying = matches!(info.command.as_str(), "kubectl apply" | "kubectl diff");
+        let Some(at) = self.locate(info).filter(|_| !is_deploying) else {
+            return Ok(Reading::default());
+        };
+        let user = Some(request.user).filter(|_| is_reference(info));
+        let found = timeout(GET_TIMEOUT, fetch(&at, user)).await;
+        match found.unwrap_or_else(|_| Err(at.api.too_slow(GET_TIMEOUT))) {
+            Ok(json) => {
+                let object = responses::object(&at.api, &at.resource, &json)?;
+                Ok(Source::Computed(vec![object]).into())
+            }
+            Err(failure) if failure.code == 404 => Ok(Reading::default()),
+            // The name may also be that of a template that the client is about to create.
+            Err(failure) if is_reference(info) => {
+                Ok(Reading { warnings: vec![failure.message], ..Reading::default() })
+            }
+            Err(failure) => Err(failure),
+        }
+    }
+
+    async fn list(&self, request: ViewRequest<'_>) -> Reading {
+        let (resource, namespace) = (request.resource, request.namespace());
+        if request.excludes_label(CLUSTER_LABEL) || !namespace.is_none_or(names::is_segment) {
+            return Reading::default();
+        }
+        let mut clusters = self.apis.all();
+        clusters.retain(|it| request.allows_label(CLUSTER_LABEL, &it.name));
+        let (source, warnings) = if resource.group == resource_metrics::GROUP {
+            let (objects, warnings) = metrics::list(resource, namespace, &clusters).await;
+            (Source::Unpaged(objects), warnings)
+        } else {
+            let (mirror, warnings) = self.mirrors.read(resource, &clusters).await;
+            (Source::Mirror(mirror), warnings)
+        };
+        Reading { warnings: summarize(warnings), ..source.into() }
+    }
+}
+
+fn is_reference(info: &RequestInfo) -> bool {
+    !info.is_local
+        && info.subresource.is_empty()
+        && REFERENCED.contains(&(&info.group, &info.resource))
+}
+
+/// GETs an object as a user, or with the agent's rights.
+async fn fetch(at: &Located, user: Option<&User>) -> Result<Bytes, Failure> {
+    let response = match user {
+        Some(user) => at.api.forward(user, &at.path, Request::default()).await?,
+        None => at.api.read(&at.path).await?,
+    };
+    at.api.collect(responses::success(&at.api, response).await?, MAX_OBJECT).await
+}
+
+/// Shortens the warnings of many clusters. Each comes with the name of its cluster.
+fn summarize(mut warnings: Vec<(String, String)>) -> Vec<String> {
+    let rest = warnings.split_off(warnings.len().min(EXPLAINED));
+    let mut texts: Vec<String> = warnings.into_iter().map(|it| it.1).collect();
+    if !rest.is_empty() {
+        let names: Vec<&str> = rest.iter().take(LISTED).map(|it| it.0.as_str()).collect();
+        let more = if LISTED < rest.len() { ", ..." } else { "" };
+        texts.push(format!("also missing or outdated: {}{more}", names.join(", ")));
+    }
+    texts
+}

@@ -71,7 +71,8 @@ fn kube_members_run_both_applications() {
     for (name, cluster) in NAMES.iter().zip(&clusters) {
         let log = dir.path().join(format!("{name}-nodes.log"));
         let kubeconfig = text(cluster.kubeconfig());
-        let args = ["sim", "nodes", "--nodes", "3", "--kubeconfig", kubeconfig];
+        let args =
+            ["sim", "nodes", "--nodes", "3", "--no-storage-class", "--kubeconfig", kubeconfig];
         nodes.push(start("sim nodes", &log, &args, None));
         let joined = kogge()
             .args(["join", name, "--cluster-kubeconfig", kubeconfig, "--kubeconfig"])

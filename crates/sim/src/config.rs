@@ -7,6 +7,7 @@ use kogge_client::Client;
 
 use crate::Faults;
 
+#[derive(Clone)]
 pub struct NodesConfig {
     pub client: Client,
     /// Created if they are missing. An existing group stays as it is.

@@ -18,6 +18,10 @@ pub(crate) fn claims() -> Resource {
     Resource::new("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims", true)
 }
 
+pub(crate) fn volumes() -> Resource {
+    Resource::new("", "v1", "PersistentVolume", "persistentvolumes", false)
+}
+
 pub(crate) fn storage_classes() -> Resource {
     Resource::new("storage.k8s.io", "v1", "StorageClass", "storageclasses", false)
 }
@@ -39,5 +43,7 @@ pub(crate) fn node_groups() -> Resource {
 pub(crate) const LEASE_NAMESPACE: &str = "kube-node-lease";
 /// Label of a node: the name of its node group.
 pub(crate) const GROUP_LABEL: &str = "kogge.dev/node-group";
+/// Label of a simulated node on a real cluster: `true`. Simulated volumes select it.
+pub(crate) const SIMULATED_LABEL: &str = "kogge.dev/simulated";
 /// Annotation of a node: `true` if its group may delete it to shrink.
 pub(crate) const DELETE_ANNOTATION: &str = "kogge.dev/delete";

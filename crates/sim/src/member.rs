@@ -3,14 +3,17 @@
 use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use kogge_apiserver::{ApiServer, Authorization, Config, User};
+use kogge_apiserver::{ApiServer, Authorization, Config, User, resource_metrics};
 use kogge_client::Client;
 use kogge_store::Store;
 use tokio::task::JoinSet;
 
 use crate::{
-    Faults, GroupSpec, NodesConfig, controllers, jobs::JobLabels, node_lifecycle, run_nodes,
-    scheduler, storage,
+    Faults, GroupSpec, NodesConfig, controllers,
+    jobs::JobLabels,
+    kubelet::Kubelet,
+    kubelet_api::{InProcess, KubeletApi},
+    node_lifecycle, nodes, scheduler, storage,
 };
 
 /// The version that `/version` reports.
@@ -42,6 +45,7 @@ pub struct SimMember {
     server: ApiServer,
     client: Client,
     faults: Faults,
+    _kubelet_api: Arc<KubeletApi>,
     _tasks: JoinSet<()>,
 }
 
@@ -49,7 +53,7 @@ impl SimMember {
     pub async fn start(options: SimOptions) -> Result<Self, StartError> {
         let SimOptions { name, store, groups, faults, start_delay, now, authorization } = options;
         let config = Config {
-            kinds: Vec::new(),
+            kinds: resource_metrics::rows(),
             admission: vec![Arc::new(JobLabels)],
             authorization,
             now,
@@ -65,18 +69,17 @@ impl SimMember {
         tasks.spawn(scheduler::run(client_of("system:kube-scheduler"), now));
         tasks.spawn(controllers::run(client_of("system:kube-controller-manager"), now));
         tasks.spawn(node_lifecycle::run(client_of("system:kube-controller-manager"), now));
-        tasks.spawn(run_nodes(NodesConfig {
-            client: client_of("system:nodes"),
-            groups,
-            faults: faults.clone(),
-            start_delay,
-            now,
-        }));
+        let client = client_of("system:nodes");
+        let config = NodesConfig { client, groups, faults: faults.clone(), start_delay, now };
+        let kubelet = Kubelet::new(&config);
+        let api = KubeletApi::new(config.clone(), &kubelet);
+        InProcess::connect(&server, &api);
+        tasks.spawn(nodes::run(config, kubelet, None));
         let client = client_of("system:admin");
         storage::prepare(&client)
             .await
             .map_err(|source| StartError::Storage { name: name.clone(), source })?;
-        Ok(Self { name, server, client, faults, _tasks: tasks })
+        Ok(Self { name, server, client, faults, _kubelet_api: api, _tasks: tasks })
     }
 
     pub fn name(&self) -> &str {

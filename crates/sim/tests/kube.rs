@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use common::{all_run, condition, is_ready, kind, now, spec};
 use kogge_client::{Client, DeleteOptions, object};
-use kogge_sim::{Faults, NodesConfig, default_group, run_nodes};
+use kogge_sim::{Faults, KubeletListener, NodesConfig, default_group, run_nodes};
 use kogge_testkit::{
     kube::{self, Cluster, Options},
     wait_until_async,
@@ -28,13 +28,14 @@ fn start_nodes(client: &Client) -> JoinHandle<()> {
     let mut group = default_group();
     "sim".clone_into(&mut group.name);
     group.initial = 2;
-    tokio::spawn(run_nodes(NodesConfig {
+    let config = NodesConfig {
         client: client.clone(),
         groups: vec![group],
         faults: Faults::default(),
         start_delay: Duration::ZERO,
         now,
-    }))
+    };
+    tokio::spawn(async { run_nodes(config, KubeletListener::bind(now()).await.unwrap()).await })
 }
 
 impl Real {
@@ -101,6 +102,11 @@ async fn pods_survive_a_restart_of_their_kubelets() {
     let lone = after.remove("lone").unwrap();
     assert_eq!(after, before, "the other pods have not changed");
     assert!(before.values().all(|it| it.1 != lone.1), "the address is unique: {lone:?}");
+
+    // The API server finds the new port of the kubelets.
+    let log = || async { real.client.raw("/api/v1/namespaces/default/pods/lone/log").await.ok() };
+    let log = wait_until_async(SOON, "the log of a pod", log).await;
+    assert!(log.starts_with("pod default/lone started on node sim-1"), "{log}");
 
     let work = json!({"parallelism": 2, "completions": 4, "template": {"spec": {
         "restartPolicy": "Never", "containers": [{"name": "c", "image": "job"}]}}});

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod common;
+mod kubectl_steps;
 
 use std::{
     fs,
@@ -17,7 +18,10 @@ use kogge_apiserver::{
     pki::Authority,
     serve::{Serving, TlsConfig, listen},
 };
-use kogge_sim::{Faults, NodesConfig, SimMember, default_group, run_nodes};
+use kogge_sim::{
+    Faults, KubeletListener, NodesConfig, SimMember, default_group, ensure_default_class,
+    register_metrics, run_nodes, unregister_metrics,
+};
 use kogge_testkit::{
     kube::{self, Cluster, Options},
     kubectl::{self, Version},
@@ -203,6 +207,18 @@ fn a_simulated_member_rolls_out_and_back() {
     }
 }
 
+#[test]
+fn simulated_kubelets_serve_streams_and_metrics() {
+    for version in Version::ALL {
+        let Some(binary) = kubectl::or_skip(version) else { continue };
+        let (runtime, dir) = (Runtime::new().unwrap(), tempfile::tempdir().unwrap());
+        let _served = runtime.block_on(serve(dir.path()));
+        let kubectl = Kubectl { binary, kubeconfig: dir.path().join("kubeconfig") };
+        kubectl_steps::streams(&kubectl);
+        kubectl_steps::all(&kubectl);
+    }
+}
+
 /// Checks that the expectations of this test are those of Kubernetes.
 #[test]
 fn a_real_control_plane_with_simulated_nodes_does_the_same() {
@@ -215,12 +231,34 @@ fn a_real_control_plane_with_simulated_nodes_does_the_same() {
     let client = runtime.block_on(kogge_client::from_kubeconfig(&text, None)).unwrap();
     let mut group = default_group();
     group.initial = 2;
-    runtime.spawn(run_nodes(NodesConfig {
-        client,
+    let config = NodesConfig {
+        client: client.clone(),
         groups: vec![group],
         faults: Faults::default(),
         start_delay: Duration::ZERO,
         now,
-    }));
-    all(&Kubectl { binary, kubeconfig });
+    };
+    let listener = runtime.block_on(KubeletListener::bind(now())).unwrap();
+    let port = listener.port();
+    runtime.spawn(run_nodes(config, listener));
+    assert!(runtime.block_on(ensure_default_class(&client)).unwrap());
+    assert!(runtime.block_on(register_metrics(&client, port)).unwrap());
+    for binary in Version::ALL.into_iter().filter_map(kubectl::or_skip) {
+        kubectl_steps::streams(&Kubectl { binary, kubeconfig: kubeconfig.clone() });
+    }
+    let kubectl = Kubectl { binary, kubeconfig };
+    kubectl_steps::all(&kubectl);
+
+    // The APIService of another metrics server stays.
+    let owner = |name: &str| {
+        let patch = json!({"spec": {"service": {"name": name}}});
+        kubectl.ok(&format!("patch apiservice/v1beta1.metrics.k8s.io --type=merge -p {patch}"));
+    };
+    owner("other");
+    assert!(!runtime.block_on(register_metrics(&client, port)).unwrap());
+    runtime.block_on(unregister_metrics(&client, port)).unwrap();
+    owner("kogge-sim-metrics");
+    runtime.block_on(unregister_metrics(&client, port)).unwrap();
+    assert!(!kubectl.ok("get apiservices,services -A -o name").contains("metrics"));
+    all(&kubectl);
 }

@@ -1,7 +1,7 @@
 //! HorizontalPodAutoscaler: keeps the replicas of its target within bounds.
 //!
-//! Simulated pods use no resources, so there are no metrics to scale by. The condition
-//! `ScalingActive` reports that they are missing.
+//! The metrics of simulated pods do not depend on their number, so it does not scale by them. The
+//! condition `ScalingActive` reports that.
 
 use jiff::Timestamp;
 use kogge_client::object;
@@ -86,8 +86,8 @@ fn got_scale() -> String {
 }
 
 fn no_metrics() -> String {
-    "the HPA was unable to compute the replica count: unable to get metrics: no metrics are \
-     served by a simulated cluster"
+    "the HPA was unable to compute the replica count: a simulated cluster does not scale by \
+     metrics"
         .to_owned()
 }
 

@@ -13,7 +13,7 @@ use super::{
     kind::{Key, Kind},
     pods::is_active,
 };
-use crate::storage::{DEFAULT, PROVISIONER};
+use crate::storage::{DEFAULT, PROVISIONER, claim_reference, new_volume};
 
 pub(super) fn claim(cache: &Cache, key: &Key) -> Vec<Effect> {
     let Some(claim) = cache.get(key).filter(|it| !object::is_deleting(it)) else {
@@ -39,7 +39,7 @@ pub(super) fn claim(cache: &Cache, key: &Key) -> Vec<Effect> {
         return Vec::new();
     }
     if let Some(volume) = fitting(cache, claim) {
-        let reference = json!({"spec": {"claimRef": reference(claim)}});
+        let reference = json!({"spec": {"claimRef": claim_reference(claim)}});
         let mut effects = vec![Effect::Patch {
             key: Key::of(Kind::PersistentVolume, volume),
             subresource: None,
@@ -122,30 +122,6 @@ fn fitting<'a>(cache: &'a Cache, claim: &Value) -> Option<&'a Value> {
             && requested <= size(it)
     });
     volumes.min_by_key(size)
-}
-
-fn reference(claim: &Value) -> Value {
-    json!({
-        "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-        "namespace": object::namespace(claim), "name": object::name(claim),
-        "uid": object::uid(claim),
-    })
-}
-
-fn new_volume(class: &Value, claim: &Value) -> Value {
-    let (name, spec) = (format!("pvc-{}", object::uid(claim)), &claim["spec"]);
-    json!({
-        "apiVersion": "v1", "kind": "PersistentVolume",
-        "metadata": {"name": name,
-            "annotations": {"pv.kubernetes.io/provisioned-by": PROVISIONER}},
-        "spec": {
-            "capacity": {"storage": spec["resources"]["requests"]["storage"]},
-            "accessModes": spec["accessModes"], "volumeMode": spec["volumeMode"],
-            "persistentVolumeReclaimPolicy": class["reclaimPolicy"],
-            "storageClassName": object::name(class), "claimRef": reference(claim),
-            "csi": {"driver": PROVISIONER, "volumeHandle": name},
-        },
-    })
 }
 
 fn bind(key: &Key, claim: &Value, volume: &Value) -> Vec<Effect> {

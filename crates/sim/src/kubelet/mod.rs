@@ -1,9 +1,10 @@
 //! Simulates the kubelets of all simulated nodes with one watch of pods.
 //!
 //! Reading order: `decide` (the next step of a pod), `status` (the status that it writes),
-//! `simulated_nodes` (the nodes in question), [`Kubelet::run`].
+//! `simulated_nodes` (the nodes in question), `recorder` (events), [`Kubelet::run`].
 
 mod decide;
+mod recorder;
 mod simulated_nodes;
 mod status;
 
@@ -22,8 +23,8 @@ use tokio::{
 };
 
 use self::decide::{Step, decide};
-pub(crate) use self::simulated_nodes::SimulatedNodes;
-use crate::{Faults, config::NodesConfig, kinds};
+pub(crate) use self::{recorder::Recorder, simulated_nodes::SimulatedNodes};
+use crate::{Faults, config::NodesConfig, container::Sandboxes, kinds};
 
 const RETRY: Duration = Duration::from_millis(500);
 /// Concurrent writes. To a real cluster each opens a connection, which then stays open.
@@ -34,6 +35,8 @@ const TERMINATED: i64 = 143;
 pub(crate) struct Kubelet {
     client: Client,
     nodes: SimulatedNodes,
+    sandboxes: Arc<Sandboxes>,
+    recorder: Recorder,
     faults: Faults,
     start_delay: Duration,
     now: fn() -> Timestamp,
@@ -58,6 +61,8 @@ impl Kubelet {
         Self {
             client: config.client.clone(),
             nodes: SimulatedNodes::default(),
+            sandboxes: Arc::default(),
+            recorder: Recorder::start(config.client.clone(), config.now),
             faults: config.faults.clone(),
             start_delay: config.start_delay,
             now: config.now,
@@ -70,6 +75,14 @@ impl Kubelet {
 
     pub fn nodes(&self) -> SimulatedNodes {
         self.nodes.clone()
+    }
+
+    pub fn sandboxes(&self) -> Arc<Sandboxes> {
+        self.sandboxes.clone()
+    }
+
+    pub fn recorder(&self) -> Recorder {
+        self.recorder.clone()
     }
 
     pub async fn run(mut self) {
@@ -95,6 +108,7 @@ impl Kubelet {
     }
 
     fn handle(&mut self, event: WatchEvent) {
+        self.sandboxes.handle(&event);
         match event {
             WatchEvent::Reset { items, .. } => {
                 // All addresses in use must be recorded before the first new one is assigned.
@@ -147,17 +161,11 @@ impl Kubelet {
             step.task.abort();
             self.running.remove(object::uid(&pod));
         }
-        if self.has_kubelet(&pod)
+        if self.nodes.is_running(object::text(&pod, "/spec/nodeName"), &self.faults)
             && let Some(step) = decide(&pod, self.start_delay)
         {
             self.start(step, pod);
         }
-    }
-
-    /// Whether the pod is bound to a simulated node whose kubelet runs.
-    fn has_kubelet(&self, pod: &Value) -> bool {
-        let node = object::text(pod, "/spec/nodeName");
-        self.nodes.address(node).is_some() && !self.faults.state().dead.contains(node)
     }
 
     fn start(&mut self, step: Step, pod: Value) {
@@ -166,6 +174,7 @@ impl Kubelet {
         let address = self.address_for(&pod, &host);
         let runner = StepRunner {
             client: self.client.clone(),
+            recorder: self.recorder(),
             now: self.now,
             permits: self.permits.clone(),
             host,
@@ -200,6 +209,7 @@ impl Kubelet {
 /// Carries out one step of one pod.
 struct StepRunner {
     client: Client,
+    recorder: Recorder,
     now: fn() -> Timestamp,
     permits: Arc<Semaphore>,
     host: String,
@@ -233,6 +243,11 @@ impl StepRunner {
         let patch = json!({"metadata": {"uid": object::uid(pod)}, "status": status});
         let (namespace, name) = (object::namespace(pod), object::name(pod));
         self.client.merge(&kinds::pods(), namespace, name, Some("status"), &patch).await?;
+        match step {
+            Step::Start(_) => self.recorder.containers(pod, "Started", "Started"),
+            Step::Stop => self.record_stop(pod),
+            _ => {}
+        }
         Ok(())
     }
 
@@ -243,6 +258,17 @@ impl StepRunner {
             ..DeleteOptions::default()
         };
         let (namespace, name) = (object::namespace(pod), object::name(pod));
-        self.client.delete(&kinds::pods(), namespace, name, &options).await
+        self.client.delete(&kinds::pods(), namespace, name, &options).await?;
+        // A grace period of 0 marks a pod that is already being removed.
+        if pod["metadata"]["deletionGracePeriodSeconds"] != 0 {
+            self.record_stop(pod);
+        }
+        Ok(())
+    }
+
+    fn record_stop(&self, pod: &Value) {
+        if pod["status"]["phase"] == "Running" {
+            self.recorder.containers(pod, "Killing", "Stopping");
+        }
     }
 }

@@ -4,6 +4,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::sync::watch;
 
+use crate::Faults;
+
 /// The address of each simulated node, by name. Clones share the same nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SimulatedNodes(Arc<watch::Sender<BTreeMap<String, String>>>);
@@ -29,6 +31,11 @@ impl SimulatedNodes {
 
     pub fn address(&self, name: &str) -> Option<String> {
         self.0.borrow().get(name).cloned()
+    }
+
+    /// Whether the node is simulated and its kubelet runs.
+    pub fn is_running(&self, name: &str, faults: &Faults) -> bool {
+        self.0.borrow().contains_key(name) && !faults.state().dead.contains(name)
     }
 
     pub fn watch(&self) -> watch::Receiver<BTreeMap<String, String>> {

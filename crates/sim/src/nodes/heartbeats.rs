@@ -29,6 +29,7 @@ struct NextHeartbeat {
 pub(super) struct Due {
     pub node: String,
     pub with_status: bool,
+    pub is_first: bool,
 }
 
 impl Heartbeats {
@@ -60,6 +61,7 @@ impl Heartbeats {
             due.push(Due {
                 node: node.clone(),
                 with_status: next.count.is_multiple_of(STATUS_INTERVAL),
+                is_first: next.count == 1,
             });
         }
         due

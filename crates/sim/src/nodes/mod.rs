@@ -29,6 +29,8 @@ use crate::{
     config::{GroupSpec, NodesConfig},
     kinds,
     kubelet::Kubelet,
+    kubelet_api::{KubeletApi, KubeletListener},
+    provisioner,
 };
 
 /// `spec.provider` of simulated groups.
@@ -38,8 +40,19 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Timeout while nothing is due.
 const IDLE: Duration = Duration::from_hours(24);
 
-/// Keeps the nodes of all simulated groups and simulates the pods on them. Does not return.
-pub async fn run_nodes(config: NodesConfig) {
+/// Adds simulated nodes to a real cluster, with the API of their kubelets and with volumes. Does
+/// not return.
+pub async fn run_nodes(config: NodesConfig, listener: KubeletListener) {
+    let kubelet = Kubelet::new(&config);
+    let api = KubeletApi::new(config.clone(), &kubelet);
+    let volumes = Box::pin(provisioner::run(config.client.clone()));
+    let nodes = Box::pin(run(config, kubelet, Some(listener.port())));
+    tokio::join!(nodes, listener.serve(api), volumes);
+}
+
+/// Keeps the nodes of all simulated groups and simulates the pods on them. `port` is that of a
+/// [`KubeletListener`]. Does not return.
+pub(crate) async fn run(config: NodesConfig, kubelet: Kubelet, port: Option<u16>) {
     let mut logged = String::new();
     while let Err(error) = prepare(&config.client, &config.groups).await {
         let error = error.chain();
@@ -49,9 +62,7 @@ pub async fn run_nodes(config: NodesConfig) {
         logged = error;
         tokio::time::sleep(RETRY).await;
     }
-    let kubelet = Kubelet::new(&config);
-    let simulated = kubelet.nodes();
-    let state = State::new(config, simulated);
+    let state = State::new(config, &kubelet, port);
     tokio::join!(run_groups(state), kubelet.run());
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{
     config::GroupSpec,
-    kinds::{GROUP_LABEL, LEASE_NAMESPACE},
+    kinds::{GROUP_LABEL, LEASE_NAMESPACE, SIMULATED_LABEL},
     time::{micros, seconds},
 };
 
@@ -103,6 +103,16 @@ pub(super) fn node_status(name: &str, address: &str, group: &Value, now: Timesta
             "machineID": name, "systemUUID": name, "bootID": name,
         },
     })
+}
+
+/// Adds the fields that lead a real API server to the kubelets at `port` to a patch of a node.
+pub(super) fn add_endpoint(patch: &mut Value, address: &str, port: u16) {
+    patch["metadata"]["labels"][SIMULATED_LABEL] = "true".into();
+    patch["status"]["daemonEndpoints"] = json!({"kubeletEndpoint": {"Port": port}});
+    // An API server prefers the host name. The InternalIP cannot be on loopback, since pods on the
+    // host's network bring it into EndpointSlices.
+    patch["status"]["addresses"] = json!([{"type": "InternalIP", "address": address},
+        {"type": "Hostname", "address": "127.0.0.1"}]);
 }
 
 /// Returns the conditions of a healthy node: reported at `now`, unchanged since `since`.

@@ -18,7 +18,7 @@ use super::{
 use crate::{
     config::NodesConfig,
     kinds::{self, DELETE_ANNOTATION, GROUP_LABEL, LEASE_NAMESPACE},
-    kubelet::SimulatedNodes,
+    kubelet::{Kubelet, Recorder, SimulatedNodes},
     time::micros,
 };
 
@@ -30,17 +30,22 @@ pub(super) struct State {
     pub groups: Objects,
     pub nodes: Objects,
     simulated: SimulatedNodes,
+    recorder: Recorder,
+    /// The port of the kubelets, if they listen.
+    port: Option<u16>,
     short_since: BTreeMap<String, Timestamp>,
     logged: LoggedErrors,
 }
 
 impl State {
-    pub fn new(config: NodesConfig, simulated: SimulatedNodes) -> Self {
+    pub fn new(config: NodesConfig, kubelet: &Kubelet, port: Option<u16>) -> Self {
         Self {
             config,
             groups: None,
             nodes: None,
-            simulated,
+            simulated: kubelet.nodes(),
+            recorder: kubelet.recorder(),
+            port,
             short_since: BTreeMap::new(),
             logged: LoggedErrors::default(),
         }
@@ -166,6 +171,7 @@ impl State {
         let lease = objects::lease(name, object::uid(&node), (self.config.now)());
         ignore_conflict(client.create(&kinds::leases(), &lease).await)?;
         let node = self.report_node(name, address, group).await?;
+        self.recorder.node_ready(&node);
         tracing::info!(node = name, "created a node");
         Ok(node)
     }
@@ -188,7 +194,20 @@ impl State {
 
     async fn report_node(&self, name: &str, address: &str, group: &Value) -> Result<Value, Error> {
         let status = objects::node_status(name, address, group, (self.config.now)());
-        let patch = json!({"status": status});
+        self.report_status(name, address, status).await
+    }
+
+    async fn report_status(
+        &self,
+        name: &str,
+        address: &str,
+        status: Value,
+    ) -> Result<Value, Error> {
+        let mut patch = json!({"status": status});
+        // A node without an address must stay so until `complete` finds it.
+        if let Some(port) = self.port.filter(|_| !address.is_empty()) {
+            objects::add_endpoint(&mut patch, address, port);
+        }
         self.config.client.merge(&kinds::nodes(), "", name, Some("status"), &patch).await
     }
 
@@ -229,19 +248,21 @@ impl State {
 
     /// Renews the leases of these nodes, and reports the status of some.
     pub async fn send_heartbeats(&self, due: Vec<Due>) {
-        let find = |it: &Due| Some((self.nodes.as_ref()?.get(&it.node)?, it.with_status));
-        let requests = due
-            .iter()
-            .filter_map(find)
-            .map(|(node, with_status)| self.send_heartbeat(node, with_status).boxed());
+        let requests = due.iter().filter_map(|it| {
+            Some(self.send_heartbeat(self.nodes.as_ref()?.get(&it.node)?, it).boxed())
+        });
         let requests: Vec<_> = requests.collect();
         stream::iter(requests).buffer_unordered(CONCURRENCY).collect::<()>().await;
     }
 
-    async fn send_heartbeat(&self, node: &Value, with_status: bool) {
+    async fn send_heartbeat(&self, node: &Value, due: &Due) {
         self.renew_lease(node).await;
+        // A node of an earlier run has that run's port. Only the first heartbeat checks this, so
+        // that two simulators on one cluster do not overwrite each other all the time.
+        let reported = &node["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"];
+        let has_old_port = due.is_first && self.port.is_some_and(|it| *reported != it);
         // A node that was marked as not ready reports at once that it is back.
-        if with_status || !is_ready(node) {
+        if due.with_status || has_old_port || !is_ready(node) {
             self.report_conditions(node).await;
         }
     }
@@ -267,11 +288,13 @@ impl State {
         let now = (self.config.now)();
         let since = node["metadata"]["creationTimestamp"].as_str().and_then(|it| it.parse().ok());
         let since = since.filter(|_| is_ready(node)).unwrap_or(now);
-        let patch = json!({"status": {"conditions": objects::conditions(now, since)}});
-        let (nodes, name) = (kinds::nodes(), object::name(node));
-        if let Err(error) = self.config.client.merge(&nodes, "", name, Some("status"), &patch).await
-        {
-            tracing::debug!(error = %error.chain(), "could not report a node's status");
+        let status = json!({"conditions": objects::conditions(now, since)});
+        match self.report_status(object::name(node), address(node), status).await {
+            Ok(_) if is_ready(node) => {}
+            Ok(_) => self.recorder.node_ready(node),
+            Err(error) => {
+                tracing::debug!(error = %error.chain(), "could not report a node's status");
+            }
         }
     }
 

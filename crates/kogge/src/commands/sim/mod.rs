@@ -5,12 +5,19 @@ mod gossip;
 use std::{io::Write, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, bail};
-use kogge_client::object;
+use kogge_client::{Client, object};
 use kogge_model::{ParseQuantityError, Quantity};
-use kogge_sim::{PROVIDER, PreparedGroup};
+use kogge_sim::{KubeletListener, NodesConfig, PROVIDER, PreparedGroup};
 use serde_json::Value;
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    time::timeout,
+};
 
 use crate::{clock, kubeconfig, stop::Stop};
+
+/// Time to unregister the metrics after Ctrl-C.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Simulate nodes on a real cluster, or the gossip of a large fleet
 #[derive(Debug, clap::Args)]
@@ -56,6 +63,15 @@ struct Nodes {
     /// Milliseconds from scheduling a pod until it runs
     #[arg(long, default_value_t = 0, value_name = "MS")]
     start_delay: u64,
+    /// Serve metrics for `kubectl top` if the cluster has none
+    ///
+    /// This registers an APIService until the command stops. The cluster's API server must run on
+    /// this machine.
+    #[arg(long)]
+    metrics: bool,
+    /// Do not create a default StorageClass on a cluster that has none
+    #[arg(long)]
+    no_storage_class: bool,
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -85,18 +101,58 @@ async fn nodes(args: &Nodes, out: &mut dyn Write) -> anyhow::Result<()> {
         refuse_foreign(&it.group)?;
         writeln!(out, "{}. After Ctrl-C, the nodes become NotReady", summary(&it))?;
     }
+    if !args.no_storage_class {
+        match kogge_sim::ensure_default_class(&client).await {
+            Ok(true) => writeln!(out, "created the default StorageClass standard")?,
+            Ok(false) => {}
+            Err(error) => tracing::warn!(error = error.chain(), "could not add a StorageClass"),
+        }
+    }
     out.flush()?;
-    let config = kogge_sim::NodesConfig {
+    let config = NodesConfig {
         client,
         groups,
         faults: kogge_sim::Faults::default(),
         start_delay: Duration::from_millis(args.start_delay),
         now: clock::now,
     };
-    tokio::select! {
+    simulate(args, config, &mut stop, out).await
+}
+
+/// Runs the nodes until the command is stopped.
+async fn simulate(
+    args: &Nodes,
+    config: NodesConfig,
+    stop: &mut Stop,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    let listener = KubeletListener::bind(clock::now()).await?;
+    let (client, port) = (config.client.clone(), listener.port());
+    // A closed terminal must not leave the APIService behind.
+    let mut hangup = args.metrics.then(|| signal(SignalKind::hangup())).transpose()?;
+    let result = tokio::select! {
         () = stop.requested() => Ok(()),
-        () = kogge_sim::run_nodes(config) => Ok(()),
+        Some(()) = async { hangup.as_mut()?.recv().await } => Ok(()),
+        () = kogge_sim::run_nodes(config, listener) => Ok(()),
+        Err(error) = register_metrics(&client, port, out), if args.metrics => Err(error),
+    };
+    if !args.metrics {
+        return result;
     }
+    let failed = "could not unregister the metrics; run \
+        `kubectl delete apiservice v1beta1.metrics.k8s.io`";
+    let removed = timeout(CLEANUP_TIMEOUT, kogge_sim::unregister_metrics(&client, port)).await;
+    result.and(removed.context(failed).and_then(|it| it.context(failed)))
+}
+
+async fn register_metrics(client: &Client, port: u16, out: &mut dyn Write) -> anyhow::Result<()> {
+    let registered = kogge_sim::register_metrics(client, port).await;
+    if registered.context("could not serve metrics; the API server must run on this machine")? {
+        writeln!(out, "serving metrics for kubectl top")?;
+    } else {
+        writeln!(out, "the cluster already has a metrics API and keeps it")?;
+    }
+    Ok(out.flush()?)
 }
 
 /// Parses a quantity of Kubernetes that is more than 0.

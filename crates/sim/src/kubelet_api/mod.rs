@@ -1,0 +1,174 @@
+//! The API of simulated kubelets: logs, exec, attach and port forwarding.
+//!
+//! A real API server calls it over TLS (`listener`). The API server of a simulated cluster calls it
+//! in this process (`delegate`). `options` reads the parameters of both.
+
+mod delegate;
+mod listener;
+mod options;
+
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use http::{HeaderValue, Method, Response, header, request::Parts};
+use kogge_apiserver::{Body, serve::Draining, status::Failure};
+use kogge_client::object;
+use serde_json::Value;
+
+pub(crate) use self::delegate::InProcess;
+pub use self::listener::{KubeletListener, ListenError};
+use crate::{
+    config::NodesConfig,
+    container::{Log, LogOptions, Sandbox, Sandboxes},
+    kinds,
+    kubelet::{Kubelet, SimulatedNodes},
+    metrics::Metrics,
+    query::Query,
+    streams::{
+        port_forward,
+        remote_command::{self, Program},
+    },
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Action {
+    Log,
+    Exec,
+    Attach,
+    PortForward,
+}
+
+/// The subject of a request. `container` is empty if the request names none.
+struct Target<'a> {
+    namespace: &'a str,
+    pod: &'a str,
+    container: &'a str,
+}
+
+/// The API of all simulated nodes of a cluster.
+pub(crate) struct KubeletApi {
+    config: NodesConfig,
+    nodes: SimulatedNodes,
+    sandboxes: Arc<Sandboxes>,
+}
+
+impl KubeletApi {
+    pub fn new(config: NodesConfig, kubelet: &Kubelet) -> Arc<Self> {
+        Arc::new(Self { config, nodes: kubelet.nodes(), sandboxes: kubelet.sandboxes() })
+    }
+
+    fn metrics(&self) -> Metrics<'_> {
+        Metrics { config: &self.config, nodes: &self.nodes }
+    }
+
+    async fn answer(
+        &self,
+        action: Action,
+        target: &Target<'_>,
+        request: &Parts,
+    ) -> Result<Response<Body>, Failure> {
+        if request.method != Method::GET
+            && (request.method != Method::POST || action == Action::Log)
+        {
+            return Err(Failure::method_not_allowed());
+        }
+        let pod = self.pod(target).await?;
+        let node = object::text(&pod, "/spec/nodeName");
+        match (node, action) {
+            // As in Kubernetes, so that a pending pod does not fail `kubectl logs --selector`.
+            ("", Action::Log) => return Ok(Response::new(Body::empty())),
+            ("", _) => return Err(not_running(&pod)),
+            _ if !self.nodes.is_running(node, &self.config.faults) => {
+                let message = format!("the kubelet of node {node} does not respond");
+                return Err(Failure::new(503, "ServiceUnavailable", message));
+            }
+            _ => {}
+        }
+        if action == Action::Log {
+            return self.log(&pod, target, request).await;
+        }
+        let sandbox = self.sandbox(&pod, target).await?.ok_or_else(|| not_running(&pod))?;
+        if action == Action::PortForward {
+            return port_forward::serve(request, &pod, sandbox);
+        }
+        let status = options::container_status(&pod, target.container)?;
+        if !status["state"]["running"].is_object() {
+            return Err(Failure::bad_request(format!("container {} has ended", status["name"])));
+        }
+        let query = Query::of(&request.uri);
+        let streams = options::streams(&query)?;
+        let program = match action {
+            Action::Attach if streams.stdin => Program::Command(vec!["sh".to_owned()]),
+            Action::Attach => self.new_lines(&pod, status, sandbox.clone())?,
+            _ if query.text("command").is_empty() => Err(query.invalid("command", "a program"))?,
+            _ => Program::Command(query.all("command")),
+        };
+        remote_command::serve(request, streams, program, sandbox)
+    }
+
+    async fn pod(&self, target: &Target<'_>) -> Result<Value, Failure> {
+        match self.config.client.get(&kinds::pods(), target.namespace, target.pod).await {
+            Err(error) if error.is_not_found() => Err(Failure::not_found("", "pods", target.pod)),
+            found => found.map_err(|error| Failure::internal(error.chain())),
+        }
+    }
+
+    /// Returns `None` if the pod does not run.
+    async fn sandbox(&self, pod: &Value, target: &Target<'_>) -> Result<Option<Sandbox>, Failure> {
+        let sandbox = self.sandboxes.open(pod);
+        // The kubelet's watch may have reported the pod's end just before the sandbox was opened.
+        match self.pod(target).await {
+            Ok(it)
+                if object::uid(&it) == object::uid(pod) && it["status"]["phase"] == "Running" =>
+            {
+                Ok(sandbox)
+            }
+            Err(failure) if failure.code != 404 => Err(failure),
+            _ => {
+                self.sandboxes.close(pod);
+                Ok(None)
+            }
+        }
+    }
+
+    async fn log(
+        &self,
+        pod: &Value,
+        target: &Target<'_>,
+        request: &Parts,
+    ) -> Result<Response<Body>, Failure> {
+        let (query, now) = (Query::of(&request.uri), self.config.now);
+        let options = options::log(&query, now())?;
+        let status = options::container_status(pod, target.container)?;
+        if query.flag("previous")? {
+            return Err(Failure::bad_request(format!(
+                "container {} in pod {} has no previous log: simulated containers never restart",
+                object::text(status, "/name"),
+                target.pod
+            )));
+        }
+        let log = Log::open(pod, status, options, now()).map_err(Failure::bad_request)?;
+        let follow = if query.flag("follow")? { self.sandbox(pod, target).await? } else { None };
+        // A followed log must not delay the shutdown of its API server.
+        let draining = request.extensions.get::<Draining>().filter(|_| follow.is_some()).cloned();
+        let lines = log.stream(follow, now);
+        let mut response = Response::new(match draining {
+            Some(mut it) => Body::stream(lines.take_until(async move { it.begun().await })),
+            None => Body::stream(lines),
+        });
+        response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+        Ok(response)
+    }
+
+    /// Returns a program that prints the container's log from now on.
+    fn new_lines(&self, pod: &Value, status: &Value, sandbox: Sandbox) -> Result<Program, Failure> {
+        let options = LogOptions { tail_lines: Some(0), ..LogOptions::default() };
+        let now = self.config.now;
+        let log = Log::open(pod, status, options, now()).map_err(Failure::bad_request)?;
+        Ok(Program::Output(log.stream(Some(sandbox), now).boxed()))
+    }
+}
+
+fn not_running(pod: &Value) -> Failure {
+    Failure::bad_request(format!("pod {} is not running", object::name(pod)))
+}

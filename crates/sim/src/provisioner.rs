@@ -1,0 +1,86 @@
+//! Creates and deletes simulated volumes on a real control plane, as an external provisioner.
+//!
+//! Kubernetes' own controllers select the claims and bind them. Only simulated nodes can mount
+//! these volumes.
+
+use std::time::Duration;
+
+use futures::{StreamExt as _, stream};
+use kogge_client::{
+    Client, DeleteOptions, Error, object,
+    watch::{Scope, WatchEvent, watch},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    kinds::{self, SIMULATED_LABEL},
+    storage::{self, PROVISIONED_BY, PROVISIONER},
+};
+
+/// Annotation of a claim: the provisioner that Kubernetes waits for.
+const REQUESTED: &str = "volume.kubernetes.io/storage-provisioner";
+const RETRY: Duration = Duration::from_secs(2);
+
+/// Runs until the future is dropped. After an error it lists claims and volumes again.
+pub(crate) async fn run(client: Client) {
+    let mut logged = String::new();
+    loop {
+        if let Some(error) = until_error(&client).await.map(|it| it.chain())
+            && error != logged
+        {
+            tracing::warn!(error, "could not provision a volume");
+            logged = error;
+        }
+        tokio::time::sleep(RETRY).await;
+    }
+}
+
+async fn until_error(client: &Client) -> Option<Error> {
+    let watch = |kind| watch(client.clone(), kind, Scope::default()).boxed();
+    let mut events = stream::select(watch(kinds::claims()), watch(kinds::volumes()));
+    let (mut failure, mut lists) = (None, 0);
+    // Both lists are handled in full, so that one bad object does not block the others.
+    while failure.is_none() || lists < 2 {
+        let objects = match events.next().await? {
+            WatchEvent::Reset { items, .. } => {
+                lists += 1;
+                items
+            }
+            WatchEvent::Applied(object) => vec![object],
+            WatchEvent::Deleted(_) | WatchEvent::Broken(_) => continue,
+        };
+        for object in objects.iter().filter(|it| !object::is_deleting(it)) {
+            failure =
+                reconcile(client, object).await.err().filter(|it| !it.is_conflict()).or(failure);
+        }
+    }
+    failure
+}
+
+async fn reconcile(client: &Client, it: &Value) -> Result<(), Error> {
+    if is_waiting_claim(it) {
+        let class = object::text(it, "/spec/storageClassName");
+        let class = client.get(&kinds::storage_classes(), "", class).await?;
+        let mut volume = storage::new_volume(&class, it);
+        let simulated =
+            json!({"matchExpressions": [{"key": SIMULATED_LABEL, "operator": "Exists"}]});
+        volume["spec"]["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [simulated]}});
+        client.create(&kinds::volumes(), &volume).await?;
+    } else if is_released_volume(it) {
+        let uid = Some(object::uid(it).to_owned());
+        let options = DeleteOptions { uid, ..DeleteOptions::default() };
+        client.delete(&kinds::volumes(), "", object::name(it), &options).await?;
+    }
+    Ok(())
+}
+
+fn is_waiting_claim(it: &Value) -> bool {
+    object::annotation(it, REQUESTED) == Some(PROVISIONER)
+        && object::text(it, "/spec/volumeName").is_empty()
+}
+
+fn is_released_volume(it: &Value) -> bool {
+    object::annotation(it, PROVISIONED_BY) == Some(PROVISIONER)
+        && it["status"]["phase"] == "Released"
+        && it["spec"]["persistentVolumeReclaimPolicy"] == "Delete"
+}

@@ -1,0 +1,93 @@
+//! Negotiates a protocol, and upgrades an HTTP/1.1 connection to SPDY or WebSocket.
+
+use std::io;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use http::{HeaderMap, Response, StatusCode, header, request::Parts};
+use hyper::upgrade::{OnUpgrade, Upgraded};
+use hyper_util::rt::TokioIo;
+use kogge_apiserver::{Body, status::Failure};
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use tokio_tungstenite::{
+    WebSocketStream,
+    tungstenite::protocol::{Role, WebSocketConfig},
+};
+
+/// RFC 6455, section 1.3.
+const WEBSOCKET_GUID: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+const MESSAGE_BYTES: usize = 4 << 20;
+
+pub(super) type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+
+pub(super) enum Connection {
+    Spdy(TokioIo<Upgraded>),
+    WebSocket(Box<WebSocket>),
+}
+
+/// The protocols of an endpoint, the preferred one first.
+pub(super) struct Protocols {
+    pub spdy: &'static [&'static str],
+    pub websocket: &'static [&'static str],
+}
+
+/// Returns the response that accepts an upgrade, and runs `session` in a task after it.
+pub(super) fn accept<F: Future<Output = io::Result<()>> + Send>(
+    request: &Parts,
+    protocols: &Protocols,
+    session: impl FnOnce(Connection) -> F + Send + 'static,
+) -> Result<Response<Body>, Failure> {
+    let is_websocket = contains(&request.headers, "upgrade", "websocket");
+    let upgrade = request.extensions.get::<OnUpgrade>().cloned();
+    let upgrade = upgrade
+        .filter(|_| is_websocket || contains(&request.headers, "upgrade", "SPDY/3.1"))
+        .ok_or_else(|| Failure::bad_request("the header Upgrade must be websocket or SPDY/3.1"))?;
+    let response = response(&request.headers, protocols, is_websocket)?;
+    tokio::spawn(async move {
+        let Ok(socket) = upgrade.await.map(TokioIo::new) else { return };
+        let connection = if is_websocket {
+            let limit = Some(MESSAGE_BYTES);
+            let config = WebSocketConfig::default().max_message_size(limit).max_frame_size(limit);
+            let socket = WebSocket::from_raw_socket(socket, Role::Server, Some(config)).await;
+            Connection::WebSocket(Box::new(socket))
+        } else {
+            Connection::Spdy(socket)
+        };
+        if let Err(error) = session(connection).await {
+            tracing::debug!(%error, "a stream to a pod ended");
+        }
+    });
+    Ok(response)
+}
+
+fn response(
+    headers: &HeaderMap,
+    protocols: &Protocols,
+    is_websocket: bool,
+) -> Result<Response<Body>, Failure> {
+    let (transport, name, supported) = if is_websocket {
+        ("websocket", "Sec-WebSocket-Protocol", protocols.websocket)
+    } else {
+        ("SPDY/3.1", "X-Stream-Protocol-Version", protocols.spdy)
+    };
+    let protocol = supported.iter().find(|it| contains(headers, name, it)).ok_or_else(|| {
+        Failure::bad_request(format!("the header {name} must offer {}", supported.join(" or ")))
+    })?;
+    let mut response = Response::builder()
+        .status(StatusCode::SWITCHING_PROTOCOLS)
+        .header(header::CONNECTION, "Upgrade")
+        .header(header::UPGRADE, transport)
+        .header(name, *protocol);
+    if is_websocket {
+        let missing = || Failure::bad_request("the header Sec-WebSocket-Key is missing");
+        let key = headers.get(header::SEC_WEBSOCKET_KEY).ok_or_else(missing)?;
+        let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, &[key.as_bytes(), WEBSOCKET_GUID].concat());
+        response = response.header(header::SEC_WEBSOCKET_ACCEPT, STANDARD.encode(hash));
+    }
+    Ok(response.body(Body::empty()).expect("constants and base64 are valid in headers"))
+}
+
+/// Whether a header with a list of values has this one.
+fn contains(headers: &HeaderMap, name: &str, value: &str) -> bool {
+    let lines = headers.get_all(name).iter().filter_map(|it| it.to_str().ok());
+    lines.flat_map(|it| it.split(',')).any(|it| it.trim().eq_ignore_ascii_case(value))
+}

@@ -1,13 +1,21 @@
 //! Authentication by client certificate or bearer token. Callers without either are anonymous.
+//!
+//! Reading order: `chain` (the order of the methods), `jwt`, `accounts` (tokens of
+//! ServiceAccounts), `oidc` (ID tokens).
+
+pub(crate) mod accounts;
+mod chain;
+mod jwt;
+pub mod oidc;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use http::{HeaderMap, header};
+use jiff::Timestamp;
 use x509_parser::{der_parser::Oid, oid_registry, prelude::FromDer};
 
+pub(crate) use self::chain::Authenticators;
 use crate::{
     pki,
-    status::Failure,
     user::{CERTIFICATE_URIS, User},
 };
 
@@ -38,29 +46,15 @@ pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
     a.len() == b.len() && a.iter().zip(b).fold(0, |all, (a, b)| all | (a ^ b)) == 0
 }
 
-/// The caller of a request. `peer` is the user of the connection's client certificate.
-///
-/// Fails with 401 for an unknown token. Without credentials, the caller is `system:anonymous`.
-pub(crate) fn authenticate(
-    headers: &HeaderMap,
-    peer: Option<&Arc<User>>,
-    tokens: &[Arc<dyn TokenAuthenticator>],
-) -> Result<Arc<User>, Failure> {
-    if let Some(user) = peer {
-        return Ok(user.clone());
-    }
-    let given = headers.get(header::AUTHORIZATION).and_then(|it| it.to_str().ok());
-    let Some(given) = given else { return Ok(Arc::new(User::anonymous())) };
-    let token = given.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-    token
-        .and_then(|(_, token)| tokens.iter().find_map(|it| it.user(token.trim())))
-        .map(Arc::new)
-        .ok_or_else(|| Failure::new(401, "Unauthorized", "Unauthorized"))
+/// The holder of a client certificate.
+pub(crate) struct CertifiedUser {
+    pub user: Arc<User>,
+    pub expires: Timestamp,
 }
 
 /// The user of a client certificate. The common name is its name, each organization a group, and
 /// [`pki::USER_UID`] its uid. URIs among the alternative names become `extra`.
-pub(crate) fn user_of_certificate(der: &[u8]) -> Option<User> {
+pub(crate) fn user_of_certificate(der: &[u8]) -> Option<CertifiedUser> {
     let (_, certificate) = x509_parser::certificate::X509Certificate::from_der(der).ok()?;
     let subject = certificate.subject();
     let name = subject.iter_common_name().next()?.as_str().ok()?.to_owned();
@@ -71,35 +65,12 @@ pub(crate) fn user_of_certificate(der: &[u8]) -> Option<User> {
     let uid = subject.iter_by_oid(&uid_type).find_map(|it| it.as_str().ok());
     let uris = pki::uris(&certificate);
     let extra = (!uris.is_empty()).then(|| (CERTIFICATE_URIS.to_owned(), uris));
-    Some(User {
+    let user = Arc::new(User {
         uid: uid.unwrap_or_default().to_owned(),
         extra: extra.into_iter().collect(),
         ..User::new(name, groups)
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[track_caller]
-    fn check(authorization: Option<&str>, expected: Result<&str, u16>) {
-        let mut headers = HeaderMap::new();
-        if let Some(value) = authorization {
-            headers.insert(header::AUTHORIZATION, value.parse().unwrap());
-        }
-        let known = StaticTokens([("t0ken".to_owned(), User::new("ada", []))].into());
-        let found = authenticate(&headers, None, &[Arc::new(known)]);
-        let found = found.map(|it| it.name.clone()).map_err(|it| it.code);
-        assert_eq!(found, expected.map(str::to_owned));
-    }
-
-    #[test]
-    fn known_token_authenticates_its_user() {
-        check(Some("Bearer t0ken"), Ok("ada"));
-        check(Some("bearer t0ken"), Ok("ada"));
-        check(Some("Bearer other"), Err(401));
-        check(Some("Basic t0ken"), Err(401));
-        check(None, Ok("system:anonymous"));
-    }
+    });
+    // The end of the year 9999 stands for no expiry, and is beyond the range of a Timestamp.
+    let expires = Timestamp::from_second(certificate.validity().not_after.timestamp());
+    Some(CertifiedUser { user, expires: expires.unwrap_or(Timestamp::MAX) })
 }

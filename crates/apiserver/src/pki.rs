@@ -1,6 +1,7 @@
 //! The certificate authority of a server. It is kept on disk.
 
 mod request;
+mod users;
 
 use std::{
     fs, io,
@@ -19,6 +20,7 @@ pub use self::request::{
     CertificateInfo, CertificateSubject, KeyAndRequest, certificate_info, request, spki_sha256,
 };
 pub(crate) use self::request::{USER_UID, uris};
+pub use self::users::{KeyUsage, UserRequest};
 
 const CERTIFICATE: &str = "ca.crt";
 const KEY: &str = "ca.key";
@@ -105,6 +107,12 @@ impl Authority {
         let tag = URL_SAFE_NO_PAD.decode(tag).ok()?;
         let written = format!("{purpose}:{text}");
         hmac::verify(&self.sealing_key(), written.as_bytes(), &tag).ok().map(|()| text)
+    }
+
+    /// The key of ServiceAccounts' tokens. Its label has no colon, so no seal can reveal it.
+    pub(crate) fn token_key(&self) -> hmac::Key {
+        let derived = hmac::sign(&self.sealing_key(), b"service account tokens");
+        hmac::Key::new(hmac::HMAC_SHA256, derived.as_ref())
     }
 
     fn sealing_key(&self) -> hmac::Key {
@@ -201,7 +209,7 @@ mod tests {
         let identity = authority.client("ada", "x", now()).unwrap();
         let (_, pem) =
             x509_parser::pem::parse_x509_pem(identity.certificate_pem.as_bytes()).unwrap();
-        let user = crate::authn::user_of_certificate(&pem.contents).unwrap();
-        assert_eq!(user, crate::User::new("ada", ["x".to_owned()]));
+        let user = crate::authn::user_of_certificate(&pem.contents).unwrap().user;
+        assert_eq!(*user, crate::User::new("ada", ["x".to_owned()]));
     }
 }

@@ -7,6 +7,8 @@ pub const MASTERS: &str = "system:masters";
 /// The group in the certificates of administrators' kubeconfigs that kogge writes, and the name of
 /// the ClusterRoleBinding that gives it `cluster-admin`. Unlike [`MASTERS`], it can lose its rights.
 pub const CLUSTER_ADMINS: &str = "kogge:cluster-admins";
+/// The user in those certificates.
+pub const ADMIN: &str = "kogge-admin";
 pub const AUTHENTICATED: &str = "system:authenticated";
 pub const UNAUTHENTICATED: &str = "system:unauthenticated";
 pub const ANONYMOUS: &str = "system:anonymous";
@@ -49,5 +51,22 @@ impl User {
 
     pub fn is_master(&self) -> bool {
         self.is_in(MASTERS)
+    }
+
+    /// Checks a name and groups from a certificate request or an ID token. Refuses the identities
+    /// that only the server assigns, and names that a cluster could take for one of them.
+    pub fn check_unreserved(&self) -> Result<(), String> {
+        let is_open = |it: &String| it == AUTHENTICATED || it == "system:monitoring";
+        let groups = self.groups.iter().filter(|it| !is_open(it)).map(|it| ("group", it));
+        for (kind, name) in [("user", &self.name)].into_iter().chain(groups) {
+            if name.starts_with("system:") || name == ADMIN || name == CLUSTER_ADMINS {
+                return Err(format!("the {kind} {name:?} is reserved"));
+            }
+            // The headers of an impersonation lose the spaces around a name.
+            if name.trim() != name || name.contains(char::is_control) {
+                return Err(format!("the {kind} {name:?} has outer spaces or control characters"));
+            }
+        }
+        Ok(())
     }
 }

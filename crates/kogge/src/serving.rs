@@ -11,7 +11,7 @@ use kogge_apiserver::{
     ApiServer, User,
     pki::Authority,
     serve::{self, Extensions, Serving, TlsConfig},
-    user::CLUSTER_ADMINS,
+    user::{ADMIN, CLUSTER_ADMINS},
 };
 use kogge_client::Resource;
 use kogge_hub::pull::CLUSTERS;
@@ -74,7 +74,8 @@ pub async fn serve(
         expiry_grace_group: extensions.extra_routes.as_ref().map(|_| CLUSTERS.to_owned()),
     };
     grant_admins(server).await?;
-    let admin = authority.client("kogge-admin", CLUSTER_ADMINS, now)?;
+    let admin = authority.client(ADMIN, CLUSTER_ADMINS, now)?;
+    let extensions = Extensions { token_authority: Some(authority.clone()), ..extensions };
     let serving = serve::listen_with(server.clone(), listener, &tls, extensions)?;
     let host = options.names.first().cloned().unwrap_or_else(|| reachable(address).to_string());
     let host = if host.contains(':') { format!("[{host}]") } else { host };

@@ -2,15 +2,21 @@
 
 mod common;
 
+use std::process::Output;
+
 use common::{Kubectl, kogge, up_with};
+
+fn join(fleet: &Kubectl, other: &Kubectl, args: &[&str]) -> Output {
+    let mut command = kogge();
+    command.arg("join").args(args).args(["--cluster-context", "member1", "--cluster-kubeconfig"]);
+    command.arg(&other.kubeconfig).arg("--kubeconfig").arg(&fleet.kubeconfig);
+    command.output().expect("kogge runs")
+}
 
 /// Checks that a join of another fleet's member fails and leaves no objects behind.
 #[track_caller]
 fn fails(fleet: &Kubectl, other: &Kubectl, args: &[&str], because: &str) {
-    let mut command = kogge();
-    command.arg("join").args(args).args(["--cluster-context", "member1", "--cluster-kubeconfig"]);
-    command.arg(&other.kubeconfig).arg("--kubeconfig").arg(&fleet.kubeconfig);
-    let output = command.output().expect("kogge runs");
+    let output = join(fleet, other, args);
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(!output.status.success(), "kogge join {args:?} succeeded");
     assert!(stderr.contains(because), "kogge join {args:?}: {stderr}");
@@ -36,7 +42,23 @@ fn failed_join_leaves_nothing_behind() {
     let labels = ["odd", "--labels", "tier=not a value"];
     fails(&fleet, &other, &labels, "the hub rejects the cluster");
     fails(&fleet, &other, &["theirs"], "belongs to another hub");
-    // A simulated member issues no tokens, so this join fails after the account was created.
-    fails(&fleet, &other, &["late", "--take-over"], "could not get a token");
+    // This user may not write namespaces, so the join fails after the account was created.
+    for line in [
+        "create clusterrole joins --verb=* --resource=clusters,secrets",
+        "create clusterrolebinding joins --clusterrole=joins --serviceaccount=default:joins",
+        "create serviceaccount joins",
+        "config set-context joins --cluster=fleet --user=joins",
+    ] {
+        fleet.ok(&line.split(' ').collect::<Vec<_>>());
+    }
+    let token = fleet.ok(&["create", "token", "joins"]);
+    fleet.ok(&["config", "set-credentials", "joins", "--token", token.trim()]);
+    let late = ["late", "--take-over", "--context=joins"];
+    fails(&fleet, &other, &late, "could not write the cluster to the hub");
+
+    // The administrator's join succeeds, with a token of the simulated cluster.
+    let joined = join(&fleet, &other, &late[..2]);
+    assert!(joined.status.success(), "{}", String::from_utf8_lossy(&joined.stderr));
+    fleet.ok(&["wait", "cluster/late", "--for=condition=Ready", "--timeout=60s"]);
     drop(running);
 }

@@ -73,6 +73,11 @@ const BASIC_USER: &[Grant] = &[
     (CREATE, "authentication.k8s.io", "selfsubjectreviews"),
 ];
 
+const AUTH_DELEGATOR: &[Grant] = &[
+    (CREATE, "authentication.k8s.io", "tokenreviews"),
+    (CREATE, "authorization.k8s.io", "subjectaccessreviews"),
+];
+
 const PUBLIC: &[&str] = &["/healthz", "/livez", "/readyz", "/version", "/version/"];
 const DISCOVERY: &[&str] = &[
     "/api",
@@ -113,6 +118,7 @@ pub fn objects() -> Vec<Value> {
         role("system:public-info-viewer", &[], &urls(PUBLIC)),
         role("system:monitoring", &[], &urls(MONITORING)),
         role("system:basic-user", &[], &resources(BASIC_USER)),
+        role("system:auth-delegator", &[], &resources(AUTH_DELEGATOR)),
         role("system:aggregate-to-view", &["view"], &resources(VIEW)),
         role("system:aggregate-to-edit", &["edit"], &resources(EDIT)),
         role("system:aggregate-to-admin", &["admin"], &resources(ADMIN)),

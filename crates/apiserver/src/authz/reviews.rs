@@ -104,7 +104,7 @@ fn rules(authorizer: &dyn Authorizer, user: &User, spec: &Value) -> Result<Value
     }))
 }
 
-fn user_info(user: &User) -> Value {
+pub(crate) fn user_info(user: &User) -> Value {
     let mut info = Map::new();
     info.insert("username".into(), user.name.clone().into());
     if !user.uid.is_empty() {

@@ -87,7 +87,7 @@ impl Write<'_> {
         });
         match self.subresource {
             "" if self.has_status => &STATUS,
-            "status" => &BUT_STATUS,
+            "status" | "approval" => &BUT_STATUS,
             _ => &ALWAYS,
         }
     }

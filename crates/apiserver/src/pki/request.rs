@@ -107,12 +107,16 @@ impl Authority {
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;
-        let seconds = u64::try_from(now.as_second()).unwrap_or(0);
-        let moment = date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
-        params.not_before = moment - BACKDATED;
-        params.not_after = moment + life;
+        set_life(&mut params, now, life);
         Ok(params.signed_by(&request.public_key, &self.issuer()?)?.pem())
     }
+}
+
+pub(super) fn set_life(params: &mut CertificateParams, now: Timestamp, life: Duration) {
+    let seconds = u64::try_from(now.as_second()).unwrap_or(0);
+    let moment = date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
+    params.not_before = moment - BACKDATED;
+    params.not_after = moment + life;
 }
 
 #[cfg(test)]
@@ -163,7 +167,7 @@ mod tests {
         assert_eq!(info.uri.as_deref(), Some("kogge://hub/cluster/eu"));
         assert_eq!(info.expires.as_second(), now.as_second() + 90);
         let (_, pem) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).unwrap();
-        let user = crate::authn::user_of_certificate(&pem.contents).unwrap();
+        let user = crate::authn::user_of_certificate(&pem.contents).unwrap().user;
         assert_eq!(user.name, "system:cluster:eu");
         assert_eq!((user.uid.as_str(), user.is_master()), ("1234", false));
         assert!(user.is_in("system:clusters"));

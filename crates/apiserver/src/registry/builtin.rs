@@ -17,18 +17,18 @@ pub(super) fn resources() -> impl Iterator<Item = Arc<Resource>> {
     kinds.into_values().flat_map(|it| Resource::of(&it, false))
 }
 
-/// Whether a kind is served: all stored kinds and the access reviews. ComponentStatus and
-/// TokenReview are not, since only a complete cluster can answer them. A version with a different
-/// schema than the stored one needs a [`crate::convert::Conversion`].
+/// Whether a kind is served: all stored kinds and the reviews. ComponentStatus is not, since only a
+/// complete cluster can answer it. A version with a different schema than the stored one needs a
+/// [`crate::convert::Conversion`].
 fn is_served(row: &ResourceRow) -> bool {
     let is_stored = row.version == row.storage_version
         || convert::of(row.group, row.version, row.kind).is_some();
     (is_stored && row.verbs.contains(&"update")) || is_review(row)
 }
 
-/// Access reviews, which are never stored.
+/// Reviews of rights and identities, which are never stored.
 fn is_review(row: &ResourceRow) -> bool {
-    row.group == "authorization.k8s.io" || row.kind == "SelfSubjectReview"
+    row.group == "authorization.k8s.io" || row.group == "authentication.k8s.io"
 }
 
 fn kind(row: &ResourceRow) -> KindRow {

@@ -28,7 +28,9 @@ pub use self::{
 pub use crate::draining::Draining;
 use crate::{
     audit::{self, Notes},
-    authn::{Authenticators, CertifiedUser, TokenAuthenticator, accounts::AccountTokens, oidc::Oidc},
+    authn::{
+        Authenticators, CertifiedUser, TokenAuthenticator, accounts::AccountTokens, oidc::Oidc,
+    },
     body::Body,
     controllers::{root_ca, token_secrets},
     in_flight::InFlight,

@@ -4,6 +4,7 @@ use http::Response;
 use serde_json::Value;
 
 use super::{
+    approval,
     meta::{self, FieldOwners},
     strategy,
     write::{self, ATTEMPTS, Live, WriteError},
@@ -71,6 +72,9 @@ async fn try_replace(
     meta::check_identity(call, &mut object, Some(&name))?;
     meta::carry_over(call, &mut object, &live.object)?;
     let object = match call.info.subresource.as_str() {
+        "status" | "approval" if approval::is_signing_request(&call.resource) => {
+            approval::checked(call, status_of(object, &live.object), &live.object)?
+        }
         "status" => status_of(object, &live.object),
         "finalize" => finalized(&object, &live.object),
         _ => {

@@ -3,6 +3,7 @@
 mod audit;
 mod encryption;
 mod limits;
+mod oidc;
 
 use std::{
     io::Write,
@@ -19,7 +20,7 @@ use kogge_hub::{FleetGossip, GossipOptions, Hub, Options, Tenancy, pull::AgentCe
 use kogge_store::{Embedded, Store as _};
 
 pub use self::encryption::EncryptionArgs;
-use self::{audit::AuditArgs, limits::LimitArgs};
+use self::{audit::AuditArgs, limits::LimitArgs, oidc::OidcArgs};
 use crate::{
     clock, data_dir,
     gossip_port::{self, GossipPort},
@@ -71,6 +72,8 @@ pub struct Args {
     #[command(flatten)]
     audit: AuditArgs,
     #[command(flatten)]
+    oidc: OidcArgs,
+    #[command(flatten)]
     limits: LimitArgs,
     #[command(flatten)]
     tenancy: TenancyArgs,
@@ -91,6 +94,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let mut stop = Stop::listen()?;
+    let oidc = args.oidc.start()?;
     let dir = args.data_dir.clone().map_or_else(data_dir::default, Ok)?;
     data_dir::create(&dir)?;
     if let Some(file) = &args.identity {
@@ -113,7 +117,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         port: args.port.map_or(Port::Preferred(PORT), Port::Exact),
         names: &args.names,
     };
-    let extensions = Extensions { limits: args.limits.limits(), ..hub.extensions() };
+    let extensions = Extensions { limits: args.limits.limits(), oidc, ..hub.extensions() };
     let Endpoint { serving, admin, address } =
         serving::serve(hub.server(), &options, extensions, clock::now()).await?;
     let _gossip = gossip(&hub, &dir, address, args.gossip_port, &args.names).await?;

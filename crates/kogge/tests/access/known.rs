@@ -34,9 +34,6 @@ pub type Known = [(&'static str, &'static str)];
 
 /// Kinds and subresources that the hub does not serve.
 pub const DISCOVERY: &Known = &[
-    ("authentication.k8s.io/tokenreviews", "ServiceAccounts of the hub have no tokens"),
-    ("serviceaccounts/token", "ServiceAccounts of the hub have no tokens"),
-    ("certificates.k8s.io/certificatesigningrequests/approval", "the hub decides by itself"),
     ("bindings", "pods run on clusters"),
     ("pods/*", "pods run on clusters"),
     ("services/proxy", "pods run on clusters"),
@@ -55,8 +52,8 @@ pub const RULES: &Known = &[
     ("* resource.k8s.io/*", DEVICES),
     ("* extensions/*", "no kind is left in this group"),
     ("* certificates.k8s.io/clustertrustbundles *", "only pods need them"),
-    ("* /openid/*", "ServiceAccounts of the hub have no tokens"),
-    ("* /.well-known/openid-configuration*", "ServiceAccounts of the hub have no tokens"),
+    ("* /openid/*", "the key of the hub's tokens is not public"),
+    ("* /.well-known/openid-configuration*", "the key of the hub's tokens is not public"),
 ];
 
 pub const REQUESTS: &Known = &[];

@@ -28,7 +28,7 @@ impl ExpiredCertificateGrace {
     fn verification_time(&self, der: &[u8], now: UnixTime) -> Option<UnixTime> {
         let (_, certificate) = x509_parser::certificate::X509Certificate::from_der(der).ok()?;
         let expires = u64::try_from(certificate.validity().not_after.timestamp()).ok()?;
-        let is_of_group = user_of_certificate(der).is_some_and(|it| it.is_in(&self.group));
+        let is_of_group = user_of_certificate(der).is_some_and(|it| it.user.is_in(&self.group));
         let now = Duration::from_secs(now.as_secs());
         let at = verification_time(Duration::from_secs(expires), now);
         is_of_group.then(|| UnixTime::since_unix_epoch(at))

@@ -1,13 +1,14 @@
-//! Issues certificates to agents, and admits clusters that present a valid token.
+//! Issues certificates to agents and users, and admits clusters that present a valid token.
 //!
-//! Reading order: [`decide`] holds the rules, `clean` those for requests to other signers,
-//! `observe` reads their input, and this file writes.
+//! Reading order: [`decide`] holds the rules for agents, and `observe` reads their input. `users`
+//! holds the rules for users, and `clean` those for old requests. This file writes.
 
 mod clean;
 mod decide;
 mod observe;
 #[cfg(test)]
 mod tests;
+pub(crate) mod users;
 
 use std::{sync::Mutex, time::Duration};
 
@@ -34,8 +35,8 @@ use crate::{
     },
 };
 
-const GROUP: &str = "certificates.k8s.io";
-const KIND: &str = "CertificateSigningRequest";
+pub(crate) const GROUP: &str = "certificates.k8s.io";
+pub(crate) const KIND: &str = "CertificateSigningRequest";
 
 /// The time between two checks for old requests and tokens.
 const CLEANUP_INTERVAL: Duration = Duration::from_mins(10);
@@ -187,8 +188,11 @@ impl Controller for SigningController {
             return Ok(None);
         };
         if object::text(&object, "/spec/signerName") != SIGNER {
-            if is_outdated(&object, (self.hub.now)()) {
+            let now = (self.hub.now)();
+            if is_outdated(&object, now) {
                 self.remove(&key.name).await?;
+            } else if let Some(patch) = users::decide(&object, &self.agents.authority, now) {
+                self.hub.client.merge(&requests(), "", &key.name, Some("status"), &patch).await?;
             }
             return Ok(Some(CLEANUP_INTERVAL));
         }

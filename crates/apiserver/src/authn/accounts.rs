@@ -1,0 +1,159 @@
+//! Issues and verifies the tokens of ServiceAccounts.
+//!
+//! A token is a JWT with the claims that Kubernetes uses. Its key is derived from the server's
+//! certificate authority, so there is no further key to store or export. The key is symmetric:
+//! other programs verify a token with a TokenReview.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use jiff::Timestamp;
+use kogge_store::Store;
+use ring::hmac;
+use serde_json::{Value, json};
+use uuid::Uuid;
+
+use super::jwt::{self, Jwt};
+use crate::{depth, object::meta, pki::Authority, user::User};
+
+/// The issuer of tokens, and the audience that the server itself accepts, as with kubeadm.
+pub(crate) const AUDIENCE: &str = "https://kubernetes.default.svc.cluster.local";
+
+/// The kinds that a token can be bound to.
+pub(crate) const BOUND_KINDS: [&str; 3] = ["Node", "Pod", "Secret"];
+
+pub(crate) const ACCOUNT: &str = "ServiceAccount";
+
+/// The claim with the namespace and the objects of a token. Its keys are kinds in lower case.
+const OBJECTS: &str = "kubernetes.io";
+
+/// The content of a new token.
+pub(crate) struct Grant<'a> {
+    pub account: &'a Value,
+    /// An object whose deletion ends the token.
+    pub bound: Option<&'a Value>,
+    pub audiences: &'a [String],
+    /// `None` for the token in a Secret. It is valid while the bound Secret contains it.
+    pub expires: Option<Timestamp>,
+}
+
+#[derive(Clone)]
+pub(crate) struct AccountTokens(hmac::Key);
+
+impl AccountTokens {
+    pub fn new(authority: &Authority) -> Self {
+        Self(authority.token_key())
+    }
+
+    pub fn issue(&self, grant: &Grant, now: Timestamp) -> String {
+        let (namespace, name) = (meta(grant.account, "namespace"), meta(grant.account, "name"));
+        let mut claims = json!({
+            "iss": AUDIENCE, "aud": grant.audiences, "jti": Uuid::new_v4().to_string(),
+            "sub": format!("system:serviceaccount:{namespace}:{name}"),
+            "iat": now.as_second(), OBJECTS: {"namespace": namespace},
+        });
+        if let Some(expires) = grant.expires {
+            claims["nbf"] = now.as_second().into();
+            claims["exp"] = expires.as_second().into();
+        }
+        for object in [grant.account].into_iter().chain(grant.bound) {
+            claims[OBJECTS][text(&object["kind"]).to_lowercase()] =
+                json!({"name": meta(object, "name"), "uid": meta(object, "uid")});
+        }
+        jwt::encode(&json!({"alg": "HS256"}), &claims, |it| hmac::sign(&self.0, it))
+    }
+
+    /// Returns the token if this server has signed it.
+    pub fn own<'a>(&self, token: &'a str) -> Option<OwnToken<'a>> {
+        let jwt = Jwt::parse(token)?;
+        hmac::verify(&self.0, jwt.signed.as_bytes(), &jwt.signature).ok()?;
+        Some(OwnToken(jwt))
+    }
+}
+
+/// A token with a valid signature of this server.
+pub(crate) struct OwnToken<'a>(Jwt<'a>);
+
+impl OwnToken<'_> {
+    pub fn audiences(&self) -> Vec<String> {
+        self.0.audiences()
+    }
+
+    /// Whether the token was issued for this very object, and not for an earlier one of its name.
+    pub fn belongs_to(&self, object: &Value) -> bool {
+        self.reference(text(&object["kind"]))["uid"] == meta(object, "uid")
+    }
+
+    /// Returns the user, or the reason why the token is no longer valid.
+    pub fn user(&self, store: &dyn Store, now: Timestamp) -> Result<User, String> {
+        self.0.check_times(now)?;
+        let account = self.object(store, ACCOUNT, now)?;
+        let all = "system:serviceaccounts";
+        let groups = vec![all.to_owned(), format!("{all}:{}", meta(&account, "namespace"))];
+        let mut user = self.0.user(text(&self.0.claims["sub"]).to_owned(), groups);
+        meta(&account, "uid").clone_into(&mut user.uid);
+        for kind in BOUND_KINDS.into_iter().filter(|it| !self.reference(it).is_null()) {
+            let bound = self.object(store, kind, now)?;
+            if kind != "Secret" {
+                for field in ["name", "uid"] {
+                    let key = format!("authentication.kubernetes.io/{kind}-{field}").to_lowercase();
+                    user.extra.insert(key, vec![meta(&bound, field).to_owned()]);
+                }
+            } else if !self.0.expires() && bound["data"]["token"] != STANDARD.encode(self.0.text) {
+                return Err("the token was removed from its Secret".into());
+            }
+        }
+        Ok(user)
+    }
+
+    fn reference(&self, kind: &str) -> &Value {
+        &self.0.claims[OBJECTS][kind.to_lowercase()]
+    }
+
+    /// The object of a kind that the token names. A finalizer does not keep the token valid.
+    fn object(&self, store: &dyn Store, kind: &str, now: Timestamp) -> Result<Value, String> {
+        let name = text(&self.reference(kind)["name"]);
+        let is_deleted =
+            |it: &Value| meta(it, "deletionTimestamp").parse().is_ok_and(|at: Timestamp| at <= now);
+        stored(store, kind, text(&self.0.claims[OBJECTS]["namespace"]), name)
+            .filter(|it| self.belongs_to(it) && !is_deleted(it))
+            .ok_or_else(|| format!("the token's {kind} {name} was deleted"))
+    }
+}
+
+/// Reads a ServiceAccount, or an object of one of the [`BOUND_KINDS`].
+pub(crate) fn stored(store: &dyn Store, kind: &str, namespace: &str, name: &str) -> Option<Value> {
+    let key = match kind {
+        "Node" => format!("/core/nodes/{name}"),
+        _ => format!("/core/{}s/{namespace}/{name}", kind.to_lowercase()),
+    };
+    Some(depth::read(&store.get(&key)?.value))
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_store::{Change, Embedded, Expect, Op};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn token_of_a_node_is_valid_until_it_expires() {
+        let at = |second: i64| Timestamp::from_second(1_800_000_000 + second).unwrap();
+        let metadata = json!({"namespace": "shop", "name": "a", "uid": "1"});
+        let [account, node] =
+            &[ACCOUNT, "Node"].map(|it| json!({"kind": it, "metadata": metadata}));
+        let store = Embedded::in_memory();
+        for (key, object) in [("/core/serviceaccounts/shop/a", account), ("/core/nodes/a", node)] {
+            let change = Change::Put(object.to_string().into());
+            store.txn(vec![Op { key: key.into(), expect: Expect::Absent, change }]).await.unwrap();
+        }
+        let tokens = AccountTokens::new(&Authority::create("test", at(0)).unwrap());
+        let grant = Grant { account, bound: Some(node), audiences: &[], expires: Some(at(600)) };
+        let token = tokens.issue(&grant, at(0));
+        let user = |second| tokens.own(&token).unwrap().user(&store, at(second));
+        assert_eq!(user(599).unwrap().extra["authentication.kubernetes.io/node-name"], ["a"]);
+        assert_eq!(user(600), Err("the token has expired".into()));
+    }
+}

@@ -1,0 +1,159 @@
+//! Tries the authenticators of a server in order: client certificate, ServiceAccounts, the
+//! embedder's tokens, OpenID Connect.
+
+use std::sync::Arc;
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use http::{HeaderMap, header};
+use jiff::Timestamp;
+use kogge_store::Store;
+
+use super::{
+    CertifiedUser, TokenAuthenticator,
+    accounts::{AUDIENCE, AccountTokens},
+    jwt::Jwt,
+    oidc::Oidc,
+};
+use crate::{status::Failure, user::User};
+
+pub(crate) struct Authenticators {
+    pub store: Arc<dyn Store>,
+    pub now: fn() -> Timestamp,
+    /// The group whose certificates only the TLS handshake checks for their expiry.
+    pub expiry_grace_group: Option<String>,
+    pub tokens: Vec<Arc<dyn TokenAuthenticator>>,
+    pub accounts: Option<AccountTokens>,
+    pub oidc: Option<Arc<Oidc>>,
+}
+
+impl Authenticators {
+    /// The caller of a request. `peer` is the user of the connection's client certificate.
+    ///
+    /// Fails with 401 for invalid credentials. Without any, the caller is `system:anonymous`.
+    pub async fn authenticate(
+        &self,
+        headers: &HeaderMap,
+        peer: Option<&Arc<CertifiedUser>>,
+    ) -> Result<Arc<User>, Failure> {
+        let user = match (peer, bearer_token(headers)) {
+            (Some(peer), _) => self.unexpired(peer),
+            (None, Ok(None)) => Ok(Arc::new(User::anonymous())),
+            (None, Ok(Some(token))) => self.review(&token, &[]).await.map(|it| Arc::new(it.0)),
+            (None, Err(reason)) => Err(reason.to_owned()),
+        };
+        user.map_err(|reason| {
+            tracing::debug!(reason, "could not authenticate a request");
+            Failure::new(401, "Unauthorized", "Unauthorized")
+        })
+    }
+
+    /// A connection, or a resumed TLS session, can last longer than its certificate.
+    fn unexpired(&self, peer: &CertifiedUser) -> Result<Arc<User>, String> {
+        let has_grace = self.expiry_grace_group.as_ref().is_some_and(|it| peer.user.is_in(it));
+        if peer.expires < (self.now)() && !has_grace {
+            return Err("the client certificate has expired".into());
+        }
+        Ok(peer.user.clone())
+    }
+
+    /// Returns the user of a token, and those of `audiences` that the token is for. An empty list
+    /// stands for the server's own audience. An error never contains the token.
+    pub async fn review(
+        &self,
+        token: &str,
+        audiences: &[String],
+    ) -> Result<(User, Vec<String>), String> {
+        let own = [AUDIENCE.to_owned()];
+        let accepted = if audiences.is_empty() { &own } else { audiences };
+        let (user, mut given) = match self.accounts.as_ref().and_then(|it| it.own(token)) {
+            Some(token) => (token.user(&*self.store, (self.now)())?, token.audiences()),
+            None => (self.other_user(token).await?, own.to_vec()),
+        };
+        given.retain(|it| accepted.contains(it));
+        if given.is_empty() {
+            return Err(format!("the token is not for the audience {}", accepted.join(" or ")));
+        }
+        Ok((user, given))
+    }
+
+    async fn other_user(&self, token: &str) -> Result<User, String> {
+        if let Some(user) = self.tokens.iter().find_map(|it| it.user(token)) {
+            return Ok(user);
+        }
+        match (&self.oidc, Jwt::parse(token)) {
+            (Some(oidc), Some(jwt)) => oidc.user(&jwt, (self.now)()).await,
+            _ => Err("the token is unknown".into()),
+        }
+    }
+}
+
+/// The token of a request. A browser cannot set headers for a WebSocket, so it offers its token as
+/// a protocol.
+fn bearer_token(headers: &HeaderMap) -> Result<Option<String>, &'static str> {
+    const PROTOCOL: &str = "base64url.bearer.authorization.k8s.io.";
+    let values = |name| headers.get_all(name).into_iter().filter_map(|it| it.to_str().ok());
+    if let Some(given) = values(header::AUTHORIZATION).next() {
+        let bearer = given.split_once(' ').filter(|it| it.0.eq_ignore_ascii_case("bearer"));
+        let (_, token) = bearer.ok_or("the header Authorization has no bearer token")?;
+        return Ok(Some(token.trim().to_owned()));
+    }
+    let mut protocols = values(header::SEC_WEBSOCKET_PROTOCOL).flat_map(|it| it.split(','));
+    let encoded = protocols.find_map(|it| it.trim().strip_prefix(PROTOCOL));
+    let decode = |it| String::from_utf8(URL_SAFE_NO_PAD.decode(it).ok()?).ok();
+    encoded.map(|it| decode(it).ok_or("the WebSocket's token is not base64")).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::executor::block_on;
+    use kogge_store::Embedded;
+
+    use super::{super::StaticTokens, *};
+
+    #[track_caller]
+    fn check(authorization: Option<&str>, peer: Option<CertifiedUser>, want: Result<&str, u16>) {
+        let mut headers = HeaderMap::new();
+        if let Some(value) = authorization {
+            headers.insert(header::AUTHORIZATION, value.parse().unwrap());
+        }
+        let known = StaticTokens([("t0ken".to_owned(), User::new("ada", []))].into());
+        let authenticators = Authenticators {
+            store: Arc::new(Embedded::in_memory()),
+            now: || Timestamp::UNIX_EPOCH,
+            expiry_grace_group: Some("agents".into()),
+            tokens: vec![Arc::new(known)],
+            accounts: None,
+            oidc: None,
+        };
+        let found = block_on(authenticators.authenticate(&headers, peer.map(Arc::new).as_ref()));
+        let found = found.map(|it| it.name.clone()).map_err(|it| it.code);
+        assert_eq!(found, want.map(str::to_owned));
+    }
+
+    #[test]
+    fn known_token_authenticates_its_user() {
+        check(Some("Bearer t0ken"), None, Ok("ada"));
+        check(Some("bearer t0ken"), None, Ok("ada"));
+        check(Some("Bearer other"), None, Err(401));
+        check(Some("Basic t0ken"), None, Err(401));
+        check(None, None, Ok("system:anonymous"));
+    }
+
+    #[test]
+    fn websocket_offers_its_token_as_a_protocol() {
+        let offered = "v4.channel.k8s.io, base64url.bearer.authorization.k8s.io.dDBrZW4";
+        let headers = [(header::SEC_WEBSOCKET_PROTOCOL, offered.parse().unwrap())];
+        assert_eq!(bearer_token(&HeaderMap::from_iter(headers)), Ok(Some("t0ken".into())));
+    }
+
+    #[test]
+    fn certificate_expires_on_an_open_connection() {
+        let peer = |group: &str, second| CertifiedUser {
+            user: Arc::new(User::new("ada", [group.to_owned()])),
+            expires: Timestamp::from_second(second).unwrap(),
+        };
+        check(None, Some(peer("team", 1)), Ok("ada"));
+        check(None, Some(peer("team", -1)), Err(401));
+        check(None, Some(peer("agents", -1)), Ok("ada"));
+    }
+}

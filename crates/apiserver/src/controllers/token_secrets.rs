@@ -1,0 +1,138 @@
+//! Fills Secrets of the type `kubernetes.io/service-account-token`.
+//!
+//! Kubernetes deletes such a Secret if its ServiceAccount is missing. This controller keeps it,
+//! since it may be meant for another cluster. It never replaces the token of another issuer.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use futures::{StreamExt as _, stream::select};
+use jiff::Timestamp;
+use kogge_store::RangeQuery;
+use serde_json::{Value, json};
+
+use super::caller::{Caller, ResponseError};
+use crate::{
+    authn::accounts::{self, ACCOUNT, AUDIENCE, AccountTokens, Grant},
+    object::{self, is_terminating, meta},
+    pki::Authority,
+    server::ApiServer,
+    state::State,
+};
+
+const TYPE: &str = "kubernetes.io/service-account-token";
+const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
+const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
+const SECRETS: &str = "/core/secrets/";
+const ACCOUNTS: &str = "/core/serviceaccounts/";
+const USER: &str = "system:kogge:token-controller";
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Fills Secrets until the server is dropped.
+pub(crate) fn start(server: &ApiServer, authority: &Authority) {
+    let mut controller = Controller {
+        server: Arc::downgrade(&server.state),
+        tokens: AccountTokens::new(authority),
+        authority_pem: authority.certificate_pem().to_owned(),
+        accounts: BTreeMap::new(),
+    };
+    server.state.run(async move {
+        loop {
+            controller.follow().await;
+            tokio::time::sleep(RETRY_AFTER).await;
+        }
+    });
+}
+
+struct Controller {
+    server: Weak<State>,
+    tokens: AccountTokens,
+    authority_pem: String,
+    /// The storage key of the ServiceAccount, by the storage key of each token Secret.
+    accounts: BTreeMap<String, String>,
+}
+
+impl Controller {
+    /// Returns when a watch has ended or a write has failed.
+    async fn follow(&mut self) -> Option<()> {
+        let store = self.server.upgrade()?.store.clone();
+        let query = RangeQuery { prefix: SECRETS.into(), ..RangeQuery::default() };
+        let page = store.range(&query).ok()?;
+        // `select` alone would go on after the end of one watch.
+        let watch = |prefix| {
+            let events = store.watch(prefix, page.revision).ok()?;
+            Some(events.map(Some).chain(futures::stream::iter([None])))
+        };
+        let mut changes = select(watch(SECRETS)?, watch(ACCOUNTS)?);
+        drop(store);
+        self.accounts.clear();
+        for entry in page.entries {
+            self.reconcile(&entry.key).await?;
+        }
+        loop {
+            let event = changes.next().await??;
+            for key in self.affected_keys(&event.key) {
+                self.reconcile(&key).await?;
+            }
+        }
+    }
+
+    fn affected_keys(&self, changed: &str) -> Vec<String> {
+        if changed.starts_with(SECRETS) {
+            return vec![changed.to_owned()];
+        }
+        self.accounts.iter().filter(|it| it.1 == changed).map(|it| it.0.clone()).collect()
+    }
+
+    /// Returns `None` if the Secret needs another attempt.
+    async fn reconcile(&mut self, key: &str) -> Option<()> {
+        let state = self.server.upgrade()?;
+        self.accounts.remove(key);
+        let secret = state.store.get(key).map(|it| object::parse(&it.value, it.modified, "v1"));
+        let Some(secret) = secret.filter(|it| it["type"] == TYPE) else { return Some(()) };
+        let namespace = meta(&secret, "namespace");
+        let name = secret["metadata"]["annotations"][ACCOUNT_NAME].as_str().unwrap_or_default();
+        self.accounts.insert(key.to_owned(), format!("{ACCOUNTS}{namespace}/{name}"));
+        let account = accounts::stored(&*state.store, ACCOUNT, namespace, name);
+        let patch = account.and_then(|it| self.decide(&secret, &it, state.now()));
+        let Some(patch) = patch else { return Some(()) };
+        let path = format!("/api/v1/namespaces/{namespace}/secrets/{}", meta(&secret, "name"));
+        match Caller::new(ApiServer { state }, USER).patch(&path, &patch).await {
+            // After a concurrent change the watch has another event.
+            Ok(_) | Err(ResponseError { code: 404 | 409, .. }) => Some(()),
+            Err(ResponseError { code, .. }) => {
+                let immutable = secret["immutable"] == true;
+                tracing::warn!(path, code, immutable, "could not write a token into a Secret");
+                (code < 500).then_some(())
+            }
+        }
+    }
+
+    /// The patch for a Secret without a token, or with a token for earlier objects.
+    fn decide(&self, secret: &Value, account: &Value, now: Timestamp) -> Option<Value> {
+        let token = STANDARD.decode(secret["data"]["token"].as_str().unwrap_or_default()).ok()?;
+        let token = String::from_utf8(token).ok()?;
+        let own = self.tokens.own(&token);
+        let is_outdated = own.is_some_and(|it| !it.belongs_to(account) || !it.belongs_to(secret));
+        if !(token.is_empty() || is_outdated) || is_terminating(secret) || is_terminating(account) {
+            return None;
+        }
+        let audiences = &[AUDIENCE.to_owned()];
+        let grant = Grant { account, bound: Some(secret), audiences, expires: None };
+        Some(json!({
+            "metadata": {
+                "resourceVersion": meta(secret, "resourceVersion"),
+                "annotations": {ACCOUNT_UID: meta(account, "uid")},
+            },
+            "data": {
+                "token": STANDARD.encode(self.tokens.issue(&grant, now)),
+                "ca.crt": STANDARD.encode(&self.authority_pem),
+                "namespace": STANDARD.encode(meta(secret, "namespace")),
+            },
+        }))
+    }
+}

@@ -1,0 +1,88 @@
+//! The flags for users of an OpenID Connect issuer. kube-apiserver has the same flags.
+
+use std::{fs, path::PathBuf, sync::Arc};
+
+use anyhow::{Context as _, anyhow};
+use clap::builder::NonEmptyStringValueParser as NonEmpty;
+use kogge_apiserver::authn::oidc::{Algorithm, ClaimRules, IssuerError, Oidc};
+
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = "OpenID Connect")]
+#[group(requires_all = ["issuer_url", "client_id"])]
+pub struct OidcArgs {
+    /// HTTPS URL of the issuer whose ID tokens the hub accepts
+    #[arg(long = "oidc-issuer-url", value_name = "URL")]
+    issuer_url: Option<String>,
+    /// Client id that the audience of a token must contain
+    #[arg(long = "oidc-client-id", value_name = "ID", value_parser = NonEmpty::new())]
+    client_id: Option<String>,
+    /// File with the CA certificates for the issuer's server [default: those of the system]
+    #[arg(long = "oidc-ca-file", value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    /// Claim with the user's name
+    #[arg(long = "oidc-username-claim", value_name = "CLAIM", default_value = "sub",
+        value_parser = NonEmpty::new())]
+    username_claim: String,
+    /// Prefix for user names; - for none [default: the issuer's URL and #, but none for the claim
+    /// email]
+    #[arg(long = "oidc-username-prefix", value_name = "PREFIX", value_parser = prefix)]
+    username_prefix: Option<String>,
+    /// Claim with the user's groups, a string or a list of strings
+    #[arg(long = "oidc-groups-claim", value_name = "CLAIM")]
+    groups_claim: Option<String>,
+    /// Prefix for group names
+    #[arg(long = "oidc-groups-prefix", value_name = "PREFIX", value_parser = prefix)]
+    groups_prefix: Option<String>,
+    /// Allowed signing algorithms, separated by commas: RS256, RS384, RS512, PS256, PS384, PS512,
+    /// ES256, ES384
+    #[arg(
+        long = "oidc-signing-algs",
+        value_name = "NAMES",
+        default_value = "RS256",
+        value_delimiter = ','
+    )]
+    signing_algs: Vec<Algorithm>,
+    /// Claim that every token must have, with its value. Can be repeated
+    #[arg(long = "oidc-required-claim", value_name = "CLAIM=VALUE", value_parser = claim)]
+    required_claims: Vec<(String, String)>,
+}
+
+impl OidcArgs {
+    /// Starts to fetch the issuer's keys, if the flags name an issuer.
+    pub fn start(&self) -> anyhow::Result<Option<Arc<Oidc>>> {
+        let (Some(issuer), Some(client_id)) = (&self.issuer_url, &self.client_id) else {
+            return Ok(None);
+        };
+        let rules = ClaimRules {
+            issuer: issuer.clone(),
+            client_id: client_id.clone(),
+            username_claim: self.username_claim.clone(),
+            username_prefix: self.username_prefix.clone().unwrap_or_default(),
+            groups_claim: self.groups_claim.clone(),
+            groups_prefix: self.groups_prefix.clone().unwrap_or_default(),
+            required_claims: self.required_claims.iter().cloned().collect(),
+        };
+        let read = |it: &PathBuf| {
+            fs::read(it).with_context(|| format!("could not read --oidc-ca-file {}", it.display()))
+        };
+        let authority = self.ca_file.as_ref().map(read).transpose()?;
+        match Oidc::start(rules, self.signing_algs.clone(), authority.as_deref()) {
+            Ok(oidc) => Ok(Some(Arc::new(oidc))),
+            Err(error @ IssuerError::Url) => Err(anyhow!("--oidc-issuer-url: {error}")),
+            Err(error @ IssuerError::Authority) => Err(anyhow!("--oidc-ca-file: {error}")),
+        }
+    }
+}
+
+fn prefix(text: &str) -> Result<String, &'static str> {
+    if text.starts_with("system:") {
+        return Err("names that start with system: are reserved");
+    }
+    Ok(text.to_owned())
+}
+
+fn claim(text: &str) -> Result<(String, String), &'static str> {
+    let pair = text.split_once('=').map(|(name, value)| (name.trim(), value.trim()));
+    let (name, value) = pair.filter(|it| !it.0.is_empty()).ok_or("write CLAIM=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}

@@ -1,6 +1,7 @@
 // Command kube is a Kubernetes control plane in one binary: etcd, kube-apiserver,
 // kube-controller-manager and kube-scheduler, picked by the first argument. It is the
 // judge that kogge's end-to-end tests measure the hub against, and their member clusters.
+// The argument "informer" runs a client of the server in $KUBECONFIG instead.
 //
 // Each component is its own process, since Kubernetes lets the signal context be set up
 // only once. With KUBE_EXIT_WITH_STDIN set, a process ends as soon as its standard input
@@ -22,7 +23,7 @@ import (
 	scheduler "k8s.io/kubernetes/cmd/kube-scheduler/app"
 )
 
-const usage = "usage: kube etcd|kube-apiserver|kube-controller-manager|kube-scheduler [flags]"
+const usage = "usage: kube etcd|kube-apiserver|kube-controller-manager|kube-scheduler|informer [flags]"
 
 func main() {
 	if len(os.Args) < 2 {
@@ -43,6 +44,8 @@ func main() {
 		os.Exit(cli.Run(controllermanager.NewControllerManagerCommand()))
 	case "kube-scheduler":
 		os.Exit(cli.Run(scheduler.NewSchedulerCommand()))
+	case "informer":
+		runInformer(os.Getenv("KUBECONFIG"))
 	default:
 		fmt.Fprintf(os.Stderr, "unknown component %q\n%s\n", component, usage)
 		os.Exit(2)

@@ -44,6 +44,8 @@ fn push_cluster_is_relayed_and_declared_dead_by_members() {
     fleet.hub.kubectl.wait(&WEB, "2/2");
     wait_condition(&fleet, "Connected", "False ThroughMember member c0");
     wait_condition(&fleet, "Ready", "True");
+    pulled::admit_admins(&far.kubectl);
+    fleet.hub.kubectl.wait(&["exec", "deploy/web", "-n", "shop", "--", "hostname"], "web-");
     let dead = condition("Dead");
     let dead = || fleet.hub.kubectl.ok(&dead.each_ref().map(String::as_str));
     assert!(!dead().starts_with("True"), "{}", dead());

@@ -162,6 +162,15 @@ fn status_returns_through_a_relay() {
 }
 
 #[test]
+fn exec_passes_through_a_relay() {
+    let Some(far) = FarCluster::or_skip("exec") else { return };
+    pulled::admit_admins(&far.member.kubectl);
+    far.gate.cut();
+    far.wait_connected("ThroughMember");
+    far.fleet.hub.kubectl.wait(&["exec", "deploy/exec", "-n", "shop", "--", "hostname"], "exec-");
+}
+
+#[test]
 fn direct_route_is_restored() {
     let Some(far) = FarCluster::or_skip("direct") else { return };
     far.gate.cut();

@@ -41,8 +41,14 @@ pub fn hub(dir: &Path) -> Option<Fleet> {
 
 /// Adds two simulated nodes to a cluster.
 pub fn sim_nodes(dir: &Path, name: &str, cluster: &Cluster) -> Process {
+    sim_nodes_with(dir, name, cluster, &[])
+}
+
+/// Like `sim_nodes`, with more arguments.
+pub fn sim_nodes_with(dir: &Path, name: &str, cluster: &Cluster, args: &[&str]) -> Process {
     let mut command = kogge();
     command.args(["sim", "nodes", "--nodes", "2", "--kubeconfig"]).arg(cluster.kubeconfig());
+    command.args(args);
     let log = dir.join(format!("{name}-nodes.log"));
     Process::spawn("sim nodes", command, &log, Leash::Watchdog).expect("sim nodes starts")
 }

@@ -190,6 +190,12 @@ fn start(dir: &Path, life: &str, port: &str, args: &[String]) -> Process {
     hub
 }
 
+/// Gives the hub's administrators all rights on a cluster.
+pub fn admit_admins(cluster: &Kubectl) {
+    let (role, group) = ("--clusterrole=cluster-admin", "--group=kogge:cluster-admins");
+    cluster.ok(&["create", "clusterrolebinding", "fleet-admins", role, group]);
+}
+
 /// Starts `kogge agent` for a cluster, with the data directory `dir`.
 pub fn agent(dir: &Path, member: &Path, args: &[String]) -> Process {
     let mut command = kogge();

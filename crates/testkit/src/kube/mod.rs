@@ -25,10 +25,11 @@ pub const BINARY: &str = "KOGGE_KUBE";
 pub const VERSION: &str = "1.37.2";
 
 /// Sources of the binary. Its name in the cache contains their hash.
-const SOURCES: [&str; 3] = [
+const SOURCES: [&str; 4] = [
     include_str!("../../../../tests/kube/go.mod"),
     include_str!("../../../../tests/kube/go.sum"),
     include_str!("../../../../tests/kube/main.go"),
+    include_str!("../../../../tests/kube/informer.go"),
 ];
 
 /// The path at which `cargo xtask kube` stores the binary: `CACHE/kube-HASH/kube`.

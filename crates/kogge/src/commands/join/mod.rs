@@ -11,6 +11,7 @@ use std::{collections::BTreeMap, io::Write, path::PathBuf};
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_agent::SYSTEM_NAMESPACE;
+use kogge_apiserver::user::CLUSTER_ADMINS;
 use kogge_client::{Apply, Client, Resource};
 use kogge_hub::{ACCOUNT, ENDPOINT, EndpointRecord, pull::IDENTITY_PATH};
 use kube::config::Cluster;
@@ -70,9 +71,10 @@ pub struct Args {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let hub = args.target.client().await?;
-    let address = address(&args.cluster_kubeconfig, args.cluster_context.as_deref())?;
-    let cluster =
-        kubeconfig::from_file(&args.cluster_kubeconfig, args.cluster_context.as_deref()).await?;
+    let context = args.cluster_context.as_deref();
+    let file = kubeconfig::direct(&args.cluster_kubeconfig, context)?;
+    let address = address(&file, context)?;
+    let cluster = kubeconfig::from_file(&file, context).await?;
     let uid = check(&cluster).await?;
     refuse_duplicate(&hub, &args.name, &uid).await?;
     let kinds = Kinds::discover(&hub).await?;
@@ -100,6 +102,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         });
     }
     writeln!(out, "{} joined the fleet", args.name)?;
+    eprintln!(
+        "To allow logs and exec for the hub's administrators, run this on the cluster:\n  kubectl \
+         create clusterrolebinding fleet-admins --clusterrole=cluster-admin --group={CLUSTER_ADMINS}"
+    );
     Ok(())
 }
 

@@ -61,7 +61,7 @@ fn user(subject: &X509Name) -> Result<User, &'static str> {
         groups.collect::<Result<_, _>>().map_err(|_| "must have organizations (O) in UTF-8")?;
     match names[..] {
         [Some(name)] if !name.is_empty() => Ok(User::new(name, groups)),
-        // Of several names, kubectl would show the approver another one than the server uses.
+        // kubectl shows an approver the last name, but the server would use the first.
         _ => Err("must have exactly one common name (CN), the name of the user"),
     }
 }

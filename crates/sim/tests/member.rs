@@ -187,3 +187,18 @@ async fn a_group_with_an_invalid_template_does_not_delay_others() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_stopped_kubelet_serves_neither_logs_nor_metrics() {
+    let member = start(default_group()).await;
+    let client = member.client();
+    client.create(&pods(), &pod("p", "100m")).await.unwrap();
+    until(&client, &pods(), |it| it.iter().any(ready)).await;
+    let log = || client.raw("/api/v1/namespaces/default/pods/p/log");
+    let metrics = || client.raw("/apis/metrics.k8s.io/v1beta1/namespaces/default/pods/p");
+    assert!(log().await.is_ok() && metrics().await.is_ok());
+    member.faults().set_node_dead("default-1", true);
+    let error = log().await.unwrap_err().chain();
+    assert!(error.contains("the kubelet of node default-1 does not respond"), "{error}");
+    assert!(metrics().await.unwrap_err().is_not_found());
+}

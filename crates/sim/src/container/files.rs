@@ -53,6 +53,8 @@ impl Files {
 
     pub fn write(&self, path: &str, entry: Entry) -> Result<(), String> {
         let size = if let Entry::File(content) = &entry { content.len() } else { 0 };
+        // A replaced file frees its space first.
+        lock(&self.entries).remove(&normalize(path));
         let space = self.reserve(ENTRY_BYTES + path.len() + size)?;
         lock(&self.entries).insert(normalize(path), (entry, Some(space)));
         Ok(())
@@ -99,6 +101,7 @@ mod tests {
         let (first, second) = (Files::new(disk.clone()), Files::new(disk));
         let file = || Entry::File(vec![0; 1000].into());
         first.write("a", file()).unwrap();
+        first.write("a", file()).expect("the same path needs no more space");
         assert!(second.write("a", file()).unwrap_err().starts_with("no space left"));
         drop(first);
         second.write("/x/../data//a", file()).unwrap();

@@ -43,8 +43,13 @@ pub async fn register_metrics(client: &Client, port: u16) -> Result<bool, Error>
     }
     let deadline = Instant::now() + TIMEOUT;
     loop {
+        sleep(POLL).await;
+        // The client logs an error for each request to an API that is not available.
+        if !is_available(client).await? && Instant::now() < deadline {
+            continue;
+        }
         match client.raw(&path).await {
-            Err(_) if Instant::now() < deadline => sleep(POLL).await,
+            Err(_) if Instant::now() < deadline => {}
             answer => return answer.map(|_| true),
         }
     }
@@ -70,6 +75,12 @@ async fn registered_service(client: &Client) -> Result<Option<Value>, Error> {
         Err(error) if error.is_not_found() => Ok(None),
         found => Ok(Some(found?["spec"]["service"].clone())),
     }
+}
+
+async fn is_available(client: &Client) -> Result<bool, Error> {
+    let api_service = client.get(&api_services(), "", &name()).await?;
+    let mut conditions = api_service["status"]["conditions"].as_array().into_iter().flatten();
+    Ok(conditions.any(|it| it["type"] == "Available" && it["status"] == "True"))
 }
 
 fn name() -> String {

@@ -24,8 +24,8 @@ const PROTOCOLS: Protocols = Protocols {
 };
 /// Time for a client to open its streams, and to close the connection after the program's end.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(30);
-/// Older versions of client-go discard a WebSocket message that arrives while they set up their
-/// streams. A real container is never that fast.
+/// client-go discards a WebSocket message for a stream that it has not set up yet. This delay
+/// leaves older clients the time that the start of a real process would.
 const START_DELAY: Duration = Duration::from_millis(50);
 /// The first byte of a WebSocket message is its channel. `CLOSE` ends the channel that follows.
 const STDIN: u8 = 0;

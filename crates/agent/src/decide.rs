@@ -74,6 +74,7 @@ fn decide_absent(tracked: &TrackedObject, hash: &str, mode: Mode) -> Action {
         Some(applied) if mode == Mode::Ensure && applied.fields.is_none() => {
             if applied.hash == hash { Action::None } else { Action::Apply(ApplyReason::Changed) }
         }
+        Some(applied) if tracked.has_finished && applied.hash == hash => Action::None,
         Some(_) => Action::Apply(ApplyReason::Deleted),
     }
 }
@@ -195,6 +196,14 @@ mod tests {
         check(&it, true, Action::None);
         it.autoscaled = false;
         check(&it, true, Action::Apply(ApplyReason::Changed));
+    }
+
+    #[test]
+    fn a_finished_pod_is_created_again_only_for_a_changed_template() {
+        for (hash, want) in [("h", Action::None), ("new", Action::Apply(ApplyReason::Deleted))] {
+            let it = tracked(Some((hash, Mode::Abort)), Live::Absent, Some(("h", "f")));
+            check(&TrackedObject { has_finished: true, ..it }, true, want);
+        }
     }
 
     #[test]

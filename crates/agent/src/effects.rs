@@ -6,7 +6,7 @@ use kogge_client::{Apply, Client, DeleteOptions, Error, Fault, ObjectKey, Resour
 use kogge_sync::{
     admission,
     cluster_fields::{self, Ownership, Scaler},
-    env,
+    env, pod,
 };
 use serde_json::{Value, json};
 
@@ -134,6 +134,10 @@ async fn try_apply(
     let options = Apply { manager: FIELD_MANAGER, force: true, dry_run: false };
     let applied = match client.apply(&resource, &object, options).await {
         Err(error) if owned && matches!(error.fault, Fault::Invalid(_)) => {
+            if pod::is_pod(&object) && delete_replaced_pod(client, &resource, &object).await? {
+                let message = "waiting for the end of an earlier pod of this name".to_owned();
+                return Ok(EffectResult::Failed { hash, message, fault: FailureKind::Other });
+            }
             // If the overwrite fails too, the first error is the useful one.
             match overwrite(client, &resource, &object).await {
                 Ok(()) => client.apply(&resource, &object, options).await?,
@@ -145,6 +149,21 @@ async fn try_apply(
     let overruled = admission::overruled(&object, &applied);
     let status = applied.get("status").cloned();
     Ok(EffectResult::Applied { hash, meta: Meta::of(&applied), scaler, overruled, status })
+}
+
+/// Deletes a pod if its template was deleted and created again with other immutable fields. The
+/// agent may receive both as one change. Returns whether it deleted the pod.
+async fn delete_replaced_pod(
+    client: &Client,
+    resource: &Resource,
+    object: &Value,
+) -> Result<bool, Error> {
+    let key = ObjectKey::of(object);
+    let live = present(client.get_metadata(resource, &key.namespace, &key.name).await)?;
+    let Some(live) = live.filter(|it| pod::is_replaced(object, it)) else { return Ok(false) };
+    let options = DeleteOptions { uid: Some(Meta::of(&live).uid), ..DeleteOptions::default() };
+    client.delete(resource, &key.namespace, &key.name, &options).await?;
+    Ok(true)
 }
 
 /// Removes the fields that belong to the cluster from an object that is about to be applied. If

@@ -39,6 +39,8 @@ pub(crate) struct TrackedObject {
     pub heal_backoff: HealBackoff,
     /// One of the cluster's own autoscalers scales it.
     pub autoscaled: bool,
+    /// The object is a pod that finished before its deletion began. A new one would run again.
+    pub has_finished: bool,
     /// The object's share in the counts of the deletion guard.
     pub counted: Counted,
 }
@@ -164,6 +166,7 @@ impl TrackedObject {
 
     /// The API server accepted the deletion. The watch reports when the object is gone.
     pub fn mark_deleting(&mut self, uid: &str) {
+        self.has_finished = false;
         if let Live::Present(meta) = &mut self.live
             && meta.uid == uid
         {

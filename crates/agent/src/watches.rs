@@ -100,7 +100,8 @@ async fn follow(
     let scope = Scope {
         label_selector: format!("{MANAGED_LABEL}=true"),
         metadata_only: !kogge_sync::status::is_reported(&resource.group, &resource.kind),
-        without_spec: true,
+        // The restart policy of a pod decides whether it has finished.
+        without_spec: resource.kind != "Pod",
         ..Scope::default()
     };
     let mut events = std::pin::pin!(watch(client.clone(), resource, scope));

@@ -138,7 +138,7 @@ async fn every_write_of_an_unselected_object_causes_a_warning() {
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "tmp"},
         "spec": {"containers": [{"name": "tmp", "image": "nginx"}]}});
     let pods = "/api/v1/namespaces/shop/pods";
-    fleet.post(pods, &pod).await.warns(201, "no cluster runs this Pod");
+    fleet.post(pods, &pod).await.warns(201, "runs nowhere; select it with a policy");
     let kept = json!({"resourcetemplate.karmada.io/new-wish": "x"});
     let answer = fleet.post(DEPLOYMENTS, &deployment("marked", &kept)).await;
     answer.warns(201, "metadata.labels[resourcetemplate.karmada.io/new-wish] is stored");

@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use crate::{
     fields::{Entry, entries, owns},
     json::{group, text},
+    pod,
 };
 
 /// The program on the cluster that scales an object.
@@ -58,6 +59,7 @@ pub fn needs_live(work: &Value, ownership: &Ownership<'_>) -> bool {
     !ownership.initial.is_empty()
         || ownership.scaler != Scaler::None
         || restarted_at(work).is_some()
+        || pod::is_pod(work)
 }
 
 /// Removes the cluster's fields from `work`, which is about to be applied. `live` is the cluster's
@@ -72,6 +74,9 @@ pub fn omit(
 ) -> Map<String, Value> {
     omit_aggregated_rules(work);
     omit_ca_bundles(work);
+    if pod::is_pod(work) {
+        pod::prepare(work, live);
+    }
     let Some(live) = live else { return Map::new() };
     omit_restart(work, live, ownership.ours);
     let initial = ownership.initial.iter().map(String::as_str).filter(|it| *it != REPLICAS);

@@ -2,8 +2,8 @@
 //! time is a parameter.
 //!
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
-//! `env`, `cluster_fields`. Then back: `admission`, `drift` (with `fields`), `health`, `status`.
-//! Finally `inventory` and `prune`.
+//! `env`, `cluster_fields` (with `pod`). Then back: `admission`, `drift` (with `fields`), `health`,
+//! `status`. Finally `inventory` and `prune`.
 
 pub mod admission;
 pub mod canonical;
@@ -15,6 +15,7 @@ pub mod fields;
 pub mod health;
 pub mod inventory;
 pub mod order;
+pub mod pod;
 pub mod prune;
 pub mod status;
 pub mod strip;

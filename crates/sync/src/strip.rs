@@ -3,11 +3,15 @@
 
 use serde_json::{Map, Value};
 
-use crate::json::text;
+use crate::{json::text, pod::is_pod};
 
 /// The field manager of the hub's own controllers. Its updates do not express a user's intent. Its
 /// applies, for example from Git, do.
 pub const INTERNAL_MANAGER: &str = "kogge-hub";
+
+/// The annotation with the number of a Deployment's revision. The hub and each cluster count their
+/// own revisions.
+pub const REVISION: &str = "deployment.kubernetes.io/revision";
 
 /// The fields of metadata that are content.
 const KEPT_METADATA: [&str; 4] = ["name", "namespace", "labels", "annotations"];
@@ -15,7 +19,7 @@ const KEPT_METADATA: [&str; 4] = ["name", "namespace", "labels", "annotations"];
 /// Annotations that clients and controllers write for a single cluster.
 const OWN_ANNOTATIONS: [&str; 12] = [
     "kubectl.kubernetes.io/last-applied-configuration",
-    "deployment.kubernetes.io/revision",
+    REVISION,
     "deployment.kubernetes.io/revision-history",
     "deprecated.daemonset.template.generation",
     "kubernetes.io/service-account.uid",
@@ -57,6 +61,7 @@ fn strip_kind(object: &mut Value) {
         // The spec contains only finalizers, which the API server sets.
         "Namespace" => remove(object, "", &["spec"]),
         "Job" => job(object),
+        "Pod" if is_pod(object) => remove(object, "/spec", &["nodeName", "ephemeralContainers"]),
         // The address may be taken or out of range on another cluster.
         "Service" if !matches!(text(object, "/spec/clusterIP"), "" | "None") => {
             remove(object, "/spec", &["clusterIP", "clusterIPs"]);

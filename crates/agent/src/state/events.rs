@@ -69,6 +69,10 @@ impl State {
         let meta = Meta::of(object);
         let tracked = self.objects.entry(key.clone()).or_default();
         let version = meta.version;
+        // A deletion also ends a pod, before its work is done.
+        if !meta.deleting {
+            tracked.has_finished = kogge_sync::pod::has_finished(object);
+        }
         tracked.observe(Live::Present(meta), version);
         self.record_version((&key.group, &key.kind), version);
         let Some(tracked) = self.objects.get_mut(&key) else { return };
@@ -91,7 +95,7 @@ impl State {
         }
         tracked.reported_status = 0;
         let is_kept_up = tracked.desired.as_ref().is_some_and(|it| !it.handling.suspended);
-        if is_kept_up && tracked.applied.is_some() && !tracked.in_flight {
+        if is_kept_up && tracked.applied.is_some() && !tracked.in_flight && !tracked.has_finished {
             tracked.pending_repair =
                 change.map(|it| Box::new(PendingRepair { noticed_at: Instant::now(), change: it }));
         }

@@ -2,10 +2,11 @@
 //!
 //! `policy` checks propagation policies, and `template` the objects that they place. `agents`
 //! checks requests with a bootstrap token or an agent's certificate, `secrets` the Secrets that a
-//! Cluster names, and `namespace` annotations that widen rights.
+//! Cluster names, and `namespace` annotations that widen rights. `pod` checks Pods.
 
 mod agents;
 mod namespace;
+mod pod;
 mod policy;
 mod secrets;
 mod template;
@@ -24,7 +25,7 @@ use serde_json::Value;
 use self::agents::Pace;
 use crate::{
     controllers::{
-        kustomization,
+        kustomization, signing,
         source::{self, Unsupported},
     },
     engine::context::{Context, Shared},
@@ -34,8 +35,6 @@ use crate::{
         policies::{self, Policies},
     },
 };
-
-const METRICS: &str = "metrics.k8s.io";
 
 /// The user of the hub's own controllers.
 pub(crate) const HUB_USER: &str = "system:kogge:hub";
@@ -109,6 +108,10 @@ impl Admission for HubAdmission {
             let cause = misnamed(&request.object);
             return cause.map_or(Ok(Vec::new()), |it| Err(invalid(request, vec![it])));
         }
+        if request.operation == Operation::Create && id.0 == signing::GROUP && id.1 == signing::KIND
+        {
+            return signing::users::review(&request.object).map(Vec::from_iter);
+        }
         if is_propagation(&id) {
             return policy::review(request, &self.policies, &self.cache);
         }
@@ -119,6 +122,10 @@ impl Admission for HubAdmission {
             let causes = crossed_bounds(&request.object["spec"]);
             return if causes.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, causes)) };
         }
+        let causes = pod::faults(request, &self.cache);
+        if !causes.is_empty() {
+            return Err(invalid(request, causes));
+        }
         Ok(template::advise(request, &self.policies, &self.cache))
     }
 
@@ -128,16 +135,19 @@ impl Admission for HubAdmission {
 
     fn warning(&self, request: &RequestInfo) -> Option<String> {
         let creates = request.verb == "create" && request.subresource.is_empty();
-        if creates && request.resource != "nodes" {
-            // The review of the write has a warning of its own.
-            return None;
-        }
-        // `kubectl top` looks for the group of metrics, and its error does not explain why there is
-        // none.
-        let looks_for_metrics =
-            request.path == "/apis" && request.command.starts_with("kubectl top");
-        let group = if looks_for_metrics { METRICS } else { &request.group };
-        elsewhere(group, &request.resource).map(str::to_owned)
+        let warning = match (request.group.as_str(), request.resource.as_str(), creates) {
+            ("", "nodes", true) => {
+                "no cluster gets this Node, since the hub only stores it; use a cluster's context \
+                 (kogge kubeconfig)"
+            }
+            // The review of a new object has a warning of its own.
+            ("", "endpoints", false) => {
+                "the fleet does not show the Endpoints of clusters; run: kubectl get \
+                 endpointslices, or: kogge get endpoints"
+            }
+            _ => return None,
+        };
+        Some(warning.to_owned())
     }
 }
 
@@ -156,21 +166,6 @@ fn about_kind(operation: Operation, id: &GroupKind) -> Option<String> {
         (Operation::Create | Operation::Update, false) if id.0 == policies::GROUP => {
             Some(format!("{} is stored, but has no effect yet", id.1))
         }
-        _ => None,
-    }
-}
-
-/// The hint for kinds that exist only on clusters.
-fn elsewhere(group: &str, resource: &str) -> Option<&'static str> {
-    match (group, resource) {
-        ("", "pods" | "nodes" | "endpoints") | ("apps", "replicasets") => Some(
-            "the hub itself runs nothing, and this kind exists only on clusters; use a cluster's \
-             context (kubectl config get-contexts); for all clusters, run: kubectl get clusters",
-        ),
-        (METRICS, _) => Some(
-            "the hub itself runs nothing, so it has no metrics; use a cluster's context (kubectl \
-             config get-contexts); for all clusters, run: kubectl get clusters",
-        ),
         _ => None,
     }
 }

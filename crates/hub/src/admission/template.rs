@@ -10,11 +10,8 @@ use super::HUB_USER;
 use crate::state::{bindings, cache::Cache, policies::Policies};
 
 /// Kinds that run on no cluster if a user writes them to the hub, and the kind to use instead.
-const RUN_NOWHERE: [(&str, &str, &str); 3] = [
-    ("", "Pod", "a Deployment or a Job"),
-    ("apps", "ReplicaSet", "a Deployment"),
-    ("", "Endpoints", "an EndpointSlice"),
-];
+const RUN_NOWHERE: [(&str, &str, &str); 2] =
+    [("apps", "ReplicaSet", "a Deployment"), ("", "Endpoints", "an EndpointSlice")];
 
 /// Kinds that can be placed together with a workload.
 const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim"];
@@ -44,8 +41,11 @@ pub(super) fn may_be_deleted(request: &AdmissionRequest, cache: &Cache) -> Resul
     }
 }
 
+/// A revision has the labels of its workload's pods, and they do not protect it.
 fn is_protected(object: &Value) -> bool {
-    object::label(object, DELETION_PROTECTED) == Some(PROTECTED)
+    let is_revision = (object["kind"] == "ReplicaSet" || object["kind"] == "ControllerRevision")
+        && object.pointer("/metadata/ownerReferences/0").is_some();
+    !is_revision && object::label(object, DELETION_PROTECTED) == Some(PROTECTED)
 }
 
 /// Parses only the few objects that contain the label's text.
@@ -94,7 +94,7 @@ fn runs_nowhere(key: &ObjectKey) -> Option<String> {
     (!bindings::may_be_template(key)).then(|| {
         format!(
             "no cluster runs this {kind}, since the hub only stores it; create {instead} \
-             instead, or use a cluster's context (kubectl config get-contexts)"
+             instead, or use a cluster's context (kogge kubeconfig)"
         )
     })
 }
@@ -112,6 +112,9 @@ fn unselected(kind: &str, binding: Option<&Value>) -> String {
     }
     let exception = if DEPENDENCIES.contains(&kind) {
         ", unless a workload that names it is placed with its dependencies (propagateDeps)"
+    } else if kind == "Pod" {
+        "; select it with a policy, or run it on one cluster: kubectl --context CLUSTER run ... \
+         (kogge kubeconfig writes the contexts)"
     } else {
         ""
     };
@@ -142,8 +145,8 @@ mod tests {
     fn kinds_that_no_cluster_runs_are_named_with_an_alternative() {
         let warning =
             |group: &str, kind: &str| runs_nowhere(&ObjectKey::new(group, kind, "shop", "x"));
-        assert!(warning("", "Pod").is_some_and(|it| it.contains("a Deployment or a Job")));
-        assert!(warning("apps", "ReplicaSet").is_some());
+        assert_eq!(warning("", "Pod"), None);
+        assert!(warning("apps", "ReplicaSet").is_some_and(|it| it.contains("a Deployment")));
         assert_eq!(warning("apps", "Deployment"), None);
     }
 }

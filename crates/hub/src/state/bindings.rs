@@ -29,7 +29,7 @@ const HUB_GROUPS: [&str; 8] = [
 ];
 
 /// Kinds that every API server manages itself.
-const OWN_KINDS: [&str; 11] = [
+const OWN_KINDS: [&str; 10] = [
     "APIService",
     "CertificateSigningRequest",
     "ClusterAutoscaler",
@@ -39,7 +39,6 @@ const OWN_KINDS: [&str; 11] = [
     "Event",
     "Lease",
     "Node",
-    "Pod",
     "ReplicaSet",
 ];
 

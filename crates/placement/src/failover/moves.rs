@@ -23,7 +23,7 @@ pub struct Placed {
     pub unhealthy: BTreeMap<String, Millis>,
     /// The template is a volume claim, or its pods mount some. Its data cannot move.
     pub keeps_data: bool,
-    /// The template is a finished Job. On another cluster it would run again.
+    /// The template is a finished Job or Pod. On another cluster it would run again.
     pub finished: bool,
     /// The template is healthy on all its clusters.
     pub healthy: bool,

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::{Report, Template, counts, others};
+use super::{Report, Template, counts, others, pod};
 
 /// Aggregates the status of a kind.
 pub(super) type Rule = fn(&Template<'_>, &[Report<'_>], &mut Map<String, Value>);
@@ -18,7 +18,7 @@ const RULES: &[(&str, &str, Rule)] = &[
     ("networking.k8s.io", "Ingress", others::load_balancer),
     ("", "PersistentVolumeClaim", others::claim),
     ("", "PersistentVolume", others::volume),
-    ("", "Pod", others::pod),
+    ("", "Pod", pod::pod),
     ("autoscaling", "HorizontalPodAutoscaler", others::pod_autoscaler),
     ("policy", "PodDisruptionBudget", others::disruption_budget),
 ];

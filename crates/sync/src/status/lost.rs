@@ -23,6 +23,10 @@ pub fn of_dead_cluster(status: &Value) -> Value {
     if let Some(replicas) = fields.get("replicas").cloned() {
         fields.insert("unavailableReplicas".to_owned(), replicas);
     }
+    let containers = fields.get_mut("containerStatuses").and_then(Value::as_array_mut);
+    for ready in containers.into_iter().flatten().filter_map(|it| it.get_mut("ready")) {
+        *ready = json!(false);
+    }
     let conditions = fields.get_mut("conditions").and_then(Value::as_array_mut);
     for it in conditions.into_iter().flatten() {
         if it["type"] == "Available" || it["type"] == "Ready" {

@@ -13,6 +13,7 @@ mod custom;
 mod kinds;
 mod lost;
 mod others;
+mod pod;
 mod unscheduled;
 
 use jiff::Timestamp;

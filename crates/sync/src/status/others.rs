@@ -1,4 +1,4 @@
-//! The status of Jobs, load balancers, volumes, pods, autoscalers and disruption budgets.
+//! The status of Jobs, load balancers, volumes, autoscalers and disruption budgets.
 
 use serde_json::{Map, Value, json};
 
@@ -17,8 +17,11 @@ fn insert_time<'a>(status: &mut Map<String, Value>, field: &str, time: Option<&'
     }
 }
 
-/// Whether a Job has ended. This stays true if its cluster is lost.
-pub fn has_ended(status: &Value) -> bool {
+/// Whether a Job or a Pod has ended. This stays true if its cluster is lost.
+pub fn has_ended(kind: &str, status: &Value) -> bool {
+    if kind == "Pod" {
+        return matches!(text(status, "/phase"), "Succeeded" | "Failed");
+    }
     let ended = |it: &Value| it["type"] == "Complete" || it["type"] == "Failed";
     list(status, "/conditions").iter().any(|it| ended(it) && it["status"] == "True")
 }
@@ -108,11 +111,6 @@ pub(super) fn claim(_: &Template<'_>, reports: &[Report<'_>], status: &mut Map<S
 pub(super) fn volume(_: &Template<'_>, reports: &[Report<'_>], status: &mut Map<String, Value>) {
     let phases = ["Failed", "Pending", "Released", "Available", "Bound"];
     status.insert("phase".to_owned(), json!(worst_phase(reports, &phases)));
-}
-
-pub(super) fn pod(_: &Template<'_>, reports: &[Report<'_>], status: &mut Map<String, Value>) {
-    let phase = worst_phase(reports, &["Failed", "Unknown", "Pending", "Running", "Succeeded"]);
-    status.insert("phase".to_owned(), json!(phase));
 }
 
 /// Sums the replicas. The loads of several clusters do not add up, so `kubectl get hpa` shows the

@@ -147,6 +147,23 @@ fn phases_are_the_worst_of_the_clusters() {
 }
 
 #[test]
+fn pod_is_ready_only_if_it_is_ready_on_all_clusters() {
+    let none = json!({});
+    let template = Template { group: "", ..template("Pod", false, 1, &none) };
+    let ready = json!({"phase": "Running", "podIP": "10.0.0.1",
+        "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"ready": true}]});
+    let beside = |other: Option<&Value>| {
+        aggregate(&template, &[report("a", 1, Some(&ready)), report("b", 1, other)], now()).unwrap()
+    };
+    assert_eq!(beside(Some(&ready))["conditions"][0]["status"], "True");
+    assert_eq!(beside(Some(&ready)).get("podIP"), None);
+    assert_eq!(beside(None), json!({"phase": "Pending"}));
+    let lost = beside(Some(&of_dead_cluster(&ready)));
+    assert_eq!(lost["conditions"][0]["status"], "Unknown");
+    assert_eq!(lost["containerStatuses"][0]["ready"], false);
+}
+
+#[test]
 fn addresses_of_all_clusters_are_shown_once() {
     let a = json!({"loadBalancer": {"ingress": [{"ip": "1.1.1.1"}]}});
     let b = json!({"loadBalancer": {"ingress": [{"ip": "1.1.1.1"}, {"ip": "2.2.2.2"}]}});

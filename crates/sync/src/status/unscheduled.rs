@@ -15,7 +15,8 @@ pub struct Unscheduled<'a> {
     pub message: &'a str,
 }
 
-/// Returns the new status. `None` keeps the old one: the kind has no status, or the Job has ended.
+/// Returns the new status. `None` keeps the old one: the kind has no status, or the Job or Pod has
+/// ended.
 ///
 /// The counts of a DaemonSet cannot show missing pods. It loses its observedGeneration instead,
 /// which makes `kubectl rollout status` wait.
@@ -25,13 +26,15 @@ pub fn unscheduled(
     now: Timestamp,
 ) -> Option<Value> {
     let rule = kinds::rule(template.group, template.kind)?;
-    if has_ended(template.status) {
+    if has_ended(template.kind, template.status) {
         return None;
     }
     let mut status = Map::new();
     rule(template, &[], &mut status);
     if template.group == "apps" || template.kind == "Job" {
         conditions::push(&mut status, SCHEDULED, false, why.reason, why.message);
+    } else if template.kind == "Pod" {
+        conditions::push(&mut status, "PodScheduled", false, why.reason, why.message);
     }
     let observed = Some(template.generation).filter(|_| template.kind != "DaemonSet");
     Some(finish(template, status, observed, now))

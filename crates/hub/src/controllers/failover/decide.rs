@@ -280,10 +280,8 @@ fn keeps_data(template: &Value) -> bool {
 }
 
 fn is_finished(template: &Value) -> bool {
-    let conditions = template.pointer("/status/conditions").and_then(Value::as_array);
-    let ended =
-        |it: &Value| (it["type"] == "Complete" || it["type"] == "Failed") && it["status"] == "True";
-    template["kind"] == "Job" && conditions.into_iter().flatten().any(ended)
+    kogge_sync::pod::has_finished(template)
+        || template["kind"] == "Job" && kogge_sync::status::has_ended("Job", &template["status"])
 }
 
 /// Whether every cluster reports the template healthy, as it is placed now.

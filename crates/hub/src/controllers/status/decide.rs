@@ -11,7 +11,7 @@ use kogge_api::{
 use kogge_client::{ObjectKey, object};
 use kogge_sync::{
     health::SCHEDULED,
-    status::{Report, Template, Unscheduled, aggregate, of_dead_cluster, unscheduled},
+    status::{Report, Template, Unscheduled, aggregate, has_ended, of_dead_cluster, unscheduled},
 };
 use serde_json::{Value, json};
 
@@ -83,7 +83,7 @@ fn template_status(seen: &Observed) -> Option<Value> {
     }
     let dead = |it: &Target| {
         let status = it.report.status.as_ref().filter(|_| matches!(it.contact, Contact::Dead(_)));
-        status.filter(|status| !kogge_sync::status::has_ended(status)).map(of_dead_cluster)
+        status.filter(|status| !has_ended(&key.kind, status)).map(of_dead_cluster)
     };
     let dead: Vec<Option<Value>> = seen.targets.iter().map(dead).collect();
     let reports = seen.targets.iter().zip(&dead).map(|(it, dead)| Report {

@@ -85,8 +85,8 @@ impl StatusController {
     ) -> Target {
         let cluster = &placed.name;
         let contact = self.contact(cluster);
-        // A cluster that left reports nothing more. Only the end of a Job stays true.
-        let before = before.filter(|it| contact != Contact::Left || has_ended(it));
+        // A cluster that left reports nothing more. Only the end of a Job or Pod stays true.
+        let before = before.filter(|it| contact != Contact::Left || has_ended(&template.kind, it));
         Target {
             cluster: cluster.clone(),
             replicas: placed.replicas,

@@ -1,0 +1,108 @@
+//! Checks Pods that users write to the hub, and the names of Pods and Nodes.
+//!
+//! A Pod on the hub is a template. The hub refuses changes that every cluster would refuse.
+
+use kogge_apiserver::{AdmissionRequest, Operation, status::Cause};
+use kogge_client::object;
+use serde_json::Value;
+
+use crate::state::{cache::Cache, kinds::cluster_key};
+
+/// Returns the faults of a Pod or a Node that is created or updated. Other kinds have none.
+pub(super) fn faults(request: &AdmissionRequest, cache: &Cache) -> Vec<Cause> {
+    let (resource, is_new) = (&request.resource, request.operation == Operation::Create);
+    let is = |kind: &str| resource.group.is_empty() && resource.kind == kind;
+    let is_pod = is("Pod");
+    let mut causes = Vec::new();
+    if is_new && (is_pod || is("Node")) {
+        causes.extend(reserved_name(object::name(&request.object), cache));
+    }
+    if !is_pod {
+        return causes;
+    }
+    let (spec, old) = (&request.object["spec"], &request.old["spec"]);
+    if !object::text(spec, "/nodeName").is_empty() && spec["nodeName"] != old["nodeName"] {
+        let why = "a policy places this Pod, and a node belongs to one cluster; use \
+                   spec.nodeSelector, or create the Pod in the cluster's context (kogge kubeconfig)";
+        causes.push(forbidden("nodeName", why));
+    }
+    if !is_new {
+        let why = "clusters cannot make this change to an existing pod; delete the Pod and create \
+                   it again";
+        causes.extend(impossible_changes(spec, old).iter().map(|it| forbidden(it, why)));
+    }
+    causes
+}
+
+/// The fleet shows the objects of clusters as `NAME.CLUSTER`.
+fn reserved_name(name: &str, cache: &Cache) -> Option<Cause> {
+    let (_, cluster) = name.rsplit_once('.')?;
+    cache.get(&cluster_key(cluster))?;
+    Some(Cause {
+        reason: "FieldValueInvalid",
+        message: format!(
+            "Invalid value: {name:?}: may not end in \".{cluster}\", since the fleet shows the \
+             objects of cluster {cluster} under such names"
+        ),
+        field: "metadata.name".to_owned(),
+    })
+}
+
+/// Returns the fields of a spec with a change that clusters refuse. The API server checks all other
+/// fields itself.
+fn impossible_changes(spec: &Value, old: &Value) -> Vec<String> {
+    let mut fixed = vec!["ephemeralContainers", "terminationGracePeriodSeconds"];
+    if items(old, "schedulingGates").is_empty() {
+        fixed.extend(["affinity", "nodeSelector", "schedulingGates"]);
+    }
+    fixed.retain(|it| spec[it] != old[it]);
+    let is_kept = |it: &Value| kogge_sync::pod::has_toleration(items(spec, "tolerations"), it);
+    if !items(old, "tolerations").iter().all(is_kept) {
+        fixed.push("tolerations");
+    }
+    let deadline = |it: &Value| it["activeDeadlineSeconds"].as_i64().unwrap_or(i64::MAX);
+    if deadline(old) < deadline(spec) {
+        fixed.push("activeDeadlineSeconds");
+    }
+    let mut fields: Vec<String> = fixed.into_iter().map(str::to_owned).collect();
+    for list in ["initContainers", "containers"] {
+        let pairs = items(spec, list).iter().zip(items(old, list)).enumerate();
+        let resized = pairs.filter(|(_, (now, before))| now["resources"] != before["resources"]);
+        fields.extend(resized.map(|(index, _)| format!("{list}[{index}].resources")));
+    }
+    fields
+}
+
+fn items<'a>(spec: &'a Value, field: &str) -> &'a [Value] {
+    spec[field].as_array().map_or(&[], Vec::as_slice)
+}
+
+fn forbidden(field: &str, why: &str) -> Cause {
+    let (message, field) = (format!("Forbidden: {why}"), format!("spec.{field}"));
+    Cause { reason: "FieldValueForbidden", message, field }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[track_caller]
+    fn check(old: &Value, spec: &Value, want: &[&str]) {
+        assert_eq!(impossible_changes(spec, old), want);
+    }
+
+    #[test]
+    fn changes_that_clusters_refuse_are_named() {
+        let none = json!({});
+        let added = json!({"tolerations": [{"key": "a"}], "activeDeadlineSeconds": 5});
+        check(&none, &added, &[]);
+        check(&added, &none, &["tolerations", "activeDeadlineSeconds"]);
+        let selector = json!({"nodeSelector": {"a": "b"}});
+        check(&none, &selector, &["nodeSelector"]);
+        check(&json!({"schedulingGates": [{"name": "a"}]}), &selector, &[]);
+        let cpu = |it: &str| json!({"containers": [{"resources": {"limits": {"cpu": it}}}]});
+        check(&cpu("1"), &cpu("2"), &["containers[0].resources"]);
+    }
+}

@@ -1,0 +1,48 @@
+//! The status of a Pod that is a template: that of the cluster that is furthest behind.
+
+use serde_json::{Map, Value, json};
+
+use super::{Report, Template};
+use crate::json::{condition, list, text};
+
+const WORST_FIRST: [&str; 5] = ["Failed", "Unknown", "Pending", "Running", "Succeeded"];
+
+const COPIED: [&str; 6] =
+    ["phase", "reason", "message", "startTime", "containerStatuses", "initContainerStatuses"];
+
+/// Fields that are copied only if there is a single cluster.
+const ADDRESSES: [&str; 2] = ["podIP", "podIPs"];
+
+/// The other fields of a condition are times and generations of its cluster.
+const CONDITION_FIELDS: [&str; 4] = ["type", "status", "reason", "message"];
+
+pub(super) fn pod(
+    template: &Template<'_>,
+    reports: &[Report<'_>],
+    status: &mut Map<String, Value>,
+) {
+    let pending = json!({"phase": "Pending"});
+    let statuses = reports.iter().map(|it| it.status.filter(|it| it["phase"].is_string()));
+    let worst = statuses.map(|it| it.unwrap_or(&pending)).min_by_key(|it| progress(it));
+    let worst = worst.unwrap_or(&pending);
+    status.extend(select(template.status, &["qosClass"]));
+    status.extend(select(worst, &COPIED));
+    if reports.len() == 1 {
+        status.extend(select(worst, &ADDRESSES));
+    }
+    let conditions = list(worst, "/conditions");
+    if !conditions.is_empty() {
+        let conditions = conditions.iter().map(|it| select(it, &CONDITION_FIELDS));
+        status.insert("conditions".to_owned(), conditions.collect());
+    }
+}
+
+fn progress(status: &Value) -> (Option<usize>, bool, bool) {
+    let holds = |kind| condition(status, kind).is_some_and(|it| it["status"] == "True");
+    let phase = WORST_FIRST.iter().position(|it| *it == text(status, "/phase"));
+    (phase, holds("PodScheduled"), holds("Ready"))
+}
+
+fn select(object: &Value, fields: &[&str]) -> Map<String, Value> {
+    fields.iter().filter_map(|it| Some(((*it).to_owned(), object.get(it)?.clone()))).collect()
+}

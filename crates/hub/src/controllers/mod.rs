@@ -5,6 +5,7 @@ pub(crate) mod autoscaler;
 pub(crate) mod cluster;
 pub(crate) mod failover;
 pub(crate) mod federation;
+pub(crate) mod history;
 pub(crate) mod kustomization;
 pub(crate) mod placement;
 pub(crate) mod signing;

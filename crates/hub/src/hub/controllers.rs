@@ -8,9 +8,10 @@ use tokio::task::JoinSet;
 use crate::{
     controllers::{
         autoscaler::AutoscalerController, cluster::ClusterController, failover::FailoverController,
-        federation::FederationController, kustomization::KustomizationController,
-        placement::PlacementController, signing::SigningController, source::SourceController,
-        status::StatusController, works::WorksController,
+        federation::FederationController, history::HistoryController,
+        kustomization::KustomizationController, placement::PlacementController,
+        signing::SigningController, source::SourceController, status::StatusController,
+        works::WorksController,
     },
     engine::{
         context::Shared,
@@ -87,6 +88,7 @@ impl Controllers {
         let failover =
             FailoverController::new(hub(), policies(), reports(), fleet_health, failover_statuses);
         let failover = start.add(failover);
+        start.add(HistoryController::new(hub()));
         start.add(SourceController::new(hub(), git.clone()));
         start.add(KustomizationController::new(hub(), git, reports()));
         if let Some(certificates) = certificates {

@@ -66,6 +66,12 @@ impl Kubectl {
         self.run(args).unwrap_or_else(|output| panic!("kubectl {args:?}: {output}"))
     }
 
+    /// Returns kubectl for a cluster of `kogge up`, without the hub in between.
+    pub fn member(&self, name: &str) -> Self {
+        let kubeconfig = self.kubeconfig.with_file_name("members").join(name).join("kubeconfig");
+        Self { binary: self.binary.clone(), kubeconfig }
+    }
+
     /// Gives a cluster of `kogge up` another address, and allows its token there.
     #[track_caller]
     pub fn move_cluster(&self, name: &str, address: &str) {

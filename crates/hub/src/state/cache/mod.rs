@@ -12,6 +12,7 @@ use std::{
 use bytes::Bytes;
 use kogge_client::ObjectKey;
 use kogge_model::locks;
+use kogge_sync::strip::REVISION;
 use serde_json::Value;
 
 use crate::state::bindings::{may_be_template, template_of};
@@ -64,7 +65,8 @@ impl Changed {
         })
     }
 
-    /// Whether only the status was written, which does not affect placement and rendering.
+    /// Whether only the status was written, which does not affect placement and rendering. The
+    /// number of a Deployment's revision counts as status.
     ///
     /// Most changes are of this kind. So the answer is computed once, without parsing both objects.
     pub fn is_status_only(&self) -> bool {
@@ -87,7 +89,8 @@ impl Changed {
     }
 }
 
-/// Removes the status, and the metadata that the API server changes with each write.
+/// Removes the status, the number of a Deployment's revision, and the metadata that the API server
+/// changes with each write.
 pub(crate) fn without_status(mut object: Value) -> Value {
     if let Some(fields) = object.as_object_mut() {
         fields.remove("status");
@@ -95,6 +98,12 @@ pub(crate) fn without_status(mut object: Value) -> Value {
     if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
         for field in ["resourceVersion", "managedFields", "generation"] {
             metadata.remove(field);
+        }
+        if let Some(Value::Object(annotations)) = metadata.get_mut("annotations")
+            && annotations.remove(REVISION).is_some()
+            && annotations.is_empty()
+        {
+            metadata.remove("annotations");
         }
     }
     object
@@ -131,6 +140,20 @@ impl Cache {
             return Vec::new();
         };
         objects.iter().map(|(key, object)| (key.clone(), object.clone())).collect()
+    }
+
+    /// The objects of `prefix`'s kind and namespace with a `wanted` name that starts with its name.
+    pub fn with_prefix(&self, prefix: &ObjectKey, wanted: impl Fn(&str) -> bool) -> Vec<Object> {
+        let kinds = self.read();
+        let objects = kinds.get(&(prefix.group.clone(), prefix.kind.clone()));
+        let later = objects.into_iter().flat_map(|it| it.range(prefix..));
+        later
+            .take_while(|it| {
+                it.0.namespace == prefix.namespace && it.0.name.starts_with(&prefix.name)
+            })
+            .filter(|it| wanted(&it.0.name))
+            .map(|it| it.1.clone())
+            .collect()
     }
 
     pub fn values(&self, group: &str, kind: &str) -> Vec<Value> {

@@ -2,18 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use kogge_sync::strip::{INTERNAL_MANAGER, REVISION};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 /// Fields by name, as stored JSON.
 type Fields<'a> = BTreeMap<&'a str, &'a str>;
 
-/// All fields except the status, the resourceVersion and the managers of the status. The other
-/// field managers are relevant, since clusters get only fields that somebody set.
+/// All fields except the resourceVersion, the status, the revision annotation, and the managers of
+/// these two. The other field managers are relevant, since clusters get only fields that somebody
+/// set.
 #[derive(Debug, PartialEq)]
 pub(super) struct RelevantFields<'a> {
     fields: Fields<'a>,
     metadata: Fields<'a>,
+    annotations: Fields<'a>,
     managers: Vec<&'a str>,
 }
 
@@ -22,18 +25,25 @@ pub(super) struct RelevantFields<'a> {
 pub(super) fn of(object: &[u8]) -> Option<RelevantFields<'_>> {
     #[derive(Deserialize)]
     struct FieldsEntry<'a> {
+        manager: Option<&'a str>,
+        operation: Option<&'a str>,
         subresource: Option<&'a str>,
     }
     let mut fields = read(str::from_utf8(object).ok()?)?;
     fields.remove("status");
     let mut metadata = read(fields.remove("metadata")?)?;
     metadata.remove("resourceVersion");
+    let mut annotations = read(metadata.remove("annotations").unwrap_or("{}"))?;
+    annotations.remove(REVISION);
     let all = metadata.remove("managedFields").unwrap_or("[]");
     let all: Vec<&RawValue> = serde_json::from_str(all).ok()?;
-    let of_status = |it: FieldsEntry<'_>| it.subresource == Some("status");
+    let of_status = |it: FieldsEntry<'_>| {
+        it.subresource == Some("status")
+            || (it.manager, it.operation) == (Some(INTERNAL_MANAGER), Some("Update"))
+    };
     let all = all.into_iter().map(RawValue::get);
     let managers = all.filter(|it| !serde_json::from_str(it).is_ok_and(of_status)).collect();
-    Some(RelevantFields { fields, metadata, managers })
+    Some(RelevantFields { fields, metadata, annotations, managers })
 }
 
 fn read(object: &str) -> Option<Fields<'_>> {
@@ -62,6 +72,13 @@ mod tests {
         let status = r#"{"manager":"k","subresource":"status","fieldsV1":{"f:status":{}}}"#;
         check(&with(2, x, r#""spec":{"a":1},"status":{"b":2}"#), true);
         check(&with(2, &format!("{x},{status}"), r#""spec":{"a":1},"status":{"b":3}"#), true);
+        let hub = r#"{"manager":"kogge-hub","operation":"Update"}"#;
+        let annotated = |key: &str| {
+            let annotations = format!(r#""annotations":{{"{key}":"1"}},"name""#);
+            with(2, &format!("{x},{hub}"), r#""spec":{"a":1}"#).replace(r#""name""#, &annotations)
+        };
+        check(&annotated(REVISION), true);
+        check(&annotated("team"), false);
         check(&with(2, x, r#""spec":{"a":2}"#), false);
         check(&with(2, &x.replace('x', "y"), r#""spec":{"a":1}"#), false);
         check(&with(2, "", r#""spec":{"a":1}"#), false);

@@ -55,7 +55,9 @@ async fn measure(templates: usize) -> anyhow::Result<()> {
     let hub = kogge_client::from_kubeconfig(&kubeconfig, None).await?;
     let mut members = Vec::new();
     for name in MEMBERS {
-        members.push(kogge_client::from_kubeconfig(&kubeconfig, Some(name)).await?);
+        let direct =
+            fs::read_to_string(dir.path().join(format!("fleet/members/{name}/kubeconfig")))?;
+        members.push(kogge_client::from_kubeconfig(&direct, None).await?);
     }
     let fleet = Fleet { hub, members };
     fleet.grow(templates).await?;

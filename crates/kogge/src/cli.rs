@@ -7,8 +7,8 @@ use tracing_subscriber::{filter::Targets, prelude::*};
 
 use crate::{
     commands::{
-        agent, apply, completion, failover, gossip, hub, identity, init, join, man, sim, token,
-        unjoin, up, why,
+        agent, apply, completion, failover, get, gossip, hub, identity, init, join, kubeconfig,
+        man, sim, token, unjoin, up, why,
     },
     examples,
 };
@@ -50,6 +50,10 @@ enum Command {
     #[command(after_long_help = examples::APPLY)]
     Apply(apply::Args),
     Why(why::Args),
+    #[command(after_long_help = examples::GET)]
+    Get(get::Args),
+    #[command(after_long_help = examples::KUBECONFIG)]
+    Kubeconfig(kubeconfig::Args),
     #[command(after_long_help = examples::GOSSIP)]
     Gossip(gossip::Args),
     #[command(after_long_help = examples::JOIN)]
@@ -72,7 +76,9 @@ impl Cli {
         let level = match (self.verbose, &self.command) {
             // These commands report a failure once; kube logs it at each attempt.
             (0, Command::Agent(_)) => "info,kube_client=off",
-            (0, Command::Gossip(_)) => "warn,kube_client=off",
+            (0, Command::Get(_) | Command::Gossip(_) | Command::Kubeconfig(_)) => {
+                "warn,kube_client=off"
+            }
             (0, Command::Hub(_) | Command::Sim(_)) | (1, _) => "info",
             (0, _) => "warn",
             // kube logs error responses, and an API server may quote a Secret in them.
@@ -114,6 +120,8 @@ impl Cli {
             Command::Init(args) => init::run(args, out),
             Command::Apply(args) => apply::run(args, out).await,
             Command::Why(args) => why::run(args, out).await,
+            Command::Get(args) => get::run(args, out).await,
+            Command::Kubeconfig(args) => kubeconfig::run(args, out).await,
             Command::Gossip(args) => gossip::run(args, out).await,
             Command::Join(args) => join::run(args, out).await,
             Command::Unjoin(args) => unjoin::run(args, out).await,

@@ -53,6 +53,19 @@ Examples:
   kogge why service/web -n shop   An object in namespace shop
   kogge why cluster/eu-1          What is wrong with a cluster";
 
+pub const GET: &str = "\
+Examples:
+  kogge get pvc -A                The volume claims of all clusters
+  kogge get service web -n shop   One Service, with its address on each cluster
+  kogge get certificates.cert-manager.io -A --clusters 'eu-*' -o yaml";
+
+pub const KUBECONFIG: &str = "\
+Examples:
+  kogge kubeconfig --output ~/.kube/config
+                                  Then: kubectl --context eu-1 get pvc
+  kubectl create token ada -n shop | kogge kubeconfig --token-file - --output ada.yaml
+                                  A file for another user, without your credentials";
+
 pub const GOSSIP: &str = "\
 Examples:
   kogge gossip                    The fleet as the hub sees it
@@ -110,7 +123,7 @@ mod tests {
     fn arguments(line: &str) -> Option<Vec<&str>> {
         let command = &line[line.find("kogge ").filter(|at| !line[..*at].contains('`'))?..];
         let command = command.split("  ").next()?.split([')', '>']).next()?;
-        Some(command.split_whitespace().collect())
+        Some(command.split_whitespace().map(|it| it.trim_matches('\'')).collect())
     }
 
     #[test]

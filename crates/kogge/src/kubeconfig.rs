@@ -1,4 +1,11 @@
 //! Kubeconfig files: writes those of `kogge up` and `kogge hub`, and finds files as kubectl does.
+//!
+//! `access` reads a hub's address and credentials from a context, and `contexts` merges the
+//! contexts of its fleet into a file. Both work on a `document`.
+
+mod access;
+mod contexts;
+pub mod document;
 
 use std::{
     env, fmt, fs,
@@ -10,6 +17,11 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::kubeconfig_fault;
 use kube::config::Kubeconfig;
 use serde_json::{Value, json};
+
+pub use self::{
+    access::{Access, cluster_names},
+    contexts::Contexts,
+};
 
 /// One context: a cluster and an admin with a client certificate. `Debug` leaves out the key.
 #[derive(Clone)]
@@ -84,6 +96,10 @@ impl Target {
         server(&self.path()?, self.context.as_deref())
     }
 
+    pub fn access(&self) -> anyhow::Result<Access> {
+        Access::read(&self.path()?, self.context.as_deref())
+    }
+
     fn path(&self) -> anyhow::Result<PathBuf> {
         if let Some(path) = &self.kubeconfig {
             return Ok(path.clone());
@@ -130,4 +146,27 @@ pub async fn from_file(path: &Path, context: Option<&str>) -> anyhow::Result<kog
     kogge_client::from_kubeconfig(&text, context)
         .await
         .with_context(|| format!("could not use kubeconfig {}", path.display()))
+}
+
+/// The direct kubeconfig of a simulated cluster, in the data directory of `kogge up`.
+pub fn of_member(dir: &Path, name: &str) -> PathBuf {
+    dir.join("members").join(name).join("kubeconfig")
+}
+
+/// Returns the file in which a context reaches its cluster without a hub. That is `path`, or for a
+/// context of `kogge up` the simulated cluster's own file. Other contexts through a hub are errors.
+pub fn direct(path: &Path, context: Option<&str>) -> anyhow::Result<PathBuf> {
+    // The caller reports an unreadable file when it connects.
+    let config = document::read(path).unwrap_or_default();
+    let name = context.or(config["current-context"].as_str()).unwrap_or_default();
+    let cluster = document::CONTEXTS.find(&config, name).and_then(|it| it["cluster"].as_str());
+    let cluster = cluster.and_then(|it| document::CLUSTERS.find(&config, it));
+    let Some((hub, cluster)) = cluster.and_then(document::proxied) else {
+        return Ok(path.to_owned());
+    };
+    let file = of_member(path.parent().unwrap_or(path), cluster);
+    if name != cluster || !file.exists() {
+        bail!("context {name} leads through the hub {hub}; use the cluster's own kubeconfig");
+    }
+    Ok(file)
 }

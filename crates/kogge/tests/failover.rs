@@ -83,7 +83,7 @@ impl Fleet {
         for (name, ready) in [("web", "6/6"), ("one", "1/1"), ("all", "1/1")] {
             it.hub.wait(&["get", "deploy", name, "-n", "shop"], ready);
         }
-        it.hub.wait(&on("member2", &["get", "statefulset", "db", "-n", "shop"]), "db");
+        it.hub.member("member2").wait(&["get", "statefulset", "db", "-n", "shop"], "db");
         Some(it)
     }
 
@@ -153,17 +153,13 @@ fn condition<'a>(cluster: &'a str, kind: &str) -> [&'a str; 5] {
     ["get", "cluster", cluster, "-o", path]
 }
 
-fn on<'a>(cluster: &'a str, args: &[&'a str]) -> Vec<&'a str> {
-    ["--context", cluster].iter().chain(args).copied().collect()
-}
-
 #[test]
 fn workloads_leave_a_dead_cluster_and_never_run_twice() {
     let Some(fleet) = Fleet::or_skip(&["member2"]) else { return };
     let hub = &fleet.hub;
     fleet.wait_places("web-deployment", "member1=2 member2=2 member3=2");
     let db = ["get", "statefulset", "db", "-n", "shop", "-o", "jsonpath={.metadata.uid}"];
-    let (here, there) = (fleet.places("db-statefulset"), hub.ok(&on("member2", &db)));
+    let (here, there) = (fleet.places("db-statefulset"), hub.member("member2").ok(&db));
 
     fleet.wires[0].cut();
     hub.wait(&condition("member2", "Dead"), "True");
@@ -173,14 +169,14 @@ fn workloads_leave_a_dead_cluster_and_never_run_twice() {
     for (cluster, name, ready) in
         [("member1", "web", "3/3"), ("member3", "web", "3/3"), ("member3", "one", "1/1")]
     {
-        hub.wait(&on(cluster, &["get", "deploy", name, "-n", "shop"]), ready);
+        hub.member(cluster).wait(&["get", "deploy", name, "-n", "shop"], ready);
     }
     assert!(dead.elapsed() < FAILOVER_TIME, "it took {:?}", dead.elapsed());
     // The new copy has the preserved state of the old one.
     let label = ["get", "deploy", "one", "-n", "shop", "-o", "jsonpath={.metadata.labels}"];
-    assert!(hub.ok(&on("member3", &label)).contains(r#""was-ready":"1""#));
+    assert!(hub.member("member3").ok(&label).contains(r#""was-ready":"1""#));
     // Only the hub is cut off from the cluster, which still runs its copies.
-    hub.ok(&on("member2", &["get", "deploy", "web", "-n", "shop"]));
+    hub.member("member2").ok(&["get", "deploy", "web", "-n", "shop"]);
 
     let moved = "moved from member2 to member1 (+1), member3 (+1)";
     for (namespace, about) in [("shop", "Deployment/web"), ("default", "Cluster/member2")] {
@@ -204,13 +200,13 @@ fn workloads_leave_a_dead_cluster_and_never_run_twice() {
     fleet.wires[0].mend();
     hub.wait(&condition("member2", "Ready"), "ClusterReady");
     for name in ["web", "one"] {
-        hub.wait_gone(&on("member2", &["get", "deploy", name, "-n", "shop"]));
+        hub.member("member2").wait_gone(&["get", "deploy", name, "-n", "shop"]);
     }
     hub.wait(&condition("member2", "Dead"), "False");
     // Workloads that stayed were not restarted, and those that moved do not move back at once.
-    assert_eq!(hub.ok(&on("member2", &db)), there);
+    assert_eq!(hub.member("member2").ok(&db), there);
     assert_eq!(fleet.places("db-statefulset"), here);
-    hub.ok(&on("member2", &["get", "deploy", "all", "-n", "shop"]));
+    hub.member("member2").ok(&["get", "deploy", "all", "-n", "shop"]);
     assert_eq!(fleet.places("web-deployment"), "member1=3 member3=3");
     let taints = ["get", "cluster", "member2", "-o", "jsonpath={.spec.taints}"];
     assert_eq!(hub.ok(&taints), "");
@@ -254,14 +250,14 @@ fn loss_of_most_clusters_moves_nothing_without_approval() {
     }
     for name in ["member2", "member3"] {
         hub.wait(&condition(name, "Ready"), "ClusterReady");
-        hub.wait_gone(&on(name, &["get", "deploy", "web", "-n", "shop"]));
+        hub.member(name).wait_gone(&["get", "deploy", "web", "-n", "shop"]);
         // An approval is valid once.
         let annotations = ["get", "cluster", name, "-o", "jsonpath={.metadata.annotations}"];
         wait_until(SOON, "the approval is removed", || {
             hub.run(&annotations).ok().filter(|it| !it.contains("approve-failover"))
         });
     }
-    hub.wait(&on("member1", &["get", "deploy", "web", "-n", "shop"]), "6/6");
+    hub.member("member1").wait(&["get", "deploy", "web", "-n", "shop"], "6/6");
     assert_eq!(fleet.places("web-deployment"), "member1=6");
 }
 
@@ -306,26 +302,27 @@ fn unhealthy_workload_leaves_a_healthy_cluster() {
     hub.ok(&["patch", "propagationpolicy", "one", "-n", "shop", "--type=merge", "-p", rule]);
     // No node accepts the pod any more, and no node is added.
     hub.ok(&["delete", "clusterautoscalers", "--all"]);
-    let nodes = hub.ok(&on("member2", &["get", "nodes", "-o", "name"]));
+    let nodes = hub.member("member2").ok(&["get", "nodes", "-o", "name"]);
     for node in nodes.lines() {
-        hub.ok(&on("member2", &["cordon", node]));
+        hub.member("member2").ok(&["cordon", node]);
     }
     assert_eq!(fleet.places("one-deployment"), "member2=1");
     let hold = |finalizers: &str| {
         let patch = format!(r#"{{"metadata":{{"finalizers":{finalizers}}}}}"#);
         let args = ["patch", "deploy", "one", "-n", "shop", "--type=merge", "-p", &patch];
-        hub.ok(&on("member2", &args));
+        hub.member("member2").ok(&args);
     };
     hold(r#"["example.com/still-writing"]"#);
-    hub.ok(&on("member2", &["delete", "pods", "-n", "shop", "-l", "app=one"]));
+    hub.member("member2").ok(&["delete", "pods", "-n", "shop", "-l", "app=one"]);
     fleet.wait_places("one-deployment", "member3=1");
     // There are never two copies: the new one starts after the end of the old one.
     hub.wait(&["get", "works", "-n", "karmada-es-member3", "-o", "yaml"], "SuspendDispatching");
-    hub.wait(&on("member2", &["get", "deploy", "one", "-n", "shop", "-o", "yaml"]), "deletionTime");
-    hub.wait_gone(&on("member3", &["get", "deploy", "one", "-n", "shop"]));
+    hub.member("member2")
+        .wait(&["get", "deploy", "one", "-n", "shop", "-o", "yaml"], "deletionTime");
+    hub.member("member3").wait_gone(&["get", "deploy", "one", "-n", "shop"]);
     hold("null");
-    hub.wait(&on("member3", &["get", "deploy", "one", "-n", "shop"]), "1/1");
-    hub.wait_gone(&on("member2", &["get", "deploy", "one", "-n", "shop"]));
+    hub.member("member3").wait(&["get", "deploy", "one", "-n", "shop"], "1/1");
+    hub.member("member2").wait_gone(&["get", "deploy", "one", "-n", "shop"]);
     let why = wait_until(SOON, "kogge why shows the move", || {
         Some(hub.why("deploy/one", "shop")).filter(|it| it.contains("was moved away"))
     });

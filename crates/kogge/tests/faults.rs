@@ -14,10 +14,6 @@ use jiff::Timestamp;
 use kogge_git::{Author, commit_all, init_with};
 use wire::Wire;
 
-fn on<'a>(context: &'a str, args: &[&'a str]) -> Vec<&'a str> {
-    ["--context", context].iter().chain(args).copied().collect()
-}
-
 /// The reason and message of the condition Ready.
 const READY: &str = "jsonpath={.status.conditions[?(@.type=='Ready')].reason}: \
                      {.status.conditions[?(@.type=='Ready')].message}";
@@ -36,33 +32,33 @@ fn unreachable_member_keeps_its_workloads_and_catches_up() {
     let wire = Wire::to(server.trim_start_matches("https://"));
     fleet.move_cluster("member2", &wire.address);
     fleet.wait(&ready("member2"), "ClusterReady");
-    fleet.wait(&on("member2", &WEB), "1/1");
+    fleet.member("member2").wait(&WEB, "1/1");
 
     wire.cut();
     let output = fleet.wait(&ready("member2"), "ClusterNotReachable");
     assert!(output.contains("cannot be reached") || output.contains("did not answer"), "{output}");
     // Meanwhile objects change on the member, and the rest of the fleet works.
     let patch = r#"{"spec":{"template":{"spec":{"containers":[{"name":"web","image":"evil"}]}}}}"#;
-    fleet.ok(&on("member2", &["patch", "deploy", "web", "-n", "my-project", "-p", patch]));
-    fleet.ok(&on("member2", &["delete", "service", "web", "-n", "my-project"]));
+    fleet.member("member2").ok(&["patch", "deploy", "web", "-n", "my-project", "-p", patch]);
+    fleet.member("member2").ok(&["delete", "service", "web", "-n", "my-project"]);
     fleet.ok(&["create", "configmap", "new", "-n", "my-project", "--from-literal=a=b"]);
-    fleet.wait(&on("member1", &["get", "configmap", "new", "-n", "my-project"]), "new");
+    fleet.member("member1").wait(&["get", "configmap", "new", "-n", "my-project"], "new");
 
     wire.mend();
     fleet.wait(&ready("member2"), "ClusterReady");
     let image = ["-o", "jsonpath={.spec.template.spec.containers[0].image}"];
-    fleet.wait(&[&on("member2", &WEB)[..], &image].concat(), "nginx:1.29");
-    fleet.wait(&on("member2", &["get", "service", "web", "-n", "my-project"]), "web");
-    fleet.wait(&on("member2", &["get", "configmap", "new", "-n", "my-project"]), "new");
+    fleet.member("member2").wait(&[&WEB[..], &image].concat(), "nginx:1.29");
+    fleet.member("member2").wait(&["get", "service", "web", "-n", "my-project"], "web");
+    fleet.member("member2").wait(&["get", "configmap", "new", "-n", "my-project"], "new");
     fleet.wait(&["get", "events", "-n", "my-project"], "on member2: ");
 
     // Connections that fall silent delay nothing once the member answers again.
     wire.fall_silent();
     fleet.wait(&ready("member2"), "did not answer within");
-    fleet.ok(&on("member2", &["delete", "service", "web", "-n", "my-project"]));
+    fleet.member("member2").ok(&["delete", "service", "web", "-n", "my-project"]);
     wire.mend();
     fleet.wait(&ready("member2"), "ClusterReady");
-    fleet.wait(&on("member2", &["get", "service", "web", "-n", "my-project"]), "web");
+    fleet.member("member2").wait(&["get", "service", "web", "-n", "my-project"], "web");
 
     // The credentials are refused, then empty, invalid, and missing.
     let secret = ["get", "secret", "cluster-member3", "-n", "kogge-system", "-o"];
@@ -86,7 +82,7 @@ fn unreachable_member_keeps_its_workloads_and_catches_up() {
     fleet.ok(&["delete", "secret", "cluster-member3", "-n", "kogge-system"]);
     let output = fleet.wait(&ready("member3"), "NoCredentials");
     assert!(output.contains("Secret kogge-system/cluster-member3 does not exist"), "{output}");
-    fleet.wait(&on("member3", &WEB), "1/1");
+    fleet.member("member3").wait(&WEB, "1/1");
     assert!(!process.log().contains("panicked"), "{}", process.log_tail(20));
 }
 

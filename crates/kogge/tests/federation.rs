@@ -158,10 +158,6 @@ fn real_clusters_join_and_leave_a_federation() {
     member(0).ok(&WEB);
 }
 
-fn on<'a>(context: &'a str, args: &[&'a str]) -> Vec<&'a str> {
-    ["--context", context].iter().chain(args).copied().collect()
-}
-
 const PINNED: &str = "\
 apiVersion: policy.karmada.io/v1alpha1
 kind: PropagationPolicy
@@ -190,8 +186,8 @@ fn cluster_stays_until_its_workloads_can_leave() {
     run(&hub, &["unjoin", "member3"]);
     let config =
         ["config", "view", "-o", "jsonpath={.clusters[?(@.name=='member3')].cluster.server}"];
-    let server = hub.ok(&config);
-    let from = format!("--from-file=kubeconfig={}", hub.kubeconfig.display());
+    let server = hub.member("member3").ok(&config);
+    let from = format!("--from-file=kubeconfig={}", hub.member("member3").kubeconfig.display());
     hub.ok(&["create", "secret", "generic", "mine", "-n", "kogge-system", &from]);
     applied(&hub, dir.path(), &three(&server));
     hub.wait(&READY, "3/3");
@@ -200,23 +196,23 @@ fn cluster_stays_until_its_workloads_can_leave() {
     applied(&hub, dir.path(), PINNED);
     hub.ok(&["create", "configmap", "pinned", "-n", "shop"]);
     let pinned = ["get", "configmap", "pinned", "-n", "shop"];
-    hub.wait(&on("member3", &pinned), "pinned");
-    hub.wait(&on("member3", &["get", "deploy", "-n", "my-project"]), "web");
+    hub.member("member3").wait(&pinned, "pinned");
+    hub.member("member3").wait(&["get", "deploy", "-n", "my-project"], "web");
 
     // The cluster is removed from the list. Workloads that also run elsewhere leave it. A workload
     // that can run only here stays and is reported.
     let two = without(&three(&server), "cluster3");
     applied(&hub, dir.path(), &two);
-    hub.wait_gone(&on("member3", &["get", "deploy", "web", "-n", "my-project"]));
+    hub.member("member3").wait_gone(&["get", "deploy", "web", "-n", "my-project"]);
     let output = hub.wait(&MEMBERS, "configmap/pinned -n shop");
     assert!(output.contains("cluster3 Leaving Draining: still placed there: "), "{output}");
     assert!(output.contains("kogge unjoin cluster3"), "{output}");
-    hub.ok(&on("member3", &pinned));
+    hub.member("member3").ok(&pinned);
     hub.wait(&READY, "2/2");
 
     hub.ok(&["delete", "configmap", "pinned", "-n", "shop"]);
     hub.wait_gone(&["get", "cluster", "cluster3"]);
-    hub.wait_gone(&on("member3", &pinned));
+    hub.member("member3").wait_gone(&pinned);
     // The user's Secret stays. Only Secrets of `kogge join` are deleted.
     hub.ok(&["get", "secret", "mine", "-n", "kogge-system"]);
 

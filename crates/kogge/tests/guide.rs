@@ -47,7 +47,7 @@ fn run(program: &str, args: &[&str], dir: &Path, path: &Path, more: &[(&str, &Pa
 
 #[track_caller]
 fn check_commands(lines: &[String], dir: &Path, path: &Path) {
-    assert_eq!(lines.len(), 5, "{lines:?}");
+    assert_eq!(lines.len(), 7, "{lines:?}");
     for line in lines {
         let output = run("/bin/sh", &["-c", line], dir, path, &[]);
         assert!(output.status.success(), "{line}: {}", text(&output));
@@ -161,7 +161,7 @@ fn script_of_init_applies_manifests_to_every_cluster() {
 }
 
 #[test]
-fn requests_for_pods_and_nodes_point_to_the_members() {
+fn edits_reach_watchers_and_members() {
     let dir = tempfile::tempdir().expect("temp dir");
     let data = dir.path().join("fleet");
     let kubeconfig = data.join("kubeconfig");
@@ -172,31 +172,9 @@ fn requests_for_pods_and_nodes_point_to_the_members() {
     for version in Version::ALL {
         let Some(binary) = kubectl::or_skip(version) else { return };
         let fleet = Kubectl { binary, kubeconfig: kubeconfig.clone() };
-        check_hints(&fleet);
         check_edit_and_watch(&fleet, version.name(), dir.path());
     }
     drop(running);
-}
-
-fn check_hints(fleet: &Kubectl) {
-    for args in [
-        "get pods -A",
-        "get nodes",
-        "logs web -n my-project",
-        "logs deploy/web -n my-project --pod-running-timeout=1s",
-        "exec web -n my-project -- ls",
-        "exec deploy/web -n my-project --pod-running-timeout=1s -- ls",
-        "top nodes",
-        "top pods -A",
-    ] {
-        let mut command = kubectl::command(&fleet.binary, &fleet.kubeconfig);
-        let output = command.args(args.split(' ')).output().expect("kubectl was found");
-        let message = text(&output);
-        let hint = "use a cluster's context (kubectl config get-contexts)";
-        assert!(message.contains(hint), "kubectl {args}: {message}");
-        let answers = args.starts_with("get ");
-        assert_eq!(output.status.success(), answers, "kubectl {args}: {message}");
-    }
 }
 
 /// Uses an object that is not in Git, so that the hub does not revert the change.

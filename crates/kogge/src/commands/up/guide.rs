@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Prints five commands that work when pasted. They use kubectl if it is installed.
+/// Prints commands that work when pasted. They use kubectl if it is installed.
 pub fn write(dir: &Path, member: &str, out: &mut dyn Write) -> io::Result<()> {
     let kubeconfig = quoted(&dir.join("kubeconfig"));
     let kogge = match (on_path("kogge"), env::current_exe()) {
@@ -35,10 +35,12 @@ fn print(
     writeln!(out, "Commit to {repository} to update every cluster. Ctrl-C stops everything.")
 }
 
-fn with_kubectl(kogge: &str, kubeconfig: &str, member: &str) -> [String; 5] {
+fn with_kubectl(kogge: &str, kubeconfig: &str, member: &str) -> Vec<String> {
     let kubectl = |words: &str| format!("kubectl --kubeconfig {kubeconfig} {words}");
-    [
+    vec![
         kubectl("get clusters,deployments -A"),
+        kubectl("get pods -A"),
+        kubectl("logs deploy/web -n my-project"),
         kubectl("scale deployment web -n my-project --replicas=40"),
         kubectl("get clusterautoscaler kubernetes-autoscaler -o yaml"),
         kubectl(&format!("--context {member} delete deployment web -n my-project")),
@@ -46,8 +48,10 @@ fn with_kubectl(kogge: &str, kubeconfig: &str, member: &str) -> [String; 5] {
     ]
 }
 
-fn without_kubectl(kogge: &str, kubeconfig: &str, manifests: &str) -> [String; 5] {
+fn without_kubectl(kogge: &str, kubeconfig: &str, manifests: &str) -> Vec<String> {
     [
+        "get deployments -A",
+        "get pods -A",
         "why deploy/web -n my-project",
         "why service/web -n my-project",
         "why namespace/my-project",
@@ -55,6 +59,7 @@ fn without_kubectl(kogge: &str, kubeconfig: &str, manifests: &str) -> [String; 5
         &format!("apply -f {manifests}"),
     ]
     .map(|words| format!("{kogge} {words} --kubeconfig {kubeconfig}"))
+    .into()
 }
 
 fn on_path(program: &str) -> bool {

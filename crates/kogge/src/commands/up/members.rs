@@ -11,6 +11,7 @@ use super::ADDRESS;
 use crate::{
     clock,
     commands::hub,
+    kubeconfig,
     serving::{self, Endpoint, Port, ServerOptions},
 };
 
@@ -67,6 +68,8 @@ impl Member {
         };
         let extensions = Extensions { tokens: vec![Arc::new(known)], ..Extensions::default() };
         let endpoint = serving::serve(sim.server(), &served, extensions, clock::now()).await?;
+        let direct = kubeconfig::build(std::slice::from_ref(&endpoint.admin));
+        kubeconfig::write(&kubeconfig::of_member(dir, &name), &direct)?;
         Ok(Self { region: region(number), name, token, endpoint, _sim: sim })
     }
 

@@ -27,7 +27,8 @@ use tokio::task::JoinSet;
 use self::members::Member;
 use super::hub::{self, CONTEXT};
 use crate::{
-    clock, data_dir, kubeconfig,
+    clock, data_dir,
+    kubeconfig::{self, Access, Contexts, Entry, cluster_names},
     serving::{self, Port, ServerOptions},
     stop::Stop,
     tenancy::TenancyArgs,
@@ -122,11 +123,9 @@ impl Fleet {
             writeln!(out, "{:8} {}  {}", member.name, member.url(), member.region)?;
             members.push(member);
         }
-        let mut entries = vec![endpoint.admin.clone()];
-        entries.extend(members.iter().map(|it| it.endpoint.admin.clone()));
-        kubeconfig::write(&dir.join("kubeconfig"), &kubeconfig::build(&entries))?;
         let client = kogge_client::from_service(hub.server().local(User::system("kogge-up")));
         objects::join(&client, &members).await?;
+        write_kubeconfig(dir, &endpoint.admin, &cluster_names(&client).await?)?;
         let gossip = hub::gossip(&hub, dir, endpoint.address, None, &[]).await?;
         // Before the sample is written, so that no event reports a lack of clusters.
         ready::wait(&client, &[ready::clusters(&members)], out).await?;
@@ -152,6 +151,13 @@ impl Fleet {
             member.endpoint.serving.stop().await;
         }
     }
+}
+
+/// Writes the contexts that `kogge kubeconfig` would write for the hub's administrator.
+fn write_kubeconfig(dir: &Path, admin: &Entry, clusters: &[String]) -> anyhow::Result<()> {
+    let access = Access::of(&kubeconfig::build(std::slice::from_ref(admin)), None)?;
+    let contexts = Contexts { access: &access, clusters, prefix: "", overwrite: false };
+    kubeconfig::write(&dir.join("kubeconfig"), &contexts.merge(serde_json::json!({}))?)
 }
 
 fn port_note(endpoint: &serving::Endpoint, default: u16, port: Option<u16>) -> String {

@@ -11,7 +11,7 @@ pub(super) enum State {
     Healthy,
     /// The object exists, and its kind has no status.
     Applied,
-    /// The Job has succeeded.
+    /// The Job or Pod has succeeded.
     Complete,
     RollingOut,
     /// The Job has not finished yet.
@@ -121,6 +121,7 @@ fn state(kind: &str, item: &Value) -> State {
     match (text(item, "/state"), text(item, "/health")) {
         ("Current", _) | ("", "Healthy") => match kind {
             "Job" => State::Complete,
+            "Pod" if text(item, "/status/phase") == "Succeeded" => State::Complete,
             _ if item.get("status").is_none() => State::Applied,
             _ => State::Healthy,
         },

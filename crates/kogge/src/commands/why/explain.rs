@@ -87,7 +87,8 @@ pub(super) struct Event {
 
 /// Returns the names of the volume claims that a workload's pods mount.
 pub(super) fn volume_claims(workload: &Value) -> Vec<String> {
-    let volumes = list(workload, "/spec/template/spec/volumes").iter();
+    let pod = if workload["kind"] == "Pod" { workload } else { &workload["spec"]["template"] };
+    let volumes = list(pod, "/spec/volumes").iter();
     let name = |it: &Value| Some(it.pointer("/persistentVolumeClaim/claimName")?.as_str()?.into());
     volumes.filter_map(name).collect()
 }

@@ -7,6 +7,7 @@ use kogge_client::{Client, Error, ObjectKey, Resource, object};
 use serde_json::Value;
 
 use super::explain::{Observed, VolumeClaim, volume_claims};
+use crate::kinds::{CLUSTER_LABEL, resource_named};
 
 const CLUSTER_VERSION: &str = "cluster.karmada.io/v1alpha1";
 const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
@@ -38,6 +39,13 @@ pub(super) async fn read(
         found => found.with_context(|| format!("could not read {argument}"))?,
     };
     let key = ObjectKey::of(&found);
+    let cluster = object::label(&found, CLUSTER_LABEL);
+    if let Some(cluster) = cluster.filter(|it| name.ends_with(&format!(".{it}"))) {
+        bail!(
+            "{argument} is an object of cluster {cluster}; name a template, such as a Deployment, \
+             or run: kubectl describe {key}"
+        );
+    }
     let mut mounted = Vec::new();
     for name in volume_claims(&found) {
         let key = ObjectKey::new("", "PersistentVolumeClaim", namespace, &name);
@@ -58,6 +66,15 @@ pub(super) async fn read(
     })
 }
 
+/// Lists the hub's own objects. The hub contacts no cluster for this list.
+async fn stored(
+    client: &Client,
+    resource: &Resource,
+    namespace: &str,
+) -> Result<Vec<Value>, Error> {
+    client.list(resource, namespace, &format!("!{CLUSTER_LABEL}")).await
+}
+
 /// Returns the error for a missing object. It lists namespaces with an object of the same name.
 async fn missing(client: &Client, resource: &Resource, namespace: &str, name: &str) -> String {
     let key = ObjectKey::new(&resource.group, &resource.kind, "", name);
@@ -65,7 +82,7 @@ async fn missing(client: &Client, resource: &Resource, namespace: &str, name: &s
         return format!("{key} does not exist");
     }
     // Users without the right to list other namespaces get no hint.
-    let everywhere = client.list(resource, "", "").await.unwrap_or_default();
+    let everywhere = stored(client, resource, "").await.unwrap_or_default();
     let others = everywhere.iter().filter(|it| object::name(it) == name).map(object::namespace);
     let others: Vec<&str> = others.take(3).collect();
     let hint = match others.first() {
@@ -73,29 +90,6 @@ async fn missing(client: &Client, resource: &Resource, namespace: &str, name: &s
         None => String::new(),
     };
     format!("{key} is not in namespace {namespace}{hint}")
-}
-
-/// Finds a kind by the names that kubectl accepts: `deploy`, `deploy.apps`, and with a served
-/// version `deploy.v1.apps` or, in the core group, `cm.v1.`.
-async fn resource_named(client: &Client, kind: &str) -> Result<Option<Resource>, Error> {
-    if let Some(found) = client.resource_named(kind.trim_end_matches('.')).await? {
-        return Ok(Some(found));
-    }
-    let Some((kind, version)) = split_version(kind) else { return Ok(None) };
-    let Some(found) = client.resource_named(&kind).await? else { return Ok(None) };
-    let served = client.discover().await?;
-    let is_match = |it: &Resource| {
-        (&it.group, &it.plural) == (&found.group, &found.plural) && it.version == version
-    };
-    Ok(served.into_iter().find(is_match))
-}
-
-/// Splits `deploy.v1.apps` into `deploy.apps` and `v1`.
-fn split_version(kind: &str) -> Option<(String, String)> {
-    let (name, rest) = kind.split_once('.')?;
-    let (version, group) = rest.split_once('.')?;
-    let kind = if group.is_empty() { name.to_owned() } else { format!("{name}.{group}") };
-    Some((kind, version.to_owned()))
 }
 
 /// Returns the binding of an object, or null if no policy selects it.
@@ -123,7 +117,7 @@ async fn needed_by(client: &Client, key: &ObjectKey) -> Result<Vec<String>, Erro
     let mut found = BTreeSet::new();
     for ((version, kind), placed) in placed {
         let resource = client.resource(version, kind).await?;
-        for template in client.list(&resource, &key.namespace, "").await? {
+        for template in stored(client, &resource, &key.namespace).await? {
             let Some(clusters) = placed.get(object::name(&template)) else { continue };
             if !clusters.is_empty() && kogge_hub::dependencies_of(&template).contains(key) {
                 let mut template = ObjectKey::of(&template);
@@ -166,7 +160,7 @@ async fn source(client: &Client, found: &Value) -> Result<Value, Error> {
 async fn events(client: &Client, key: &ObjectKey) -> Result<Vec<Value>, Error> {
     let resource = Resource::events();
     let namespace = if key.namespace.is_empty() { "default" } else { &key.namespace };
-    let mut events = client.list(&resource, namespace, "").await?;
+    let mut events = stored(client, &resource, namespace).await?;
     events.retain(|it| {
         let involved = &it["involvedObject"];
         involved["kind"] == key.kind.as_str() && involved["name"] == key.name.as_str()
@@ -183,24 +177,5 @@ fn or_null(found: Result<Value, Error>) -> Result<Value, Error> {
     match found {
         Err(error) if error.is_not_found() => Ok(Value::Null),
         other => other,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[track_caller]
-    fn check(kind: &str, parts: Option<(&str, &str)>) {
-        let parts = parts.map(|(kind, version)| (kind.to_owned(), version.to_owned()));
-        assert_eq!(split_version(kind), parts);
-    }
-
-    #[test]
-    fn version_is_between_kind_and_group() {
-        check("deploy.v1.apps", Some(("deploy.apps", "v1")));
-        check("cm.v1.", Some(("cm", "v1")));
-        check("deploy.apps", None);
-        check("work.v1alpha1.work.karmada.io", Some(("work.work.karmada.io", "v1alpha1")));
     }
 }

@@ -1,0 +1,151 @@
+//! Joins the tables of several clusters. Pure.
+//!
+//! Columns are matched by name. A cluster that lacks a column has `<none>` in it.
+
+use std::collections::BTreeMap;
+
+use kogge_client::object::text;
+use serde_json::Value;
+
+use super::fetch::Listing;
+
+/// The spaces between columns, as in kubectl.
+const GAP: usize = 3;
+
+/// A longer cell does not widen its column. Otherwise one cell could inflate every line.
+const WIDEST: usize = 253;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Layout {
+    /// Whether columns of low priority are shown.
+    pub wide: bool,
+    pub namespaces: bool,
+}
+
+/// A column's title, and the number of earlier columns with that title.
+type Column = (String, usize);
+
+/// Returns a table for each kind. A short name may mean different kinds on different clusters.
+pub(super) fn tables(listings: &[Listing], layout: Layout) -> String {
+    let mut kinds: BTreeMap<String, Vec<&Listing>> = BTreeMap::new();
+    for it in listings.iter().filter(|it| !it.items.is_empty()) {
+        kinds.entry(format!("{}.{}", it.resource.plural, it.resource.group)).or_default().push(it);
+    }
+    let tables = kinds.iter().map(|(kind, listings)| {
+        let (kind, table) =
+            (printable(kind.trim_end_matches('.')), aligned(&rows(listings, layout)));
+        if kinds.len() == 1 { table } else { format!("{kind}:\n{table}") }
+    });
+    tables.collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the titles, and then a row for each object.
+fn rows(listings: &[&Listing], layout: Layout) -> Vec<Vec<String>> {
+    let all = joined_columns(listings, layout.wide);
+    let has_namespaces = layout.namespaces && listings.iter().any(|it| it.resource.namespaced);
+    let mut titles = vec!["CLUSTER".to_owned()];
+    titles.extend(has_namespaces.then(|| "NAMESPACE".to_owned()));
+    titles.extend(all.iter().map(|it| it.0.clone()));
+    let mut rows = vec![titles];
+    for listing in listings {
+        let own = columns(listing);
+        let places: Vec<_> = all.iter().map(|it| own.iter().position(|own| own == it)).collect();
+        for item in &listing.items {
+            let mut row = vec![listing.cluster.clone()];
+            row.extend(has_namespaces.then(|| cell(item.pointer("/object/metadata/namespace"))));
+            row.extend(places.iter().map(|it| cell(it.and_then(|place| item["cells"].get(place)))));
+            rows.push(row);
+        }
+    }
+    rows
+}
+
+fn joined_columns(listings: &[&Listing], wide: bool) -> Vec<Column> {
+    let mut all = Vec::new();
+    for listing in listings {
+        for (column, definition) in columns(listing).into_iter().zip(&listing.columns) {
+            let is_shown = wide || definition["priority"].as_i64().unwrap_or(0) == 0;
+            if is_shown && !all.contains(&column) {
+                all.push(column);
+            }
+        }
+    }
+    all
+}
+
+fn columns(listing: &Listing) -> Vec<Column> {
+    let mut columns: Vec<Column> = Vec::new();
+    for definition in &listing.columns {
+        let title = printable(&text(definition, "/name").to_uppercase());
+        let earlier = columns.iter().filter(|it| it.0 == title).count();
+        columns.push((title, earlier));
+    }
+    columns
+}
+
+fn cell(value: Option<&Value>) -> String {
+    match value {
+        None | Some(Value::Null) => "<none>".to_owned(),
+        Some(Value::String(text)) => printable(text),
+        Some(other) => printable(&other.to_string()),
+    }
+}
+
+fn aligned(rows: &[Vec<String>]) -> String {
+    let width = |column: usize| {
+        let lengths = rows.iter().map(|it| it[column].chars().count());
+        lengths.filter(|it| *it <= WIDEST).max().unwrap_or(0)
+    };
+    let widths: Vec<usize> = (0..rows.first().map_or(0, Vec::len)).map(width).collect();
+    let line = |row: &Vec<String>| {
+        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
+        cells.collect::<Vec<_>>().join(&" ".repeat(GAP)).trim_end().to_owned() + "\n"
+    };
+    rows.iter().map(line).collect()
+}
+
+/// Escapes control characters, so that text from a cluster cannot control a terminal or add a line.
+pub(super) fn printable(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for it in text.chars() {
+        if is_control(it) {
+            escaped.extend(it.escape_default());
+        } else {
+            escaped.push(it);
+        }
+    }
+    escaped
+}
+
+/// Includes Unicode's line separators, and the characters that change the direction of text.
+pub(super) fn is_control(it: char) -> bool {
+    it.is_control() || matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_client::Resource;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn different_kinds_of_one_name_get_a_table_each() {
+        let listing = |cluster: &str, group: &str| Listing {
+            cluster: cluster.into(),
+            resource: Resource::new(group, "v1", "Queue", "queues", false),
+            columns: ["Name", "Size", "Size"].map(|it| json!({"name": it})).into(),
+            items: vec![json!({"cells": ["mail", 1, 2]})],
+        };
+        let listings = [listing("eu", "a.io"), listing("us", "b.io")];
+        insta::assert_snapshot!(tables(&listings, Layout { wide: false, namespaces: true }), @"
+        queues.a.io:
+        CLUSTER   NAME   SIZE   SIZE
+        eu        mail   1      2
+
+        queues.b.io:
+        CLUSTER   NAME   SIZE   SIZE
+        us        mail   1      2
+        ");
+    }
+}

@@ -1,0 +1,48 @@
+//! Kinds as users name them, and the label of objects that come from a cluster.
+
+use kogge_client::{Client, Error, Resource};
+
+/// The label with the cluster of an object, in the fleet's view and in the output of `kogge get`.
+pub const CLUSTER_LABEL: &str = "kogge.dev/cluster";
+
+/// Finds a kind by the names that kubectl accepts: `deploy`, `deploy.apps`, and with a served
+/// version `deploy.v1.apps` or, in the core group, `cm.v1.`.
+pub async fn resource_named(client: &Client, kind: &str) -> Result<Option<Resource>, Error> {
+    if let Some(found) = client.resource_named(kind.trim_end_matches('.')).await? {
+        return Ok(Some(found));
+    }
+    let Some((kind, version)) = split_version(kind) else { return Ok(None) };
+    let Some(found) = client.resource_named(&kind).await? else { return Ok(None) };
+    let served = client.discover().await?;
+    let is_match = |it: &Resource| {
+        (&it.group, &it.plural) == (&found.group, &found.plural) && it.version == version
+    };
+    Ok(served.into_iter().find(is_match))
+}
+
+/// Splits `deploy.v1.apps` into `deploy.apps` and `v1`.
+fn split_version(kind: &str) -> Option<(String, String)> {
+    let (name, rest) = kind.split_once('.')?;
+    let (version, group) = rest.split_once('.')?;
+    let kind = if group.is_empty() { name.to_owned() } else { format!("{name}.{group}") };
+    Some((kind, version.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn check(kind: &str, parts: Option<(&str, &str)>) {
+        let parts = parts.map(|(kind, version)| (kind.to_owned(), version.to_owned()));
+        assert_eq!(split_version(kind), parts);
+    }
+
+    #[test]
+    fn version_is_between_kind_and_group() {
+        check("deploy.v1.apps", Some(("deploy.apps", "v1")));
+        check("cm.v1.", Some(("cm", "v1")));
+        check("deploy.apps", None);
+        check("work.v1alpha1.work.karmada.io", Some(("work.work.karmada.io", "v1alpha1")));
+    }
+}

@@ -1,0 +1,88 @@
+//! A kubeconfig as plain JSON, and the mark of the entries that kogge wrote.
+//!
+//! The mark is an extension, since kubectl keeps extensions when it rewrites a file.
+
+use std::{fs, path::Path};
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use kogge_model::yaml::{self, Reading};
+use serde_json::{Value, json};
+
+const MARK: &str = "kogge.dev/fleet";
+
+/// A list of named entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Section {
+    pub list: &'static str,
+    /// The key under which an entry has its fields.
+    pub item: &'static str,
+}
+
+pub const CLUSTERS: Section = Section { list: "clusters", item: "cluster" };
+pub const CONTEXTS: Section = Section { list: "contexts", item: "context" };
+pub const USERS: Section = Section { list: "users", item: "user" };
+
+impl Section {
+    pub fn entries(self, config: &Value) -> &[Value] {
+        config[self.list].as_array().map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the fields of an entry.
+    pub fn find<'a>(self, config: &'a Value, name: &str) -> Option<&'a Value> {
+        let entry = self.entries(config).iter().find(|it| it["name"] == name)?;
+        entry.get(self.item).filter(|it| it.is_object())
+    }
+}
+
+/// Reads a file. An error never quotes it, since it has credentials.
+pub fn read(path: &Path) -> anyhow::Result<Value> {
+    let text = fs::read_to_string(path).map_err(anyhow::Error::new);
+    let config = text.and_then(|it| parse(&it));
+    config.with_context(|| format!("could not read kubeconfig {}", path.display()))
+}
+
+fn parse(text: &str) -> anyhow::Result<Value> {
+    let documents = yaml::documents(text, Reading::Kubectl);
+    let config = match &mut documents.map_err(|it| anyhow!("line {} is not valid", it.line))?[..] {
+        [] => json!({}),
+        [only] => only.value.take(),
+        _ => bail!("it has more than one YAML document"),
+    };
+    let is_config = config.is_object() && config.get("kind").is_none_or(|it| it == "Config");
+    ensure!(is_config, "it is not a kubeconfig");
+    for Section { list, .. } in [CLUSTERS, CONTEXTS, USERS] {
+        ensure!(config[list].is_array() || config[list].is_null(), "{list} is not a list");
+    }
+    Ok(config)
+}
+
+/// Returns the mark in the fields of an entry.
+pub fn mark(fields: &Value) -> Option<&Value> {
+    fields["extensions"].as_array()?.iter().find(|it| it["name"] == MARK)?.get("extension")
+}
+
+pub fn with_mark(fields: &Value, mark: &Value) -> Value {
+    let mut fields = without_mark(fields);
+    let mut extensions = fields["extensions"].as_array().cloned().unwrap_or_default();
+    extensions.push(json!({"name": MARK, "extension": mark}));
+    fields["extensions"] = extensions.into();
+    fields
+}
+
+pub fn without_mark(fields: &Value) -> Value {
+    let mut fields = fields.as_object().cloned().unwrap_or_default();
+    if let Some(Value::Array(extensions)) = fields.get_mut("extensions") {
+        extensions.retain(|it| it["name"] != MARK);
+        if extensions.is_empty() {
+            fields.remove("extensions");
+        }
+    }
+    fields.into()
+}
+
+/// Returns the hub's address and the cluster's name, if an entry of `clusters` leads through a hub.
+pub fn proxied(cluster: &Value) -> Option<(&str, &str)> {
+    let server = cluster["server"].as_str()?;
+    // The hub's own address may contain `/clusters/` too.
+    (mark(cluster)?["hub"] != server).then(|| server.rsplit_once("/clusters/"))?
+}

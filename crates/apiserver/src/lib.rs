@@ -55,6 +55,7 @@ pub mod status;
 pub mod user;
 mod verbs;
 mod view;
+pub mod websocket;
 
 pub use self::{
     admission::{Admission, AdmissionRequest, Operation},

@@ -29,6 +29,7 @@ use crate::{
     user::{APISERVER, User},
     verbs,
     view::View,
+    websocket,
 };
 
 /// A Kubernetes API over a store. Clones refer to the same server.
@@ -211,15 +212,7 @@ impl ApiServer {
             return Ok(response);
         }
         let mut call = Call::new(self.state.clone(), user, info, parts)?;
-        let answer = match call.receive(body).await {
-            Ok(()) => {
-                if let Some(notes) = parts.extensions.get::<Notes>() {
-                    notes.received(&call.content_type, &call.body);
-                }
-                verbs::serve(&mut call).await
-            }
-            Err(failure) => Err(failure),
-        };
+        let answer = serve_call(&mut call, parts, body).await;
         let pretty = call.options.pretty;
         let mut response = answer.unwrap_or_else(|failure| response::failure(&failure, pretty));
         response::add_warnings(&mut response, &call.warnings);
@@ -266,6 +259,26 @@ impl ApiServer {
 
 fn header_text<'a>(parts: &'a Parts, name: &str) -> &'a str {
     parts.headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
+}
+
+async fn serve_call<B>(
+    call: &mut Call,
+    parts: &Parts,
+    body: &mut Option<B>,
+) -> Result<Response<Body>, Failure>
+where
+    B: http_body::Body<Data = Bytes> + Send,
+    B::Error: Into<BoxError>,
+{
+    call.receive(body).await?;
+    if let Some(notes) = parts.extensions.get::<Notes>() {
+        notes.received(&call.content_type, &call.body);
+    }
+    let response = verbs::serve(call).await?;
+    if call.info.verb == "watch" && websocket::is_requested(&parts.headers) {
+        return websocket::send_lines(parts, response.into_body());
+    }
+    Ok(response)
 }
 
 /// Reads a whole request for a delegate.

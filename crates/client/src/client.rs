@@ -323,7 +323,7 @@ mod tests {
     #[tokio::test]
     async fn reconnect_aborts_running_requests() {
         let silent_server = tower::service_fn(|_: Request<kube::client::Body>| {
-            std::future::pending::<Result<http::Response<kube::client::Body>, std::io::Error>>()
+            std::future::pending::<Result<Response<kube::client::Body>, std::io::Error>>()
         });
         let client = crate::from_service(silent_server);
         let pods = Resource::pods();

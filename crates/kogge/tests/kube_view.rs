@@ -92,6 +92,7 @@ fn fleet_of_real_clusters_acts_as_one() {
         for version in Version::ALL {
             everyday_commands_work(&kubeconfig, version, name);
         }
+        fleet.read_as_browser("default", name);
         vanished_client_ends_its_exec(&fleet, name, cluster);
         thousand_watches_pass_the_proxy(&fleet, name, cluster);
     }

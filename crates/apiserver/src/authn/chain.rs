@@ -14,7 +14,7 @@ use super::{
     jwt::Jwt,
     oidc::Oidc,
 };
-use crate::{status::Failure, user::User};
+use crate::{status::Failure, user::User, websocket::TOKEN_PROTOCOL};
 
 pub(crate) struct Authenticators {
     pub store: Arc<dyn Store>,
@@ -90,7 +90,6 @@ impl Authenticators {
 /// The token of a request. A browser cannot set headers for a WebSocket, so it offers its token as
 /// a protocol.
 fn bearer_token(headers: &HeaderMap) -> Result<Option<String>, &'static str> {
-    const PROTOCOL: &str = "base64url.bearer.authorization.k8s.io.";
     let values = |name| headers.get_all(name).into_iter().filter_map(|it| it.to_str().ok());
     if let Some(given) = values(header::AUTHORIZATION).next() {
         let bearer = given.split_once(' ').filter(|it| it.0.eq_ignore_ascii_case("bearer"));
@@ -98,7 +97,7 @@ fn bearer_token(headers: &HeaderMap) -> Result<Option<String>, &'static str> {
         return Ok(Some(token.trim().to_owned()));
     }
     let mut protocols = values(header::SEC_WEBSOCKET_PROTOCOL).flat_map(|it| it.split(','));
-    let encoded = protocols.find_map(|it| it.trim().strip_prefix(PROTOCOL));
+    let encoded = protocols.find_map(|it| it.trim().strip_prefix(TOKEN_PROTOCOL));
     let decode = |it| String::from_utf8(URL_SAFE_NO_PAD.decode(it).ok()?).ok();
     encoded.map(|it| decode(it).ok_or("the WebSocket's token is not base64")).transpose()
 }

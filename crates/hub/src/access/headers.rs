@@ -2,7 +2,7 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use kogge_agent::SYSTEM_NAMESPACE;
-use kogge_apiserver::{User, status::Failure};
+use kogge_apiserver::{User, status::Failure, websocket};
 use kogge_client::forward::IMPERSONATE_USER;
 
 /// Headers that apply to one connection only (RFC 9110, 7.6.1).
@@ -11,9 +11,6 @@ const HOP_BY_HOP: [&str; 6] =
 
 /// Prefixes of headers with an identity or a credential.
 const IDENTITY: [&str; 5] = ["authorization", "cookie", "impersonate-", "proxy-", "x-remote-"];
-
-/// Browsers send a token as a WebSocket protocol with this prefix.
-const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.k8s.io.";
 
 /// Replaces the caller's credentials with the impersonation of `user` and its groups.
 pub(super) fn of_request(
@@ -81,10 +78,7 @@ fn end_to_end(
 
 /// The offered WebSocket protocols, without a token.
 fn protocols(given: &HeaderMap) -> Option<HeaderValue> {
-    let values = given.get_all(header::SEC_WEBSOCKET_PROTOCOL).into_iter();
-    let offered = values.filter_map(|it| it.to_str().ok()).flat_map(|it| it.split(','));
-    let kept: Vec<&str> =
-        offered.map(str::trim).filter(|it| !it.starts_with(TOKEN_PROTOCOL)).collect();
+    let kept: Vec<&str> = websocket::protocols(given).collect();
     HeaderValue::from_str(&kept.join(", ")).ok().filter(|it| !it.is_empty())
 }
 

@@ -18,7 +18,7 @@ use crate::{
 
 const NAMES: [&str; 2] = ["push", "pull"];
 const CHANGES: usize = 500;
-const LOG_MB: usize = 500;
+const LOG_MB: usize = 200;
 
 /// The time in which a new control plane keeps a core busy.
 const SETTLE: Duration = Duration::from_secs(30);
@@ -52,6 +52,9 @@ async fn compare(hub: &Kubectl, direct: &Kubectl, name: &str) -> anyhow::Result<
         print(&format!("{name}, {route}: a patch of a pod -> its event"), times);
         let times = time_kubectl(kubectl, &format!("logs {pod}"))?;
         print(&format!("{name}, {route}: kubectl logs of {LOG_MB} MB"), times);
+        // `kubectl logs` spends most of its time on splitting lines.
+        let raw = format!("get --raw /api/v1/namespaces/default/pods/{pod}/log");
+        print(&format!("{name}, {route}: the same with get --raw"), time_kubectl(kubectl, &raw)?);
     }
     Ok(())
 }

@@ -3,6 +3,8 @@
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 #![expect(clippy::unwrap_used, reason = "test helpers")]
 
+mod browser;
+
 use std::{
     fs,
     io::{Read as _, Write as _},
@@ -10,6 +12,7 @@ use std::{
     process::{Command, Stdio},
 };
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_testkit::{Process, kubectl, process::Leash, wait_until};
 
 use crate::common::{Kubectl, SOON};
@@ -92,6 +95,15 @@ impl Tour {
         self.prints(&format!("top pod {pod}"), &pod);
         self.prints("logs deploy/web", "web-");
         self.prints("logs -l app=web --prefix", &format!("[pod/{pod}/"));
+    }
+
+    pub fn read_as_browser(&self, namespace: &str, cluster: &str) {
+        let (kubeconfig, pods) =
+            (&self.kubectl.kubeconfig, format!("/api/v1/namespaces/{namespace}/pods"));
+        let events = browser::messages(kubeconfig, &format!("{pods}?watch=1"));
+        assert_eq!(serde_json::from_str::<serde_json::Value>(&events[1]).unwrap()["type"], "ADDED");
+        let log = browser::messages(kubeconfig, &format!("{pods}/{}/log", self.pod_on(cluster)));
+        assert!(STANDARD.decode(&log[1]).unwrap().starts_with(b"pod "), "{log:?}");
     }
 
     /// Uses all streams of a pod. `flags` come before each command.

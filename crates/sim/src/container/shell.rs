@@ -11,6 +11,9 @@ use super::{
 /// The exit code of a shell after a syntax error.
 const MISUSE: u8 = 2;
 
+/// The script with which k9s opens a shell.
+const FIND_SHELL: &str = "command -v bash >/dev/null && exec bash || exec sh";
+
 /// Runs the command of an exec request, and returns its exit code.
 pub(crate) async fn exec(command: &[String], sandbox: &Sandbox, stdio: &mut Stdio) -> u8 {
     let (name, args) = programs::split(command);
@@ -19,7 +22,7 @@ pub(crate) async fn exec(command: &[String], sandbox: &Sandbox, stdio: &mut Stdi
     }
     let mut shell = Shell { sandbox, stdio, code: 0, has_exited: false };
     match args[..] {
-        [] => shell.run_input().await,
+        [] | ["-c", FIND_SHELL] => shell.run_input().await,
         ["-c", script] => shell.run(script).await,
         _ => shell.fail("only `sh` and `sh -c SCRIPT` are simulated").await,
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use futures::StreamExt as _;
 use http::{HeaderValue, Method, Response, header, request::Parts};
-use kogge_apiserver::{Body, serve::Draining, status::Failure};
+use kogge_apiserver::{Body, serve::Draining, status::Failure, websocket};
 use kogge_client::object;
 use serde_json::Value;
 
@@ -152,10 +152,14 @@ impl KubeletApi {
         // A followed log must not delay the shutdown of its API server.
         let draining = request.extensions.get::<Draining>().filter(|_| follow.is_some()).cloned();
         let lines = log.stream(follow, now);
-        let mut response = Response::new(match draining {
+        let body = match draining {
             Some(mut it) => Body::stream(lines.take_until(async move { it.begun().await })),
             None => Body::stream(lines),
-        });
+        };
+        if websocket::is_requested(&request.headers) {
+            return websocket::send_bytes(request, body);
+        }
+        let mut response = Response::new(body);
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
         Ok(response)
     }

@@ -2,19 +2,15 @@
 
 use std::io;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{HeaderMap, Response, StatusCode, header, request::Parts};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
-use kogge_apiserver::{Body, status::Failure};
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use kogge_apiserver::{Body, status::Failure, websocket};
 use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::protocol::{Role, WebSocketConfig},
 };
 
-/// RFC 6455, section 1.3.
-const WEBSOCKET_GUID: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const MESSAGE_BYTES: usize = 4 << 20;
 
 pub(super) type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
@@ -36,7 +32,7 @@ pub(super) fn accept<F: Future<Output = io::Result<()>> + Send>(
     protocols: &Protocols,
     session: impl FnOnce(Connection) -> F + Send + 'static,
 ) -> Result<Response<Body>, Failure> {
-    let is_websocket = contains(&request.headers, "upgrade", "websocket");
+    let is_websocket = websocket::is_requested(&request.headers);
     let upgrade = request.extensions.get::<OnUpgrade>().cloned();
     let upgrade = upgrade
         .filter(|_| is_websocket || contains(&request.headers, "upgrade", "SPDY/3.1"))
@@ -78,10 +74,7 @@ fn response(
         .header(header::UPGRADE, transport)
         .header(name, *protocol);
     if is_websocket {
-        let missing = || Failure::bad_request("the header Sec-WebSocket-Key is missing");
-        let key = headers.get(header::SEC_WEBSOCKET_KEY).ok_or_else(missing)?;
-        let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, &[key.as_bytes(), WEBSOCKET_GUID].concat());
-        response = response.header(header::SEC_WEBSOCKET_ACCEPT, STANDARD.encode(hash));
+        response = response.header(header::SEC_WEBSOCKET_ACCEPT, websocket::accept_key(headers)?);
     }
     Ok(response.body(Body::empty()).expect("constants and base64 are valid in headers"))
 }

@@ -1,0 +1,34 @@
+//! Watches and logs over a WebSocket, as dashboards request them.
+
+use std::{fs, path::Path};
+
+use bytes::Bytes;
+use futures::StreamExt as _;
+use http::Request;
+use hyper_util::rt::TokioIo;
+use tokio_tungstenite::{WebSocketStream, tungstenite::protocol::Role};
+
+use crate::common::SOON;
+
+/// Returns the first two messages.
+pub fn messages(kubeconfig: &Path, path: &str) -> Vec<String> {
+    // The key and its answer are the example of RFC 6455.
+    let request = Request::get(path)
+        .header("connection", "Upgrade")
+        .header("upgrade", "websocket")
+        .header("origin", "http://localhost")
+        .header("sec-websocket-version", "13")
+        .header("sec-websocket-protocol", "base64.binary.k8s.io")
+        .header("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ==");
+    let config = fs::read_to_string(kubeconfig).unwrap();
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let client = kogge_client::from_kubeconfig(&config, None).await.unwrap();
+        let response = client.forward(request.body(Bytes::new()).unwrap()).await.unwrap();
+        assert_eq!(response.headers()["sec-websocket-accept"], "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
+        assert_eq!(response.headers()["sec-websocket-protocol"], "base64.binary.k8s.io");
+        let connection = TokioIo::new(hyper::upgrade::on(response).await.unwrap());
+        let socket = WebSocketStream::from_raw_socket(connection, Role::Client, None).await;
+        let texts = socket.take(2).map(|it| it.unwrap().into_text().unwrap().to_string());
+        tokio::time::timeout(SOON, texts.collect()).await.unwrap()
+    })
+}

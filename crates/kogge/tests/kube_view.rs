@@ -32,6 +32,7 @@ spec:
   resourceSelectors:
   - {apiVersion: apps/v1, kind: Deployment}
   - {apiVersion: apps/v1, kind: DaemonSet}
+  - {apiVersion: batch/v1, kind: Job}
   - {apiVersion: v1, kind: Service}
   - {apiVersion: v1, kind: Pod}
   placement: {clusterAffinity: {}}
@@ -96,6 +97,7 @@ fn fleet_of_real_clusters_acts_as_one() {
         vanished_client_ends_its_exec(&fleet, name, cluster);
         thousand_watches_pass_the_proxy(&fleet, name, cluster);
     }
+    fleet.read_job();
     large_log_arrives_whole(&fleet);
     informer_survives_a_restart_of_the_hub(&binary, &fleet, &mut hub);
     for (index, cluster) in real.iter_mut().enumerate() {

@@ -16,6 +16,7 @@ fn fleet_of_up_shows_and_touches_its_pods() {
     tour.prints("config set-context --current --namespace=my-project", "modified");
     tour.read("member1");
     tour.read_as_browser("my-project", "member1");
+    tour.read_job();
     tour.stream("", &tour.pod_on("member2"));
     tour.forward("port-forward svc/web :80", "web-");
     tour.drain("member3");

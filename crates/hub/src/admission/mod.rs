@@ -5,6 +5,7 @@
 //! Cluster names, and `namespace` annotations that widen rights. `pod` checks Pods.
 
 mod agents;
+mod job;
 mod namespace;
 mod pod;
 mod policy;
@@ -121,6 +122,9 @@ impl Admission for HubAdmission {
         if id.0 == AUTOSCALER_GROUP && id.1 == AUTOSCALER_KIND {
             let causes = crossed_bounds(&request.object["spec"]);
             return if causes.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, causes)) };
+        }
+        if id.0 == "batch" && id.1 == "Job" {
+            job::set_selector(&mut request.object, &request.old);
         }
         let causes = pod::faults(request, &self.cache);
         if !causes.is_empty() {

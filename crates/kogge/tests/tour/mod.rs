@@ -97,6 +97,11 @@ impl Tour {
         self.prints("logs -l app=web --prefix", &format!("[pod/{pod}/"));
     }
 
+    pub fn read_job(&self) {
+        self.prints("create job once --image=once", "created");
+        self.wait("logs job/once", "/once-");
+    }
+
     pub fn read_as_browser(&self, namespace: &str, cluster: &str) {
         let (kubeconfig, pods) =
             (&self.kubectl.kubeconfig, format!("/api/v1/namespaces/{namespace}/pods"));

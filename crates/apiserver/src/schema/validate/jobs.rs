@@ -15,13 +15,14 @@ pub fn job(object: &Value, causes: &mut Causes) {
 }
 
 /// Rejects a selector that the user wrote without `manualSelector`. Usually the server generates it
-/// from the Job's uid.
+/// from the Job's uid or name.
 fn own_selector(job: &Value, causes: &mut Causes) {
     let selector = &job["spec"]["selector"];
     let uid = &job["metadata"]["uid"];
     let own = json!({"matchLabels": {"batch.kubernetes.io/controller-uid": uid}});
     let old = json!({"matchLabels": {"controller-uid": uid}});
-    let is_made = selector.is_null() || *selector == own || *selector == old;
+    let named = json!({"matchLabels": {"batch.kubernetes.io/job-name": job["metadata"]["name"]}});
+    let is_made = selector.is_null() || [own, old, named].contains(selector);
     if !is_made && job["spec"]["manualSelector"] != true {
         let spec = Path::Root.field("spec");
         causes.invalid(&spec.field("selector"), selector, "`selector` not auto-generated");

@@ -28,7 +28,9 @@ impl Observed {
     }
 
     fn settle(&mut self) {
-        decide(self).into_iter().for_each(|it| self.apply(it));
+        for effect in decide(self) {
+            self.apply(effect);
+        }
     }
 
     fn set_version(&mut self, version: char) {

@@ -10,6 +10,7 @@ use crate::{
     accept::Accept,
     body::BoxError,
     draining::Draining,
+    in_flight::Permit,
     options::Options,
     receive,
     registry::{Resource, Verbs},
@@ -37,6 +38,7 @@ pub(crate) struct Call {
     pub warnings: Vec<String>,
     /// The origin of the objects of a get, list or watch.
     pub source: Source,
+    pub permit: Option<Permit>,
     pub column: Option<LabelColumn>,
 }
 
@@ -72,6 +74,7 @@ impl Call {
             draining: parts.extensions.get().cloned(),
             warnings,
             source: Source::Store,
+            permit: None,
             column: None,
         })
     }

@@ -212,12 +212,13 @@ impl ApiServer {
             return Ok(response);
         }
         let mut call = Call::new(self.state.clone(), user, info, parts)?;
+        call.permit = permit;
         let answer = serve_call(&mut call, parts, body).await;
         let pretty = call.options.pretty;
         let mut response = answer.unwrap_or_else(|failure| response::failure(&failure, pretty));
         response::add_warnings(&mut response, &call.warnings);
         self.count(&call.info, &response, started);
-        if let Some(permit) = permit {
+        if let Some(permit) = call.permit {
             // The response stays in memory until the client has read it.
             response.extensions_mut().insert(Arc::new(permit));
         }

@@ -21,6 +21,12 @@ pub trait View: Send + Sync {
     /// Supplies the objects. The server applies the name, the selectors and the limit.
     fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>>;
 
+    /// Whether the view limits such requests itself. A slow origin then uses none of the server's
+    /// permits.
+    fn limits_itself(&self, _request: &ViewRequest<'_>) -> bool {
+        false
+    }
+
     /// The running mirror of a kind. Writes to stored objects may name its resourceVersions.
     fn mirror(&self, _resource: &Resource) -> Option<Arc<Mirror>> {
         None
@@ -40,6 +46,11 @@ impl ViewRequest<'_> {
     /// The namespace of the request. `None` for all, and for kinds without namespaces.
     pub fn namespace(&self) -> Option<&str> {
         self.info.namespace.as_deref().filter(|_| self.resource.is_namespaced())
+    }
+
+    /// The name that the field selector of a list or watch requires.
+    pub fn selected_name(&self) -> Option<&str> {
+        self.selector.name()
     }
 
     /// Whether the label selector can match an object with this label.

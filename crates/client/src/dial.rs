@@ -5,6 +5,7 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use futures::future::BoxFuture;
@@ -21,6 +22,7 @@ use kube::{
     Config,
     client::{Body, ConfigExt as _, middleware::BaseUriLayer},
 };
+use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
@@ -66,6 +68,9 @@ pub(crate) fn tcp(address: String) -> Dial {
         Box::pin(async move {
             let stream = connecting.await?;
             stream.set_nodelay(true)?;
+            // A NAT would otherwise forget the connection of a silent log.
+            let keepalive = TcpKeepalive::new().with_time(Duration::from_secs(30));
+            SockRef::from(&stream).set_tcp_keepalive(&keepalive)?;
             Ok(Box::new(stream) as Box<dyn Stream>)
         })
     })

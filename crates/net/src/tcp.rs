@@ -6,6 +6,7 @@
 use std::{io, net::SocketAddr, time::Duration};
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
+use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     net::{TcpStream, lookup_host},
     time::{Instant, sleep, timeout_at},
@@ -13,6 +14,9 @@ use tokio::{
 
 /// The delay from one address to the next.
 pub(crate) const STAGGER: Duration = Duration::from_millis(300);
+
+/// The idle time before a keepalive. A NAT would otherwise forget the connection of a silent log.
+const KEEPALIVE: Duration = Duration::from_secs(30);
 
 /// Connects to the first address of `host:port` that answers within `limit`.
 pub async fn connect(address: &str, limit: Duration) -> io::Result<TcpStream> {
@@ -45,6 +49,8 @@ pub(crate) async fn connect_any(
         match tried {
             Ok(stream) => {
                 stream.set_nodelay(true)?;
+                SockRef::from(&stream)
+                    .set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
                 return Ok(stream);
             }
             Err(_) if failed.kind() == io::ErrorKind::ConnectionRefused => {}

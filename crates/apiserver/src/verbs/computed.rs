@@ -18,9 +18,12 @@ pub(super) async fn read_view(call: &mut Call) -> Result<(), Failure> {
         return Ok(());
     }
     let selector = if call.info.name.is_some() { Selector::default() } else { selector(call)? };
-    let Call { user, info, resource, .. } = &*call;
+    let (user, info, resource) = (&call.user, &call.info, &call.resource);
     let request = ViewRequest { user, info, resource, selector: &selector };
     let Some(view) = call.state.views().find(|it| it.serves(&request)) else { return Ok(()) };
+    if view.limits_itself(&request) {
+        call.permit = None;
+    }
     let reading = view.read(request).await?;
     if matches!(reading.source, Source::Unpaged(_)) {
         call.options.limit = 0;

@@ -68,8 +68,12 @@ fn check_options(call: &Call) -> Result<(), Failure> {
 fn start_revision(call: &Call, selector: &Selector) -> Result<Option<Revision>, Failure> {
     let revision = list::revision(&call.options.resource_version)?;
     // A get or a write returns the version at the object's origin, which has no position in a mirror.
-    let is_single = matches!(call.source, Source::Mirror(_)) && selector.name().is_some();
-    Ok(revision.filter(|it| !is_single || mirror::FIRST_VERSION <= *it))
+    // If the object is gone, the version stays and is too old. The client then lists again.
+    let is_foreign = |revision: &Revision| {
+        matches!(call.source, Source::Mirror(_)) && *revision < mirror::FIRST_VERSION
+    };
+    let exists = || call.store().get(&list::prefix(call, selector)).is_some();
+    Ok(revision.filter(|it| !(is_foreign(it) && exists())))
 }
 
 pub(super) fn error_line(failure: &Failure) -> Bytes {

@@ -190,7 +190,8 @@ impl ClusterApi {
         (self.is_reserved)(namespace) || self.state.borrow().facts.reserved.contains(namespace)
     }
 
-    fn permit(&self, user: &User) -> Result<Permit, Failure> {
+    /// Counts an open request of a user, until the permit is dropped. `forward` does this itself.
+    pub fn permit(&self, user: &User) -> Result<Permit, Failure> {
         let permits =
             if self.state.borrow().facts.is_relayed { &self.relayed } else { &self.direct };
         permits.acquire(&user.name).ok_or_else(|| {

@@ -2,7 +2,12 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use kogge_agent::SYSTEM_NAMESPACE;
-use kogge_apiserver::{User, status::Failure, websocket};
+use kogge_apiserver::{
+    User,
+    status::Failure,
+    user::{AUTHENTICATED, CLUSTER_ADMINS, MASTERS},
+    websocket,
+};
 use kogge_client::forward::IMPERSONATE_USER;
 
 /// Headers that apply to one connection only (RFC 9110, 7.6.1).
@@ -11,6 +16,9 @@ const HOP_BY_HOP: [&str; 6] =
 
 /// Prefixes of headers with an identity or a credential.
 const IDENTITY: [&str; 5] = ["authorization", "cookie", "impersonate-", "proxy-", "x-remote-"];
+
+/// The group of all ServiceAccounts.
+const ACCOUNTS: &str = "system:serviceaccounts";
 
 /// Replaces the caller's credentials with the impersonation of `user` and its groups.
 pub(super) fn of_request(
@@ -30,8 +38,11 @@ pub(super) fn of_request(
     };
     let mut headers = end_to_end(given, true, is_dropped);
     headers.extend(protocols(given).map(|it| (header::SEC_WEBSOCKET_PROTOCOL, it)));
-    let groups = user.groups.iter().map(|it| ("impersonate-group", it));
-    for (header, name) in [(IMPERSONATE_USER, &user.name)].into_iter().chain(groups) {
+    let groups = user
+        .groups
+        .iter()
+        .filter_map(|it| Some(("impersonate-group", group_on_cluster(it, &user.name)?)));
+    for (header, name) in [(IMPERSONATE_USER, user.name.as_str())].into_iter().chain(groups) {
         // HTTP drops surrounding spaces, and an empty user would turn the impersonation off.
         let value = HeaderValue::from_str(name).ok();
         let value = value.filter(|_| !name.is_empty() && name.trim() == name);
@@ -51,14 +62,32 @@ pub(super) fn of_response(given: &HeaderMap, is_upgrade: bool) -> HeaderMap {
 
 /// Whether clusters give this name rights of their own, as they do for kogge's ServiceAccount.
 fn is_system(user: &str, is_reserved: &dyn Fn(&str) -> bool) -> bool {
-    match user.strip_prefix("system:serviceaccount:").and_then(|it| it.split_once(':')) {
-        Some((namespace, _)) => {
+    match account_namespace(user) {
+        Some(namespace) => {
             namespace.starts_with("kube-")
                 || namespace == SYSTEM_NAMESPACE
                 || is_reserved(namespace)
         }
         None => user.starts_with("system:"),
     }
+}
+
+/// Leaves out groups that have rights on clusters without a decision of their owners.
+fn group_on_cluster<'a>(group: &'a str, user: &str) -> Option<&'a str> {
+    let is_own = account_namespace(user)
+        .is_some_and(|namespace| group == ACCOUNTS || group == format!("{ACCOUNTS}:{namespace}"));
+    match group {
+        // The kubeconfigs of earlier releases have this group.
+        MASTERS => Some(CLUSTER_ADMINS),
+        _ if is_own || group == AUTHENTICATED => Some(group),
+        _ if group.starts_with("system:") || group.starts_with("kubeadm:") => None,
+        _ => Some(group),
+    }
+}
+
+/// The namespace of a ServiceAccount. `None` for other users.
+fn account_namespace(user: &str) -> Option<&str> {
+    Some(user.strip_prefix("system:serviceaccount:")?.split_once(':')?.0)
 }
 
 fn end_to_end(
@@ -114,6 +143,18 @@ mod tests {
         sec-websocket-protocol: "v5"
         upgrade: "websocket"
         "#);
+    }
+
+    #[test]
+    fn privileged_groups_stay_on_the_hub() {
+        let forwarded = |group| group_on_cluster(group, "system:serviceaccount:shop:a");
+        assert_eq!(forwarded(MASTERS), Some(CLUSTER_ADMINS));
+        for group in ["kubeadm:cluster-admins", "system:nodes", "system:serviceaccounts:other"] {
+            assert_eq!(forwarded(group), None, "{group}");
+        }
+        for group in ["developers", ACCOUNTS, "system:serviceaccounts:shop"] {
+            assert_eq!(forwarded(group), Some(group));
+        }
     }
 
     #[test]

@@ -17,7 +17,7 @@ use tokio::{
     time::{Instant, sleep_until, timeout},
 };
 
-use super::responses::{self, MAX_OBJECT, MAX_PAGE, Page};
+use super::responses::{self, MAX_PAGE, Page};
 use crate::access::ClusterApi;
 
 /// The objects of a failed cluster stay for this long, so that a short fault disturbs no watcher.
@@ -166,8 +166,8 @@ impl Feed {
             let chunk = chunk.map_err(|it| self.api.unavailable(&chain(&it)))?;
             for piece in chunk.split_inclusive(|it| *it == b'\n') {
                 line.extend_from_slice(piece);
-                if MAX_OBJECT < line.len() {
-                    return Err(self.api.too_large(MAX_OBJECT));
+                if MAX_PAGE < line.len() {
+                    return Err(self.api.too_large(MAX_PAGE));
                 }
                 if piece.ends_with(b"\n") {
                     self.handle(&std::mem::take(&mut line), version)?;
@@ -182,7 +182,8 @@ impl Feed {
         let object = match event.kind {
             "ADDED" | "MODIFIED" => self.upsert(event.object)?,
             "DELETED" => {
-                self.convert(event.object).inspect(|it| self.mirror.remove(&self.api.name, it))
+                // Watchers get the last state of the object with its deletion.
+                self.upsert(event.object)?.inspect(|it| self.mirror.remove(&self.api.name, it))
             }
             _ => Some(responses::parse(&self.api, event.object.get().as_bytes())?),
         };

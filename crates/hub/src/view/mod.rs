@@ -70,7 +70,10 @@ impl FleetView {
     /// itself stores an object with that name.
     fn locate(&self, info: &RequestInfo) -> Option<Located> {
         let (name, cluster) = names::split(info.name.as_deref()?)?;
-        self.locate_on(cluster, name, info).filter(|_| !self.is_stored(info))
+        // The subresource `proxy` takes `NAME:PORT`.
+        let port = cluster.find(':').filter(|_| info.subresource == "proxy");
+        let (cluster, port) = cluster.split_at(port.unwrap_or(cluster.len()));
+        self.locate_on(cluster, &format!("{name}{port}"), info).filter(|_| !self.is_stored(info))
     }
 
     fn locate_on(&self, cluster: &str, name: &str, info: &RequestInfo) -> Option<Located> {

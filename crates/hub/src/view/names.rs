@@ -1,14 +1,14 @@
 //! The names of clusters' objects on the fleet: `NAME.CLUSTER`. Pure.
 
 use kogge_apiserver::Resource;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The label with the name of an object's cluster.
 pub(super) const CLUSTER_LABEL: &str = "kogge.dev/cluster";
 
 /// Splits a name into the name on the cluster and the cluster. Clusters have no dot in their name.
 pub(super) fn split(name: &str) -> Option<(&str, &str)> {
-    name.rsplit_once('.').filter(|it| is_segment(it.0))
+    name.rsplit_once('.').filter(|it| is_segment(it.0) && is_segment(it.1))
 }
 
 /// Whether a name is one segment of a URL path, so that it cannot lead to another resource.
@@ -31,6 +31,7 @@ pub(super) fn on_fleet(mut object: Value, resource: &Resource, cluster: &str) ->
     }
     labels[CLUSTER_LABEL] = cluster.into();
     rename(&mut object, &resource.kind, cluster);
+    narrow_selector(&mut object, &resource.kind, cluster);
     // Kubernetes leaves the kind out of list items.
     object["kind"] = resource.kind.as_str().into();
     object["apiVersion"] = resource.api_version().into();
@@ -56,6 +57,18 @@ fn rename(object: &mut Value, kind: &str, cluster: &str) {
     }
 }
 
+/// Limits a selector to the object's cluster. `kubectl exec rs/web.eu` finds its pod with it.
+fn narrow_selector(object: &mut Value, kind: &str, cluster: &str) {
+    let Some(Value::Object(selector)) = object.pointer_mut("/spec/selector") else { return };
+    let labels = match kind {
+        "Service" | "ReplicationController" => Some(selector).filter(|it| !it.is_empty()),
+        _ => selector.entry("matchLabels").or_insert_with(|| json!({})).as_object_mut(),
+    };
+    if let Some(labels) = labels {
+        labels.insert(CLUSTER_LABEL.to_owned(), cluster.into());
+    }
+}
+
 /// Follows a path of fields, through all items of the lists on its way.
 fn add_suffix(value: &mut Value, path: &str, cluster: &str) {
     match value {
@@ -73,8 +86,6 @@ fn add_suffix(value: &mut Value, path: &str, cluster: &str) {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

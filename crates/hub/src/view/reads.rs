@@ -48,10 +48,14 @@ impl View for FleetView {
         Box::pin(async move {
             let reading = match request.info.name {
                 Some(_) => self.get(request).await?,
-                None => self.list(request).await,
+                None => self.list(request).await?,
             };
             Ok(Reading { column: Some(COLUMN), ..reading })
         })
+    }
+
+    fn limits_itself(&self, request: &ViewRequest<'_>) -> bool {
+        self.locate(request.info).is_some()
     }
 
     fn mirror(&self, resource: &Resource) -> Option<Arc<Mirror>> {
@@ -68,8 +72,7 @@ impl FleetView {
         let Some(at) = self.locate(info).filter(|_| !is_deploying) else {
             return Ok(Reading::default());
         };
-        let user = Some(request.user).filter(|_| is_reference(info));
-        let found = timeout(GET_TIMEOUT, fetch(&at, user)).await;
+        let found = timeout(GET_TIMEOUT, fetch(&at, request.user, is_reference(info))).await;
         match found.unwrap_or_else(|_| Err(at.api.too_slow(GET_TIMEOUT))) {
             Ok(json) => {
                 let object = responses::object(&at.api, &at.resource, &json)?;
@@ -84,12 +87,15 @@ impl FleetView {
         }
     }
 
-    async fn list(&self, request: ViewRequest<'_>) -> Reading {
+    async fn list(&self, request: ViewRequest<'_>) -> Result<Reading, Failure> {
         let (resource, namespace) = (request.resource, request.namespace());
         if request.excludes_label(CLUSTER_LABEL) || !namespace.is_none_or(names::is_segment) {
-            return Reading::default();
+            return Ok(Reading::default());
         }
-        let mut clusters = self.apis.all();
+        let name = request.selected_name().map(str::to_owned);
+        let single = self.locate(&RequestInfo { name, ..request.info.clone() });
+        let mut clusters =
+            single.as_ref().map_or_else(|| self.apis.all(), |it| vec![it.api.clone()]);
         clusters.retain(|it| request.allows_label(CLUSTER_LABEL, &it.name));
         let (source, warnings) = if resource.group == resource_metrics::GROUP {
             let (objects, warnings) = metrics::list(resource, namespace, &clusters).await;
@@ -98,7 +104,11 @@ impl FleetView {
             let (mirror, warnings) = self.mirrors.read(resource, &clusters).await;
             (Source::Mirror(mirror), warnings)
         };
-        Reading { warnings: summarize(warnings), ..source.into() }
+        // `kubectl delete` would take an empty list for a finished deletion.
+        if let (Some(_), Some((_, why))) = (single, warnings.first()) {
+            return Err(Failure::new(503, "ServiceUnavailable", why));
+        }
+        Ok(Reading { warnings: summarize(warnings), ..source.into() })
     }
 }
 
@@ -108,11 +118,12 @@ fn is_reference(info: &RequestInfo) -> bool {
         && REFERENCED.contains(&(&info.group, &info.resource))
 }
 
-/// GETs an object as a user, or with the agent's rights.
-async fn fetch(at: &Located, user: Option<&User>) -> Result<Bytes, Failure> {
-    let response = match user {
-        Some(user) => at.api.forward(user, &at.path, Request::default()).await?,
-        None => at.api.read(&at.path).await?,
+/// GETs an object for a user, with the user's rights or with those of the agent.
+async fn fetch(at: &Located, user: &User, impersonates: bool) -> Result<Bytes, Failure> {
+    let (_permit, response) = if impersonates {
+        (None, at.api.forward(user, &at.path, Request::default()).await?)
+    } else {
+        (Some(at.api.permit(user)?), at.api.read(&at.path).await?)
     };
     at.api.collect(responses::success(&at.api, response).await?, MAX_OBJECT).await
 }

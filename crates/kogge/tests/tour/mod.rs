@@ -88,7 +88,10 @@ impl Tour {
         self.prints(&format!("describe node {node}"), &pod);
         self.wait(&format!("describe pod {pod}"), "Scheduled");
         let owner = format!("get pod {pod} -o jsonpath={{.metadata.ownerReferences[0].name}}");
-        self.wait("get replicasets", &self.prints(&owner, cluster));
+        let owner = self.prints(&owner, cluster);
+        self.wait("get replicasets", &owner);
+        let logs = self.prints(&format!("logs rs/{owner} --all-pods"), &pod);
+        assert!(logs.lines().all(|it| it.contains(&pod)), "{logs}");
         self.wait("get endpointslices -o yaml", &pod);
         self.wait("top pods -A --sum", &pod);
         self.wait("top nodes", &node);

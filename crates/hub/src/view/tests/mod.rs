@@ -51,6 +51,23 @@ async fn pages_show_one_moment_and_a_watch_continues_there() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn watch_after_a_get_starts_with_the_object_or_an_error() {
+    let mut fleet = Fleet::start().await;
+    fleet.join("eu", &["a"]).await;
+    for (name, first) in [("a.eu", "ADDED a.eu"), ("deleted.eu", "ERROR ")] {
+        let query = format!("resourceVersion=7&fieldSelector=metadata.name={name}");
+        assert_eq!(fleet.watch(&query).await.next().await.unwrap(), first);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn proxy_of_a_pod_takes_a_port() {
+    let mut fleet = Fleet::start().await;
+    fleet.join_fake("eu", || Body::whole("42"));
+    assert_eq!(fleet.get(&format!("{PODS}/a.eu:80/proxy/health")).await.body, 42);
+}
+
+#[tokio::test(start_paused = true)]
 async fn listed_version_is_a_precondition_for_one_write() {
     let mut fleet = Fleet::start().await;
     fleet.join("eu", &["a"]).await;
@@ -82,6 +99,7 @@ async fn slow_cluster_delays_only_the_first_list() {
         );
     }
     assert_eq!(fleet.get(&format!("{PODS}/a.slow")).await.code, 504);
+    assert_eq!(fleet.get(&format!("{PODS}?fieldSelector=metadata.name=a.slow")).await.code, 503);
     let other = fleet.get(&format!("{PODS}?labelSelector=kogge.dev/cluster=eu")).await;
     assert!(other.warnings.is_empty());
     let metrics = fleet.get("/apis/metrics.k8s.io/v1beta1/pods").await;

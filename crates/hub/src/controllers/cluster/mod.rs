@@ -9,6 +9,7 @@ mod duplicates;
 mod endpoint;
 mod link;
 mod recovery;
+mod renewal;
 mod route;
 mod silence;
 mod token;
@@ -19,7 +20,6 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_api::fleet::Cluster;
 use kogge_client::{Client, DeleteOptions, Error, ObjectKey, Resource, object};
@@ -37,7 +37,6 @@ use self::{
     decide::{APPROVE_DELETIONS, Effect, Observed, Plan, decide},
     duplicates::Duplicates,
     silence::time_until_silent,
-    token::Renewal,
 };
 pub(crate) use self::{decide::DUPLICATE, endpoint::missing_record};
 use crate::{
@@ -291,66 +290,6 @@ impl ClusterController {
     }
 }
 
-/// The Secret that holds a cluster's token, and the renewal that is due.
-struct Due {
-    secret: ObjectKey,
-    access: Access,
-    renewal: Renewal,
-}
-
-impl ClusterController {
-    fn due(&self, key: &ObjectKey) -> Option<Due> {
-        let cluster: Cluster = serde_json::from_value(self.hub.cache.value(key)?).ok()?;
-        let access = access(&cluster, |it| self.hub.cache.value(it)).ok()?;
-        let Access::Token(credentials) = &access else { return None };
-        let renewal = Renewal::of(&credentials.token)?;
-        let secret = secret_key(cluster.spec.secret_ref.as_ref()?);
-        (renewal.due <= (self.hub.now)()).then_some(Due { secret, access, renewal })
-    }
-
-    /// Requests a new token from the cluster with the current one. The agent restarts with it.
-    async fn renew(&self, key: &ObjectKey) {
-        let Some(Due { secret, access, renewal }) = self.due(key) else { return };
-        let renewed = self.renew_with(&key.name, &secret, &access, &renewal);
-        let renewed = tokio::time::timeout(REQUEST_TIMEOUT, renewed).await;
-        if let Err(error) =
-            renewed.unwrap_or_else(|_| Err("the cluster did not answer in time".to_owned()))
-        {
-            let cluster = key.name.as_str();
-            tracing::warn!(cluster, error, "could not renew the cluster's token");
-        }
-    }
-
-    async fn renew_with(
-        &self,
-        cluster: &str,
-        secret: &ObjectKey,
-        access: &Access,
-        renewal: &Renewal,
-    ) -> Result<(), String> {
-        let dial = self.hub.connectors.dial(cluster);
-        let member = access.connect(dial).await.map_err(|it| it.to_string())?;
-        let accounts = Resource::service_accounts();
-        let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
-            "spec": {"expirationSeconds": renewal.life.as_secs()}});
-        let (namespace, account) = (&renewal.namespace, &renewal.account);
-        let answer = member.post(&accounts, namespace, account, "token", &request).await;
-        let answer = answer.map_err(|it| it.chain())?;
-        let token = answer.pointer("/status/token").and_then(Value::as_str);
-        let token = token.ok_or("the cluster's answer contains no token")?;
-        // The new token is for the same server.
-        let record = Record::new(access.server(), !access.checks_server(), token.as_bytes());
-        let patch = json!({
-            "metadata": {"annotations": {ENDPOINT: record.text()}},
-            "data": {"token": STANDARD.encode(token)},
-        });
-        let secrets = secrets();
-        let written =
-            self.hub.client.merge(&secrets, &secret.namespace, &secret.name, None, &patch);
-        written.await.map(|_| ()).map_err(|it| it.chain())
-    }
-}
-
 fn secrets() -> Resource {
     Resource::secrets()
 }
@@ -392,7 +331,7 @@ impl Controller for ClusterController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
-        self.renew(key).await;
+        renewal::renew(&self.hub, key).await;
         let seen = self.observe(key);
         self.apply(key, decide(&seen)).await?;
         self.connect_api(&key.name);

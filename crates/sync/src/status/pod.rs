@@ -5,7 +5,8 @@ use serde_json::{Map, Value, json};
 use super::{Report, Template};
 use crate::json::{condition, list, text};
 
-const WORST_FIRST: [&str; 5] = ["Failed", "Unknown", "Pending", "Running", "Succeeded"];
+/// A template ends only with its last copy, since users delete failed pods and failover skips them.
+const PHASES: [&str; 5] = ["Unknown", "Pending", "Running", "Failed", "Succeeded"];
 
 const COPIED: [&str; 6] =
     ["phase", "reason", "message", "startTime", "containerStatuses", "initContainerStatuses"];
@@ -32,14 +33,20 @@ pub(super) fn pod(
     }
     let conditions = list(worst, "/conditions");
     if !conditions.is_empty() {
-        let conditions = conditions.iter().map(|it| select(it, &CONDITION_FIELDS));
+        let failed = reports.iter().find(|it| it.status.is_some_and(|it| it["phase"] == "Failed"));
+        let conditions = conditions.iter().map(|it| match failed {
+            Some(copy) if it["type"] == "Ready" && it["status"] == "True" => json!({
+                "type": "Ready", "status": "False", "reason": "PodFailed",
+                "message": format!("the copy on {} has failed", copy.cluster)}),
+            _ => select(it, &CONDITION_FIELDS).into(),
+        });
         status.insert("conditions".to_owned(), conditions.collect());
     }
 }
 
 fn progress(status: &Value) -> (Option<usize>, bool, bool) {
     let holds = |kind| condition(status, kind).is_some_and(|it| it["status"] == "True");
-    let phase = WORST_FIRST.iter().position(|it| *it == text(status, "/phase"));
+    let phase = PHASES.iter().position(|it| *it == text(status, "/phase"));
     (phase, holds("PodScheduled"), holds("Ready"))
 }
 

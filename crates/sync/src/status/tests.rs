@@ -164,6 +164,21 @@ fn pod_is_ready_only_if_it_is_ready_on_all_clusters() {
 }
 
 #[test]
+fn pod_ends_only_with_its_last_copy() {
+    let (none, failed) = (json!({}), json!({"phase": "Failed"}));
+    let template = Template { group: "", ..template("Pod", false, 1, &none) };
+    let beside_failed = |phase: &str| {
+        let other = json!({"phase": phase, "conditions": [{"type": "Ready", "status": "True"}]});
+        let reports = [report("a", 1, Some(&failed)), report("b", 1, Some(&other))];
+        aggregate(&template, &reports, now()).unwrap()
+    };
+    assert_eq!(beside_failed("Pending")["phase"], "Pending");
+    assert_eq!(beside_failed("Running")["phase"], "Running");
+    assert_eq!(beside_failed("Running")["conditions"][0]["status"], "False");
+    assert_eq!(beside_failed("Succeeded")["phase"], "Failed");
+}
+
+#[test]
 fn addresses_of_all_clusters_are_shown_once() {
     let a = json!({"loadBalancer": {"ingress": [{"ip": "1.1.1.1"}]}});
     let b = json!({"loadBalancer": {"ingress": [{"ip": "1.1.1.1"}, {"ip": "2.2.2.2"}]}});

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// Annotations of a pod: the time after which it ends (`1.5s`), and its exit code.
 const DURATION: &str = "kogge.dev/sim-duration";
-const EXIT_CODE: &str = "kogge.dev/sim-exit-code";
+pub(crate) const EXIT_CODE: &str = "kogge.dev/sim-exit-code";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {

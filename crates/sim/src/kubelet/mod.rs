@@ -23,7 +23,7 @@ use tokio::{
 };
 
 use self::decide::{Step, decide};
-pub(crate) use self::{recorder::Recorder, simulated_nodes::SimulatedNodes};
+pub(crate) use self::{decide::EXIT_CODE, recorder::Recorder, simulated_nodes::SimulatedNodes};
 use crate::{Faults, config::NodesConfig, container::Sandboxes, kinds};
 
 const RETRY: Duration = Duration::from_millis(500);

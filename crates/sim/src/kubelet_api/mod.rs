@@ -13,7 +13,7 @@ use futures::StreamExt as _;
 use http::{HeaderValue, Method, Response, header, request::Parts};
 use kogge_apiserver::{Body, serve::Draining, status::Failure, websocket};
 use kogge_client::object;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(crate) use self::delegate::InProcess;
 pub use self::listener::{KubeletListener, ListenError};
@@ -21,12 +21,12 @@ use crate::{
     config::NodesConfig,
     container::{Log, LogOptions, Sandbox, Sandboxes},
     kinds,
-    kubelet::{Kubelet, SimulatedNodes},
+    kubelet::{EXIT_CODE, Kubelet, SimulatedNodes},
     metrics::Metrics,
     query::Query,
     streams::{
         port_forward,
-        remote_command::{self, Program},
+        remote_command::{self, OnExit, Program},
     },
 };
 
@@ -98,10 +98,12 @@ impl KubeletApi {
         let query = Query::of(&request.uri);
         let streams = options::streams(&query)?;
         let program = match action {
-            Action::Attach if streams.stdin => Program::Command(vec!["sh".to_owned()]),
+            Action::Attach if streams.stdin => {
+                Program::Command(vec!["sh".to_owned()], self.end_with_shell(&pod))
+            }
             Action::Attach => self.new_lines(&pod, status, sandbox.clone())?,
             _ if query.text("command").is_empty() => Err(query.invalid("command", "a program"))?,
-            _ => Program::Command(query.all("command")),
+            _ => Program::Command(query.all("command"), None),
         };
         remote_command::serve(request, streams, program, sandbox)
     }
@@ -162,6 +164,24 @@ impl KubeletApi {
         let mut response = Response::new(body);
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
         Ok(response)
+    }
+
+    /// Lets the kubelet end a pod after its shell, if its only container has `stdinOnce`.
+    fn end_with_shell(&self, pod: &Value) -> Option<OnExit> {
+        let [container] = &pod["spec"]["containers"].as_array()?[..] else { return None };
+        if container["stdinOnce"] != true || pod["spec"]["restartPolicy"] == "Always" {
+            return None;
+        }
+        let (client, pod) = (self.config.client.clone(), pod.clone());
+        let end = move |code: u8| async move {
+            let patch = json!({"metadata": {
+                "uid": object::uid(&pod), "annotations": {EXIT_CODE: code.to_string()}}});
+            let (namespace, name) = (object::namespace(&pod), object::name(&pod));
+            if let Err(error) = client.merge(&kinds::pods(), namespace, name, None, &patch).await {
+                tracing::debug!(error = %error.chain(), "could not end a pod");
+            }
+        };
+        Some(Box::new(|code| Box::pin(end(code))))
     }
 
     /// Returns a program that prints the container's log from now on.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, io, time::Duration};
 
-use futures::{SinkExt as _, StreamExt as _, stream::BoxStream};
+use futures::{SinkExt as _, StreamExt as _, future::BoxFuture, stream::BoxStream};
 use http::{Response, request::Parts};
 use kogge_apiserver::{Body, status::Failure};
 use serde_json::{Value, json};
@@ -42,8 +42,11 @@ pub(crate) struct Streams {
     pub tty: bool,
 }
 
+/// Receives the exit code of a container's main process. The client reads it from the pod's status.
+pub(crate) type OnExit = Box<dyn FnOnce(u8) -> BoxFuture<'static, ()> + Send>;
+
 pub(crate) enum Program {
-    Command(Vec<String>),
+    Command(Vec<String>, Option<OnExit>),
     /// Writes these chunks to standard output.
     Output(BoxStream<'static, bytes::Bytes>),
 }
@@ -74,10 +77,18 @@ pub(crate) fn serve(
 
 async fn run(program: Program, sandbox: Sandbox, mut stdio: Stdio) {
     let code = match program {
-        Program::Command(command) => tokio::select! {
-            code = container::exec(&command, &sandbox, &mut stdio) => code,
-            () = sandbox.ended() => KILLED,
-        },
+        Program::Command(command, on_exit) => {
+            let code = tokio::select! {
+                code = container::exec(&command, &sandbox, &mut stdio) => code,
+                () = sandbox.ended() => KILLED,
+            };
+            if let Some(on_exit) = on_exit {
+                on_exit(code).await;
+                0
+            } else {
+                code
+            }
+        }
         Program::Output(chunks) => {
             chunks.for_each(|it| stdio.write(it)).await;
             0

@@ -77,6 +77,20 @@ fn undo_restores_the_content_that_clusters_had() {
     }
 }
 
+fn check_pods_for_one_cluster(hub: &Kubectl) {
+    hub.line("run a --image=a -l kogge.dev/cluster=member1").fails("labels[kogge.dev/cluster]");
+    let node =
+        hub.line("get nodes -l kogge.dev/cluster -o jsonpath={.items[0].metadata.name}").ok();
+    hub.line(&format!("debug node/{node} --image=a")).fails("--context CLUSTER debug");
+    hub.line("debug tool --copy-to=copy --image=a").fails("--context CLUSTER debug");
+    hub.line("run input --image=a -i --attach=false --restart=Never").warns("keep waiting");
+    let member = hub.member("member1");
+    member.shows("get pod input", "Running");
+    member.line("attach -i input").ok();
+    member.shows("get pod input", "Completed");
+    hub.line("--context member1 run once --image=a -i --rm --restart=Never -- sh").ok();
+}
+
 #[test]
 fn pod_runs_where_a_policy_places_it() {
     let dir = tempfile::tempdir().expect("temp dir");
@@ -100,9 +114,43 @@ fn pod_runs_where_a_policy_places_it() {
         .expect("written");
     hub.line(&format!("create -f {}", node.display())).fails("may not end in \".member1\"");
     hub.line(r#"run tool --image=tool --overrides={"spec":{"nodeName":"a"}}"#)
-        .fails("spec.nodeName");
+        .warns("does not place a Pod with spec.nodeName");
+    hub.shows("get pod tool -o jsonpath={.status.conditions[0].reason}", "Unplaced");
+    check_pods_for_one_cluster(&hub);
 
     hub.line("delete clusterpropagationpolicies --all").ok();
     hub.line("run alone --image=tool").warns("no PropagationPolicy selects this Pod");
     hub.shows("get pod alone -o jsonpath={.status.conditions[0].reason}", "NoPolicy");
+}
+
+#[test]
+fn pod_of_an_older_release_starts_only_on_request() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let start = || up_with(&data, &["--members", "1"], &[]);
+    let select = |kind: &str| {
+        let patch =
+            format!(r#"{{"spec":{{"resourceSelectors":[{{"apiVersion":"*","kind":"{kind}"}}]}}}}"#);
+        hub.line(&format!("patch clusterpropagationpolicy everywhere --type=merge -p {patch}"))
+            .ok();
+    };
+    let running = start();
+    select("Deployment");
+    hub.line("run old --image=tool").warns("no PropagationPolicy selects");
+    hub.line("annotate namespace kube-system kogge.dev/pods-recorded-").ok();
+    drop(running);
+
+    let running = start();
+    select("*");
+    hub.shows("get pod old -o jsonpath={.status.conditions[0].reason}", "Unplaced");
+    let remedy = "annotate pod old -n default kogge.dev/unplaced-";
+    let why = hub.kogge("why pod/old");
+    assert!(why.out.contains("kogge.dev/unplaced-"), "{why:?}");
+    hub.line(remedy).ok();
+    hub.shows("get pod old", "Running");
+    drop(running);
+
+    let _running = start();
+    assert!(!hub.line("get pod old -o jsonpath={.metadata.annotations}").ok().contains("unplaced"));
 }

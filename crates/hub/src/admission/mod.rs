@@ -130,10 +130,13 @@ impl Admission for HubAdmission {
         if !causes.is_empty() {
             return Err(invalid(request, causes));
         }
-        Ok(template::advise(request, &self.policies, &self.cache))
+        let mut warnings = template::advise(request, &self.policies, &self.cache);
+        warnings.extend(pod::advise(request));
+        Ok(warnings)
     }
 
     fn authorize(&self, user: &User, request: &RequestInfo) -> Result<(), Failure> {
+        pod::authorize(request)?;
         self.hub.get().map_or(Ok(()), |hub| agents::authorize(&hub, user, request))
     }
 

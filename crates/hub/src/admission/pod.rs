@@ -2,11 +2,44 @@
 //!
 //! A Pod on the hub is a template. The hub refuses changes that every cluster would refuse.
 
-use kogge_apiserver::{AdmissionRequest, Operation, status::Cause};
+use kogge_apiserver::{
+    AdmissionRequest, Operation, RequestInfo,
+    status::{Cause, Failure},
+};
 use kogge_client::object;
 use serde_json::Value;
 
-use crate::state::{cache::Cache, kinds::cluster_key};
+use crate::state::{
+    cache::Cache,
+    kinds::{CLUSTER_LABEL, cluster_key},
+    unplaced,
+};
+
+/// Refuses the Pods of `kubectl debug`. They are meant for one cluster, and may be privileged.
+pub(super) fn authorize(request: &RequestInfo) -> Result<(), Failure> {
+    let is_pod =
+        request.group.is_empty() && request.resource == "pods" && request.subresource.is_empty();
+    if is_pod && request.verb == "create" && request.command == "kubectl debug" {
+        let message = "a Pod on the hub starts on all clusters of its policy; use the cluster's \
+                       context (kogge kubeconfig), and the name without .CLUSTER: kubectl \
+                       --context CLUSTER debug ...";
+        return Err(Failure::forbidden(message.to_owned()));
+    }
+    Ok(())
+}
+
+/// Returns the warning about a new Pod that will not run as on a single cluster.
+pub(super) fn advise(request: &AdmissionRequest) -> Option<String> {
+    let pod = &request.object;
+    if request.operation != Operation::Create || !kogge_sync::pod::is_pod(pod) {
+        return None;
+    }
+    let waits = items(&pod["spec"], "containers").iter().any(|it| it["stdinOnce"] == true);
+    let warning = "with stdinOnce, only one copy of this Pod gets your input; copies on other \
+                   clusters keep waiting, and so may kubectl; to use one cluster, run: kubectl \
+                   --context CLUSTER run ...";
+    unplaced::explain(pod).or_else(|| waits.then(|| warning.to_owned()))
+}
 
 /// Returns the faults of a Pod or a Node that is created or updated. Other kinds have none.
 pub(super) fn faults(request: &AdmissionRequest, cache: &Cache) -> Vec<Cause> {
@@ -21,10 +54,14 @@ pub(super) fn faults(request: &AdmissionRequest, cache: &Cache) -> Vec<Cause> {
         return causes;
     }
     let (spec, old) = (&request.object["spec"], &request.old["spec"]);
-    if !object::text(spec, "/nodeName").is_empty() && spec["nodeName"] != old["nodeName"] {
-        let why = "a policy places this Pod, and a node belongs to one cluster; use \
-                   spec.nodeSelector, or create the Pod in the cluster's context (kogge kubeconfig)";
-        causes.push(forbidden("nodeName", why));
+    if is_new && object::label(&request.object, CLUSTER_LABEL).is_some() {
+        causes.push(Cause {
+            reason: "FieldValueForbidden",
+            message: "Forbidden: the fleet marks the pods of clusters with this label; remove it, \
+                      or create the Pod in the cluster's context (kogge kubeconfig)"
+                .to_owned(),
+            field: format!("metadata.labels[{CLUSTER_LABEL}]"),
+        });
     }
     if !is_new {
         let why = "clusters cannot make this change to an existing pod; delete the Pod and create \

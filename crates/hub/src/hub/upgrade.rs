@@ -3,6 +3,7 @@
 //!
 //! The Secret of each Cluster gets the server that its token is for. A Namespace that is now
 //! reserved keeps the effect of its policies, and so does one whose policies took over objects.
+//! Pods stay unplaced, since older releases stored them without running them.
 
 use std::collections::BTreeMap;
 
@@ -16,16 +17,35 @@ use crate::{
         kinds::CLUSTER_API_VERSION,
         policies,
         reserved::{ALLOW_OVERWRITE, RESERVED},
+        unplaced::UNPLACED,
         upgrades::{annotate, is_done, mark_done, namespaces},
     },
 };
 
-/// The annotation that marks this upgrade as done.
-const DONE: &str = "kogge.dev/rights-recorded";
+/// The annotations that mark the steps as done.
+const PODS_DONE: &str = "kogge.dev/pods-recorded";
+const RIGHTS_DONE: &str = "kogge.dev/rights-recorded";
 
 /// Must run before users can write to the hub.
 pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), Error> {
-    if is_done(client, DONE).await? {
+    record_rights(client, reserved).await?;
+    record_pods(client).await
+}
+
+async fn record_pods(client: &Client) -> Result<(), Error> {
+    if is_done(client, PODS_DONE).await? {
+        return Ok(());
+    }
+    let pods = Resource::pods();
+    let annotation = json!({UNPLACED: "stored by a release that did not run Pods"});
+    for pod in client.list(&pods, "", "").await? {
+        annotate(client, &pods, (object::namespace(&pod), object::name(&pod)), &annotation).await?;
+    }
+    mark_done(client, PODS_DONE).await
+}
+
+async fn record_rights(client: &Client, reserved: &[String]) -> Result<(), Error> {
+    if is_done(client, RIGHTS_DONE).await? {
         return Ok(());
     }
     record_endpoints(client).await?;
@@ -34,7 +54,7 @@ pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), E
     for (namespace, annotations) in exceptions(&policies, reserved) {
         annotate(client, &namespaces(), ("", &namespace), &json!(annotations)).await?;
     }
-    mark_done(client, DONE).await
+    mark_done(client, RIGHTS_DONE).await
 }
 
 async fn record_endpoints(client: &Client) -> Result<(), Error> {

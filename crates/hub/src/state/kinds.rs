@@ -25,3 +25,6 @@ pub(crate) fn is_cluster(key: &ObjectKey) -> bool {
 pub(crate) fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
     STANDARD.decode(secret.get("data")?.get(key)?.as_str()?).ok()
 }
+
+/// The label that names the cluster of an object in the fleet view.
+pub(crate) const CLUSTER_LABEL: &str = "kogge.dev/cluster";

@@ -11,4 +11,5 @@ pub(crate) mod policies;
 pub(crate) mod recovery;
 pub(crate) mod reserved;
 pub(crate) mod revisions;
+pub(crate) mod unplaced;
 pub(crate) mod upgrades;

@@ -12,7 +12,10 @@ use super::{
     place::{fingerprint, is_lazy, place, state_in_force},
     unselected,
 };
-use crate::{reports::placement_status::PlacementStatus, state::bindings};
+use crate::{
+    reports::placement_status::PlacementStatus,
+    state::{bindings, unplaced},
+};
 
 /// One template with its policy, its binding and the clusters, at one instant.
 #[derive(Clone, Debug)]
@@ -68,6 +71,14 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     };
     if !policy.spec.withholding().is_empty() {
         return withhold(seen, template, policy);
+    }
+    // A Pod that already runs must still leave a cluster that fails.
+    if let Some(message) = unplaced::explain(template)
+        && previous(seen.binding.as_ref()).is_empty()
+    {
+        let (reason, unsupported) = ("Unplaced".to_owned(), Vec::new());
+        let decision = PlacementStatus { scheduled: false, reason, message, unsupported };
+        return place_nothing(seen, template, policy, decision);
     }
     let older = state_in_force(seen, template, policy);
     let decided = place(seen, template, older.as_ref().unwrap_or(policy));
@@ -173,6 +184,19 @@ fn withhold(seen: &Observed, template: &Value, policy: &Policy) -> Plan {
         name_of(policy),
         fields.join(", ")
     );
+    let reason = "Unsupported".to_owned();
+    let unsupported = [fields, unsupported(template, policy)].concat();
+    let decision = PlacementStatus { scheduled: false, reason, message, unsupported };
+    place_nothing(seen, template, policy, decision)
+}
+
+/// Creates a binding without clusters, for its status. An existing binding stays as it is.
+fn place_nothing(
+    seen: &Observed,
+    template: &Value,
+    policy: &Policy,
+    decision: PlacementStatus,
+) -> Plan {
     let mut effects = Vec::new();
     if seen.binding.is_none() {
         let spec = json!(spec(template, policy, &[], None));
@@ -180,10 +204,7 @@ fn withhold(seen: &Observed, template: &Value, policy: &Policy) -> Plan {
         effects.push(Effect::CreateBinding { annotations, spec });
     }
     let reason = "ScheduleBindingFailed";
-    effects.push(Effect::RecordEvent { warning: true, reason, message: message.clone() });
-    let reason = "Unsupported".to_owned();
-    let unsupported = [fields, unsupported(template, policy)].concat();
-    let decision = PlacementStatus { scheduled: false, reason, message, unsupported };
+    effects.push(Effect::RecordEvent { warning: true, reason, message: decision.message.clone() });
     Plan { effects, decision: Some(decision) }
 }
 

@@ -1,0 +1,26 @@
+//! Pods that the hub stores, but does not place.
+
+use kogge_client::object;
+use serde_json::Value;
+
+/// The annotation that keeps a Pod from being placed. Its value is the reason.
+pub(crate) const UNPLACED: &str = "kogge.dev/unplaced";
+
+/// Returns the message for a Pod that must not be placed. `None` for all other objects.
+pub(crate) fn explain(template: &Value) -> Option<String> {
+    if !kogge_sync::pod::is_pod(template) {
+        return None;
+    }
+    if !object::text(template, "/spec/nodeName").is_empty() {
+        let message = "the hub does not place a Pod with spec.nodeName, since a node belongs to one \
+                       cluster; use spec.nodeSelector, or create the Pod in the cluster's context \
+                       (kogge kubeconfig)";
+        return Some(message.to_owned());
+    }
+    let reason = object::annotation(template, UNPLACED)?;
+    let (namespace, name) = (object::namespace(template), object::name(template));
+    Some(format!(
+        "the hub does not place a Pod with the annotation {UNPLACED} ({reason:?}); to start it, \
+         run: kubectl annotate pod {name} -n {namespace} {UNPLACED}-"
+    ))
+}

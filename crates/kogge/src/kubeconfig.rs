@@ -8,7 +8,7 @@ mod contexts;
 pub mod document;
 
 use std::{
-    env, fmt, fs,
+    env, fmt,
     path::{Path, PathBuf},
 };
 
@@ -22,6 +22,9 @@ pub use self::{
     access::{Access, cluster_names},
     contexts::Contexts,
 };
+
+/// The extension of a context that has the path of its cluster's direct kubeconfig.
+const DIRECT: &str = "kogge.dev/direct";
 
 /// One context: a cluster and an admin with a client certificate. `Debug` leaves out the key.
 #[derive(Clone)]
@@ -127,11 +130,21 @@ pub fn read(path: &Path) -> anyhow::Result<Kubeconfig> {
     })
 }
 
+fn context_name<'a>(
+    path: &Path,
+    config: &'a Kubeconfig,
+    context: Option<&'a str>,
+) -> anyhow::Result<&'a str> {
+    let name = context.or(config.current_context.as_deref()).filter(|it| !it.is_empty());
+    name.with_context(|| {
+        format!("{} has no current context; set one with --context", path.display())
+    })
+}
+
 /// Returns the server address of a context in a kubeconfig file.
 fn server(path: &Path, context: Option<&str>) -> anyhow::Result<String> {
     let config = read(path)?;
-    let name = context.map(str::to_owned).or_else(|| config.current_context.clone());
-    let name = name.unwrap_or_default();
+    let name = context_name(path, &config, context)?;
     let found = config.contexts.iter().find(|it| it.name == name);
     let cluster_name = found.and_then(|it| it.context.as_ref()).map(|it| &it.cluster);
     let cluster = config.clusters.iter().find(|it| Some(&it.name) == cluster_name);
@@ -141,8 +154,12 @@ fn server(path: &Path, context: Option<&str>) -> anyhow::Result<String> {
 
 /// Returns a client for a context in a kubeconfig file.
 pub async fn from_file(path: &Path, context: Option<&str>) -> anyhow::Result<kogge_client::Client> {
-    let text = fs::read_to_string(path)
+    let text = crate::text::read_file(path)
         .with_context(|| format!("could not read kubeconfig {}", path.display()))?;
+    // The client reports an invalid file.
+    if let Ok(config) = Kubeconfig::from_yaml(&text) {
+        context_name(path, &config, context)?;
+    }
     kogge_client::from_kubeconfig(&text, context)
         .await
         .with_context(|| format!("could not use kubeconfig {}", path.display()))
@@ -153,20 +170,33 @@ pub fn of_member(dir: &Path, name: &str) -> PathBuf {
     dir.join("members").join(name).join("kubeconfig")
 }
 
+/// Records the direct kubeconfigs in the contexts of simulated clusters. `dir` must be absolute.
+pub fn record_direct(config: &mut Value, dir: &Path) {
+    for entry in config["contexts"].as_array_mut().into_iter().flatten() {
+        let file = of_member(dir, kogge_client::object::text(entry, "/name"));
+        if file.exists()
+            && let Some(extensions) = entry["context"]["extensions"].as_array_mut()
+        {
+            let extension = json!({"kubeconfig": file.to_string_lossy()});
+            extensions.push(json!({"name": DIRECT, "extension": extension}));
+        }
+    }
+}
+
 /// Returns the file in which a context reaches its cluster without a hub. That is `path`, or for a
 /// context of `kogge up` the simulated cluster's own file. Other contexts through a hub are errors.
 pub fn direct(path: &Path, context: Option<&str>) -> anyhow::Result<PathBuf> {
     // The caller reports an unreadable file when it connects.
     let config = document::read(path).unwrap_or_default();
     let name = context.or(config["current-context"].as_str()).unwrap_or_default();
-    let cluster = document::CONTEXTS.find(&config, name).and_then(|it| it["cluster"].as_str());
+    let context = document::CONTEXTS.find(&config, name);
+    let cluster = context.and_then(|it| it["cluster"].as_str());
     let cluster = cluster.and_then(|it| document::CLUSTERS.find(&config, it));
     let Some((hub, cluster)) = cluster.and_then(document::proxied) else {
         return Ok(path.to_owned());
     };
-    let file = of_member(path.parent().unwrap_or(path), cluster);
-    if name != cluster || !file.exists() {
-        bail!("context {name} leads through the hub {hub}; use the cluster's own kubeconfig");
-    }
-    Ok(file)
+    let file = context.and_then(|it| document::extension(it, DIRECT)?["kubeconfig"].as_str());
+    file.map(PathBuf::from).filter(|it| name == cluster && it.exists()).with_context(|| {
+        format!("context {name} leads through the hub {hub}; use the cluster's own kubeconfig")
+    })
 }

@@ -13,6 +13,7 @@ mod memory;
 mod serving;
 mod stop;
 mod tenancy;
+mod text;
 
 use std::{io, process::ExitCode};
 

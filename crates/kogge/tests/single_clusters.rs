@@ -29,7 +29,7 @@ fn kubeconfig_merges_contexts_that_lead_through_the_hub() {
     let _running = up(&data);
     let read = |name: &str| fs::read_to_string(data.join(name)).expect("read");
     let write = |name: &str, text: &str| fs::write(data.join(name), text).expect("written");
-    assert_eq!(hub.kogge("kubeconfig --context member2").ok(), read("kubeconfig"));
+    assert_eq!(hub.kogge("kubeconfig --context member2").ok(), hub.kogge("kubeconfig").ok());
 
     write("mine", FOREIGN);
     symlink("mine", data.join("link")).expect("linked");
@@ -58,8 +58,33 @@ fn kubeconfig_merges_contexts_that_lead_through_the_hub() {
     hub.kogge("kubeconfig --token-file token -o mine --prefix a-").fails("user a-fleet");
     hub.kogge("kubeconfig --token-file token -o mine --prefix a- --overwrite").ok();
     assert!(!read("mine").contains("client-"));
+    write("token", "other\n");
+    hub.kogge("kubeconfig --token-file token -o mine --prefix a-").fails("--overwrite");
     hub.kogge("kubeconfig --token-file -").fails("--token-file: it is empty");
     hub.kogge("kubeconfig -o token").fails("it is not a kubeconfig");
+}
+
+#[test]
+fn copies_of_a_kubeconfig_work_in_any_directory_and_encoding() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(copy) = Kubectl::or_skip(dir.path().join("copy")) else { return };
+    let _running = up(&data);
+    let write_utf_16 = |name: &str, text: &str| {
+        let bytes: Vec<u8> =
+            format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        fs::write(dir.path().join(name), bytes).expect("written");
+    };
+    write_utf_16("copy", &fs::read_to_string(data.join("kubeconfig")).expect("read"));
+    write_utf_16("token", "s3cret\r\n");
+    assert!(copy.kogge("kubeconfig --token-file token").ok().contains("token: s3cret\n"));
+    copy.kogge("unjoin member3").ok();
+    copy.kogge("join again --cluster-kubeconfig copy --cluster-context member3").ok();
+
+    copy.line("config unset current-context").ok();
+    for line in ["get pods", "why deploy/web", "join x --context fleet --cluster-kubeconfig copy"] {
+        copy.kogge(line).fails("has no current context");
+    }
 }
 
 /// Defines the kind Queue on a cluster, with one column, and creates an object.
@@ -94,6 +119,9 @@ fn check_kinds(hub: &Kubectl) {
     assert_eq!(list["items"][1]["a"], "a\u{1b}[2J\n\u{9b}");
     let names = hub.kogge("get queues.example.com mail -A --clusters *3 -o name").ok();
     assert_eq!(names, "member3 queue.example.com/mail\n");
+    assert_eq!(hub.kogge("get qu -A -n other --context member3 -o name").ok(), names);
+    assert_eq!(hub.kogge("get qu --context member1 --clusters member3 -o name").ok(), names);
+    hub.kogge("get all").fails("give one at a time");
     assert!(hub.kogge("get deploy web -n my-project -o wide").ok().contains("IMAGES"));
     assert!(!hub.kogge("get deploy web -n my-project").ok().contains("IMAGES"));
     assert_eq!(hub.kogge("get clusterrole system:discovery -o name").ok().lines().count(), 3);

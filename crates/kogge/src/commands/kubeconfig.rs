@@ -28,7 +28,7 @@ pub struct Args {
     /// Start the names of all contexts with this text, such as prod-
     #[arg(long, value_name = "TEXT")]
     prefix: Option<String>,
-    /// Replace other entries of the file that have the same names
+    /// Replace other entries of the file that have the same names, or other credentials
     #[arg(long, requires = "output")]
     overwrite: bool,
     #[command(flatten)]
@@ -78,7 +78,7 @@ fn read_token(path: &Path) -> anyhow::Result<String> {
         Box::new(fs::File::open(path)?)
     };
     let mut source = source.take(LONGEST_TOKEN);
-    let text = io::read_to_string(&mut source)?;
+    let text = crate::text::read(&mut source)?;
     ensure!(0 < source.limit(), "it is too long for a token");
     let token = text.trim();
     ensure!(!token.is_empty(), "it is empty");

@@ -4,7 +4,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::{Client, Resource, object};
 use serde_json::{Value, json};
@@ -19,6 +19,8 @@ pub struct Access {
     /// The fields of an entry in `users`.
     pub user: Value,
     pub namespace: Option<String>,
+    /// The cluster that the context leads to. `None` for the fleet.
+    pub cluster: Option<String>,
 }
 
 impl Access {
@@ -34,6 +36,7 @@ impl Access {
     /// The context of a single cluster leads to its hub.
     pub fn of(config: &Value, context: Option<&str>) -> anyhow::Result<Self> {
         let name = context.unwrap_or_else(|| object::text(config, "/current-context"));
+        ensure!(!name.is_empty(), "it has no current context; set one with --context");
         let context = CONTEXTS.find(config, name);
         let context = context
             .with_context(|| format!("it has no context {name:?}; set one with --context"))?;
@@ -41,6 +44,7 @@ impl Access {
         let hub = hub.filter(|it| it["server"].is_string());
         let hub = hub.with_context(|| format!("context {name:?} has no server"))?;
         let server = document::proxied(hub).map_or(object::text(hub, "/server"), |it| it.0);
+        let cluster = document::proxied(hub).map(|it| it.1.to_owned());
         let mut hub = document::without_mark(hub);
         hub["server"] = server.trim_end_matches('/').into();
         let user = USERS.find(config, object::text(context, "/user"));
@@ -49,6 +53,7 @@ impl Access {
             hub,
             user: user.map_or_else(|| json!({}), document::without_mark),
             namespace: namespace.map(str::to_owned),
+            cluster,
         })
     }
 

@@ -23,9 +23,21 @@ const TRUST: [&str; 4] = [
     "tls-server-name",
 ];
 
-/// Fields of a user that each stand for a kind of credentials.
-const CREDENTIALS: [&str; 7] =
-    ["auth-provider", "client-key", "client-key-data", "exec", "password", "token", "tokenFile"];
+/// Fields of a user that decide its identity.
+const CREDENTIALS: [&str; 12] = [
+    "as",
+    "as-groups",
+    "auth-provider",
+    "client-certificate",
+    "client-certificate-data",
+    "client-key",
+    "client-key-data",
+    "exec",
+    "password",
+    "token",
+    "tokenFile",
+    "username",
+];
 
 /// A context for a fleet, and one for each of its clusters.
 pub struct Contexts<'a> {
@@ -101,12 +113,11 @@ impl Contexts<'_> {
         merged.retain(|name, _| !TRUST.contains(&name.as_str()));
         merged.extend(entry.fields.as_object()?.clone());
         let merged = Value::Object(merged);
-        // A token must not replace the only copy of an administrator's key.
-        let has_same_kind =
-            CREDENTIALS.iter().all(|it| old[it].is_null() == entry.fields[it].is_null());
-        if has_same_kind && document::mark(old) == Some(&mark) {
+        // The file may have the only copy of another identity's credentials.
+        let has_same_credentials = CREDENTIALS.iter().all(|it| old[it] == entry.fields[it]);
+        if has_same_credentials && document::mark(old) == Some(&mark) {
             Some(document::with_mark(&merged, &mark))
-        } else if has_same_kind && merged == *old {
+        } else if has_same_credentials && merged == *old {
             Some(merged)
         } else {
             self.overwrite.then(new)
@@ -151,7 +162,7 @@ mod tests {
 
     fn merge(config: Value, clusters: &[&str], prefix: &str) -> anyhow::Result<Value> {
         let (hub, user) = (json!({"server": "https://hub"}), json!({"token": "t"}));
-        let access = Access { hub, user, namespace: None };
+        let access = Access { hub, user, namespace: None, cluster: None };
         let clusters: Vec<String> = clusters.iter().map(ToString::to_string).collect();
         Contexts { access: &access, clusters: &clusters, prefix, overwrite: false }.merge(config)
     }

@@ -2,7 +2,7 @@
 //!
 //! The mark is an extension, since kubectl keeps extensions when it rewrites a file.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use kogge_model::yaml::{self, Reading};
@@ -36,8 +36,7 @@ impl Section {
 
 /// Reads a file. An error never quotes it, since it has credentials.
 pub fn read(path: &Path) -> anyhow::Result<Value> {
-    let text = fs::read_to_string(path).map_err(anyhow::Error::new);
-    let config = text.and_then(|it| parse(&it));
+    let config = crate::text::read_file(path).and_then(|it| parse(&it));
     config.with_context(|| format!("could not read kubeconfig {}", path.display()))
 }
 
@@ -58,7 +57,11 @@ fn parse(text: &str) -> anyhow::Result<Value> {
 
 /// Returns the mark in the fields of an entry.
 pub fn mark(fields: &Value) -> Option<&Value> {
-    fields["extensions"].as_array()?.iter().find(|it| it["name"] == MARK)?.get("extension")
+    extension(fields, MARK)
+}
+
+pub fn extension<'a>(fields: &'a Value, name: &str) -> Option<&'a Value> {
+    fields["extensions"].as_array()?.iter().find(|it| it["name"] == name)?.get("extension")
 }
 
 pub fn with_mark(fields: &Value, mark: &Value) -> Value {

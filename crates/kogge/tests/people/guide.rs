@@ -42,6 +42,12 @@ fn check_developer(jane: &Kubectl) -> String {
     jane.wait(&["exec", &pod, "-n", "shop", "--", "echo", "hello"], "hello");
     jane.wait(&["top", "pods", "-n", "shop"], &pod);
     jane.line("get deployment web -n shop --context=member1");
+    let listed = kogge()
+        .args(["get", "deploy", "-n", "shop", "--kubeconfig"])
+        .arg(&jane.kubeconfig)
+        .output()
+        .unwrap();
+    assert!(listed.status.success(), "{listed:?}");
     for line in [
         "get pods -A",
         "get pods -A --context=member1",
@@ -82,8 +88,7 @@ fn commands_of_the_page_create_a_reader_and_developers() {
     let user = |name| Kubectl { binary: admin.binary.clone(), kubeconfig: file(name) };
     let pod = check_developer(&user("jane.kubeconfig"));
     check_reader(&user("rob.kubeconfig"), &pod);
-    let ada =
-        admin.with(&json!({"client-certificate": file("ada.crt"), "client-key": file("ada.key")}));
+    let ada = user("ada.kubeconfig");
     assert_eq!(ada.whoami()["groups"], json!(["shop-team", "on-call", "system:authenticated"]));
     ada.wait(&["delete", "pod", &pod, "-n", "shop", "--wait=false"], "deleted");
 }

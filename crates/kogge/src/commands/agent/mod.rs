@@ -12,7 +12,7 @@ mod request;
 pub mod status;
 
 use std::{
-    env, fmt, fs,
+    env, fmt,
     io::{self, Write},
     path::{Path, PathBuf},
     sync::Arc,
@@ -332,7 +332,7 @@ impl Args {
         };
         let is_stdin = file.as_os_str() == "-";
         let text =
-            if is_stdin { io::read_to_string(io::stdin()) } else { fs::read_to_string(file) };
+            if is_stdin { crate::text::read(io::stdin()) } else { crate::text::read_file(file) };
         let text =
             text.with_context(|| format!("could not read --token-file {}", file.display()))?;
         Ok(Some(text.trim().to_owned()))

@@ -37,12 +37,12 @@ pub struct Args {
     #[arg(short, long, value_parser = namespace)]
     namespace: Option<String>,
     /// List all namespaces
-    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    #[arg(short = 'A', long)]
     all_namespaces: bool,
     /// Label selector, such as app=web
     #[arg(short = 'l', long, value_parser = selector)]
     selector: Option<String>,
-    /// Clusters, as a,b. In a name, * matches any text [default: all]
+    /// Clusters, as a,b. In a name, * matches any text [default: that of the context, or all]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = select::pattern)]
     clusters: Vec<String>,
     /// Output format [default: a table]
@@ -67,7 +67,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let access = args.target.access()?;
     let query = args.query(access.namespace.as_deref().unwrap_or("default"))?;
     let hub = access.client().await?;
-    let listings = fetch_all(&hub, &select::clusters(&hub, &args.clusters).await?, &query).await?;
+    let patterns =
+        if args.clusters.is_empty() { access.cluster.as_slice() } else { &args.clusters };
+    let listings = fetch_all(&hub, &select::clusters(&hub, patterns).await?, &query).await?;
     if listings.iter().all(|it| it.items.is_empty()) {
         let is_namespaced = listings.iter().any(|it| it.resource.namespaced);
         let place = match query.namespace {
@@ -105,6 +107,7 @@ impl Args {
         }
         let kind = parts.map_or(self.kind.as_str(), |it| it.0);
         ensure!(kind.starts_with(char::is_alphabetic), "{kind:?} is not a kind");
+        ensure!(kind != "all", "all stands for several kinds; give one at a time");
         let namespace = self.namespace.as_deref().unwrap_or(default_namespace);
         Ok(Query {
             kind,

@@ -144,7 +144,7 @@ struct Address {
 fn address(path: &std::path::Path, context: Option<&str>) -> anyhow::Result<Address> {
     let config = kubeconfig::read(path)?;
     let name = context.map(str::to_owned).or_else(|| config.current_context.clone());
-    let Some(name) = name else {
+    let Some(name) = name.filter(|it| !it.is_empty()) else {
         bail!("{} has no current context; set one with --cluster-context", path.display());
     };
     let found = config.contexts.iter().find(|it| it.name == name);

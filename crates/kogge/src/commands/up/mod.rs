@@ -157,7 +157,9 @@ impl Fleet {
 fn write_kubeconfig(dir: &Path, admin: &Entry, clusters: &[String]) -> anyhow::Result<()> {
     let access = Access::of(&kubeconfig::build(std::slice::from_ref(admin)), None)?;
     let contexts = Contexts { access: &access, clusters, prefix: "", overwrite: false };
-    kubeconfig::write(&dir.join("kubeconfig"), &contexts.merge(serde_json::json!({}))?)
+    let mut config = contexts.merge(serde_json::json!({}))?;
+    kubeconfig::record_direct(&mut config, dir);
+    kubeconfig::write(&dir.join("kubeconfig"), &config)
 }
 
 fn port_note(endpoint: &serving::Endpoint, default: u16, port: Option<u16>) -> String {

@@ -19,8 +19,8 @@ pub struct RequestInfo {
     pub subresource: String,
     pub namespace: Option<String>,
     pub name: Option<String>,
-    /// The command that kubectl reports, such as `kubectl top node`. Only used for warnings. Empty
-    /// for other clients.
+    /// The command that kubectl reports, such as `kubectl top node`. Empty for other clients. Any
+    /// client can set it, so no right may depend on it.
     pub command: String,
     /// Whether the request is a server-side apply, which may create its object.
     pub is_apply: bool,

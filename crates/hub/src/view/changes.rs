@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::names::CLUSTER_LABEL;
+use crate::state::kinds::CLUSTER_LABEL;
 
 /// The fields that a patch may change, or name as a precondition, as JSON pointers.
 const PATCHABLE: [&str; 6] = [

@@ -3,8 +3,7 @@
 use kogge_apiserver::Resource;
 use serde_json::{Value, json};
 
-/// The label with the name of an object's cluster.
-pub(super) const CLUSTER_LABEL: &str = "kogge.dev/cluster";
+use crate::state::kinds::CLUSTER_LABEL;
 
 /// Splits a name into the name on the cluster and the cluster. Clusters have no dot in their name.
 pub(super) fn split(name: &str) -> Option<(&str, &str)> {

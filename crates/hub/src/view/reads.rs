@@ -12,10 +12,10 @@ use kogge_apiserver::{
 use tokio::time::timeout;
 
 use super::{
-    FleetView, Located, is_viewed, metrics,
-    names::{self, CLUSTER_LABEL},
+    FleetView, Located, is_viewed, metrics, names,
     responses::{self, MAX_OBJECT},
 };
+use crate::state::kinds::CLUSTER_LABEL;
 
 const COLUMN: LabelColumn = LabelColumn { name: "Cluster", label: CLUSTER_LABEL, absent: "<hub>" };
 

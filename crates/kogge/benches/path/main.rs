@@ -23,7 +23,7 @@ use kogge_testkit::{
     Process,
     kube::{self, Cluster, Options},
     process::Leash,
-    usage::memory_mib,
+    usage::{cpu_ms, memory_mib},
 };
 use serde_json::{Value, json};
 
@@ -83,7 +83,9 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
     bench.without_a_hub().await?;
     tokio::time::sleep(SETTLE).await;
     bench.one_by_one().await?;
+    let before = cpu_ms(process.pid())?;
     bench.all_at_once().await?;
+    println!("hub CPU for them: {:.0} ms", cpu_ms(process.pid())? - before);
     let (memory, _) = memory_mib(process.pid())?;
     println!("hub memory with {DEPLOYMENTS} Deployments: {memory} MiB");
     bench.deleted_on_a_member().await?;
@@ -106,6 +108,8 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
 fn start_hub(dir: &Path) -> anyhow::Result<Process> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kogge"));
     command.args(["hub", "--port", "17643", "--data-dir"]).arg(dir.join("data"));
+    // The repositories are local, so Kustomizations need the hub's own rights.
+    command.arg("--default-service-account=");
     let mut hub = Process::spawn("hub", command, &dir.join("hub.log"), Leash::Watchdog)?;
     hub.wait_log("kogge join", TIMEOUT);
     Ok(hub)

@@ -63,7 +63,9 @@ pub async fn measure(pod: &Value) -> anyhow::Result<()> {
         }
         print(&format!("list ?{query}"), times);
     }
-    print("kubectl get pods -A", time_kubectl(&hub.kubectl, "get pods -A")?);
+    for line in ["get pods -A", "get pods -A --chunk-size=0"] {
+        print(&format!("kubectl {line}"), time_kubectl(&hub.kubectl, line)?);
+    }
     for count in [1, 1000] {
         let opening = futures::stream::iter(0..count).map(|_| watch(&fleet)).buffered(20);
         let mut watches: Vec<_> = opening.try_collect().await?;

@@ -143,7 +143,8 @@ fn phases_are_the_worst_of_the_clusters() {
     check_phase("PersistentVolumeClaim", &["Lost", "Pending"], "Lost");
     check_phase("PersistentVolumeClaim", &["Bound", ""], "Pending");
     check_phase("Pod", &["Running", "Succeeded"], "Running");
-    check_phase("Pod", &["Running", "Failed"], "Failed");
+    check_phase("Pod", &["Running", "Failed"], "Running");
+    check_phase("Pod", &["Succeeded", "Failed"], "Failed");
 }
 
 #[test]

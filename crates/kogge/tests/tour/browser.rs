@@ -10,8 +10,8 @@ use tokio_tungstenite::{WebSocketStream, tungstenite::protocol::Role};
 
 use crate::common::SOON;
 
-/// Returns the first two messages.
-pub fn messages(kubeconfig: &Path, path: &str) -> Vec<String> {
+/// Returns the first message with content. A log starts with an empty one.
+pub fn first_message(kubeconfig: &Path, path: &str) -> String {
     // The key and its answer are the example of RFC 6455.
     let request = Request::get(path)
         .header("connection", "Upgrade")
@@ -28,7 +28,8 @@ pub fn messages(kubeconfig: &Path, path: &str) -> Vec<String> {
         assert_eq!(response.headers()["sec-websocket-protocol"], "base64.binary.k8s.io");
         let connection = TokioIo::new(hyper::upgrade::on(response).await.unwrap());
         let socket = WebSocketStream::from_raw_socket(connection, Role::Client, None).await;
-        let texts = socket.take(2).map(|it| it.unwrap().into_text().unwrap().to_string());
-        tokio::time::timeout(SOON, texts.collect()).await.unwrap()
+        let texts = socket.map(|it| it.unwrap().into_text().unwrap().to_string());
+        let mut texts = texts.filter(|it| std::future::ready(!it.is_empty()));
+        tokio::time::timeout(SOON, texts.next()).await.unwrap().unwrap()
     })
 }

@@ -108,10 +108,14 @@ impl Tour {
     pub fn read_as_browser(&self, namespace: &str, cluster: &str) {
         let (kubeconfig, pods) =
             (&self.kubectl.kubeconfig, format!("/api/v1/namespaces/{namespace}/pods"));
-        let events = browser::messages(kubeconfig, &format!("{pods}?watch=1"));
-        assert_eq!(serde_json::from_str::<serde_json::Value>(&events[1]).unwrap()["type"], "ADDED");
-        let log = browser::messages(kubeconfig, &format!("{pods}/{}/log", self.pod_on(cluster)));
-        assert!(STANDARD.decode(&log[1]).unwrap().starts_with(b"pod "), "{log:?}");
+        let event = browser::first_message(kubeconfig, &format!("{pods}?watch=1"));
+        assert_eq!(serde_json::from_str::<serde_json::Value>(&event).unwrap()["type"], "ADDED");
+        // Without `follow`, kube-apiserver drops the bytes that arrive with the end of the log.
+        let log = browser::first_message(
+            kubeconfig,
+            &format!("{pods}/{}/log?follow=true", self.pod_on(cluster)),
+        );
+        assert!(STANDARD.decode(&log).unwrap().starts_with(b"pod "), "{log:?}");
     }
 
     /// Uses all streams of a pod. `flags` come before each command.

@@ -24,6 +24,7 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("apiserver", &["files", "store"]),
     ("net", &["api", "files"]),
     ("client", &["api", "net"]),
+    ("why", &["client"]),
     ("git", &["api"]),
     ("agent", &["api", "files", "client", "net"]),
     ("sim", &["api", "apiserver", "client", "store"]),

@@ -1,22 +1,15 @@
 //! `kogge why`: explains the placement of an object, its state on each cluster, and its problems.
 //!
-//! The reasons are the messages of conditions and events on the hub, printed unchanged. Reading
-//! order: `read` gets the objects from the hub, `explain` evaluates them, `cluster` does this for
-//! an object on one cluster, `fleet_cluster` for a cluster itself, `text` formats the result.
+//! `read` gets the objects from the hub, and the crate `why` evaluates them.
 
-mod cluster;
-mod explain;
-mod fleet_cluster;
 mod read;
-#[cfg(test)]
-mod tests;
-mod text;
 
 use std::io::Write;
 
 use clap::ValueEnum;
+use kogge_why::{explain, text};
 
-use self::{explain::explain, read::read};
+use self::read::read;
 use crate::{clock, examples, kubeconfig::Target};
 
 /// Explain where an object runs, why there, and what is wrong
@@ -64,7 +57,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let observed = read(&client, &args.object, &args.namespace).await?;
     let explanation = explain(&observed, clock::now());
     let text = match args.output {
-        Output::Text => text::text(&explanation, clock::now()),
+        Output::Text => text(&explanation, clock::now()),
         Output::Json => serde_json::to_string_pretty(&explanation)? + "\n",
         Output::Yaml => kogge_model::yaml::to_string(&serde_json::to_value(&explanation)?),
     };

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail};
 use kogge_client::{Client, Error, ObjectKey, Resource, object};
+use kogge_why::{Observed, VolumeClaim, volume_claims};
 use serde_json::Value;
 
-use super::explain::{Observed, VolumeClaim, volume_claims};
 use crate::kinds::{CLUSTER_LABEL, resource_named};
 
 const CLUSTER_VERSION: &str = "cluster.karmada.io/v1alpha1";

@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 
-use super::explain::Explanation;
+use crate::explain::Explanation;
 
 /// Returns the explanation as text. The ages of events are relative to `now`.
-pub(super) fn text(it: &Explanation, now: Timestamp) -> String {
+pub fn text(it: &Explanation, now: Timestamp) -> String {
     let line = |label: &str, fact: &str| (label.to_owned(), fact.to_owned());
     let lines_of = |label: &'static str, facts: &[String]| -> Vec<(String, String)> {
         facts.iter().map(|fact| line(label, fact)).collect()
@@ -45,7 +45,7 @@ fn aligned(lines: &[(String, String)]) -> String {
 }
 
 /// Returns the age in its largest unit, as kubectl does.
-fn age(time: &str, now: Timestamp) -> String {
+pub fn age(time: &str, now: Timestamp) -> String {
     let Ok(at) = time.parse::<Timestamp>() else { return "?".to_owned() };
     match now.duration_since(at).as_secs().max(0) {
         it if it < 120 => format!("{it}s"),

@@ -3,14 +3,14 @@
 use kogge_client::{ObjectKey, object::text};
 use serde_json::Value;
 
-use super::cluster::State;
+use crate::cluster::State;
 
-pub(super) fn is_cluster(key: &ObjectKey) -> bool {
+pub fn is_cluster(key: &ObjectKey) -> bool {
     key.group == "cluster.karmada.io" && key.kind == "Cluster"
 }
 
 /// Returns the state, and the text of the first line.
-pub(super) fn summary(conditions: &[Value]) -> (State, &'static str) {
+pub fn summary(conditions: &[Value]) -> (State, &'static str) {
     let ready = conditions.iter().find(|it| it["type"] == "Ready");
     match ready.map(|it| text(it, "/status")) {
         Some("True") => (State::Healthy, "is ready"),
@@ -21,7 +21,7 @@ pub(super) fn summary(conditions: &[Value]) -> (State, &'static str) {
 }
 
 /// Whether a condition reports a problem. All but `Ready` and `Connected` do while they are true.
-pub(super) fn is_problem(condition: &Value) -> bool {
+pub fn is_problem(condition: &Value) -> bool {
     let is_true = condition["status"] == "True";
     match text(condition, "/type") {
         "Ready" => !is_true,

@@ -7,7 +7,7 @@ use serde_json::Value;
 /// The state of an object, on one cluster or in the whole fleet. The variants are ordered: the
 /// fleet's state is the greatest of the clusters' states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) enum State {
+pub enum State {
     Healthy,
     /// The object exists, and its kind has no status.
     Applied,
@@ -30,7 +30,7 @@ pub(super) enum State {
 
 #[derive(Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct OnCluster {
+pub struct OnCluster {
     pub name: String,
     pub state: State,
     /// Whether the cluster has the newest version.

@@ -8,7 +8,7 @@ use kogge_client::{
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{
+use crate::{
     cluster::{OnCluster, State},
     fleet_cluster,
 };
@@ -21,7 +21,7 @@ const APPLY_TIME: i64 = 10;
 
 /// The objects on the hub that an explanation depends on, read at one time.
 #[derive(Debug)]
-pub(super) struct Observed {
+pub struct Observed {
     pub key: ObjectKey,
     /// False for objects that configure the hub.
     pub may_run: bool,
@@ -41,16 +41,16 @@ pub(super) struct Observed {
 }
 
 #[derive(Debug)]
-pub(super) struct VolumeClaim {
+pub struct VolumeClaim {
     pub name: String,
     /// Null if the volume claim is on no cluster.
     pub binding: Value,
 }
 
-/// The output of the command. `kogge why --help` documents the fields.
+/// The result. `kogge why --help` documents the fields.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Explanation {
+pub struct Explanation {
     pub object: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
@@ -76,7 +76,7 @@ pub(super) struct Explanation {
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Event {
+pub struct Event {
     pub time: String,
     /// `Normal` or `Warning`.
     #[serde(rename = "type")]
@@ -86,14 +86,14 @@ pub(super) struct Event {
 }
 
 /// Returns the names of the volume claims that a workload's pods mount.
-pub(super) fn volume_claims(workload: &Value) -> Vec<String> {
+pub fn volume_claims(workload: &Value) -> Vec<String> {
     let pod = if workload["kind"] == "Pod" { workload } else { &workload["spec"]["template"] };
     let volumes = list(pod, "/spec/volumes").iter();
     let name = |it: &Value| Some(it.pointer("/persistentVolumeClaim/claimName")?.as_str()?.into());
     volumes.filter_map(name).collect()
 }
 
-pub(super) fn explain(observed: &Observed, now: Timestamp) -> Explanation {
+pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
     let clusters = clusters(observed);
     let (state, summary) = summary(observed, &clusters, now);
     let moves = condition(&observed.binding, "Failover").map(|it| text(it, "/message").to_owned());

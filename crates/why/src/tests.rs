@@ -2,7 +2,7 @@ use jiff::Timestamp;
 use kogge_client::ObjectKey;
 use serde_json::{Value, json};
 
-use super::{
+use crate::{
     explain::{Observed, VolumeClaim, explain, volume_claims},
     text::text,
 };

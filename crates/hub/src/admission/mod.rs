@@ -8,7 +8,7 @@ mod agents;
 mod job;
 mod namespace;
 mod pod;
-mod policy;
+pub(crate) mod policy;
 mod secrets;
 mod template;
 

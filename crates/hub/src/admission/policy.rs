@@ -34,12 +34,8 @@ pub(super) fn review(
     policies: &Policies,
     cache: &Cache,
 ) -> Result<Vec<String>, Failure> {
-    let mut spec = read(request.object.get("spec")).map_err(|it| invalid(request, vec![it]))?;
-    spec.ignored = policies::ignored(&request.resource.kind, &request.object);
-    let faults = new_faults(&request.object, &spec, &request.old);
-    if !faults.is_empty() {
-        return Err(invalid(request, faults));
-    }
+    let spec = checked_spec(&request.resource.kind, &request.object, &request.old);
+    let spec = spec.map_err(|faults| invalid(request, faults))?;
     let mut warnings = warnings(&spec, &policies.clusters());
     warnings.extend(ignored_marks(&request.object));
     if spec.resource_selectors.is_empty() {
@@ -59,6 +55,18 @@ pub(super) fn review(
     let policy = Policy { namespace, name, spec };
     warnings.extend(selection(&policy, policies, cache));
     Ok(warnings)
+}
+
+/// Reads the spec of a policy that replaces `old`, which is null for a new one.
+pub(crate) fn checked_spec(
+    kind: &str,
+    object: &Value,
+    old: &Value,
+) -> Result<PolicySpec, Vec<Cause>> {
+    let mut spec = read(object.get("spec")).map_err(|it| vec![it])?;
+    spec.ignored = policies::ignored(kind, object);
+    let faults = new_faults(object, &spec, old);
+    if faults.is_empty() { Ok(spec) } else { Err(faults) }
 }
 
 fn reserved_warning(namespace: &str) -> String {

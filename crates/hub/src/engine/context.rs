@@ -10,7 +10,10 @@ use crate::{
     access::ClusterApis,
     connectors::ClusterConnectors,
     engine::events::Recorder,
-    state::{cache::Cache, departures::Departures, recovery::Recovery, revisions::Revisions},
+    state::{
+        cache::Cache, departures::Departures, node_history::NodeHistories, recovery::Recovery,
+        revisions::Revisions,
+    },
     tenancy::Tenants,
     works::{Works, written::Written},
 };
@@ -24,6 +27,7 @@ pub(crate) struct Context {
     pub now: fn() -> Timestamp,
     pub recovery: Recovery,
     pub departures: Departures,
+    pub node_histories: NodeHistories,
     pub revisions: Revisions,
     pub connectors: ClusterConnectors,
     pub apis: ClusterApis,
@@ -40,34 +44,36 @@ impl Context {
     }
 
     /// Merges a patch into an object's status, unless the cached object has all of it already.
+    /// Returns the object if it was written.
     pub async fn patch_status(
         &self,
         api_version: &str,
         key: &ObjectKey,
         status: &Value,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<Value>, Error> {
         let same = self.cache.value(key).is_some_and(|it| contains(it.get("status"), status));
         if same {
-            return Ok(());
+            return Ok(None);
         }
         let resource = self.resource(api_version, &key.kind).await?;
         let patch = json!({ "status": status });
         match self.client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch).await
         {
             // The object was deleted meanwhile.
-            Err(error) if error.is_not_found() => Ok(()),
-            other => other.map(|_| ()),
+            Err(error) if error.is_not_found() => Ok(None),
+            other => other.map(Some),
         }
     }
 
-    /// Replaces an object's whole status. Fields that the new one lacks are removed.
+    /// Replaces an object's whole status. Fields that the new one lacks are removed. Returns the
+    /// object if it was written.
     pub async fn replace_status(
         &self,
         api_version: &str,
         key: &ObjectKey,
         status: &Value,
-    ) -> Result<(), Error> {
-        let Some(now) = self.cache.value(key) else { return Ok(()) };
+    ) -> Result<Option<Value>, Error> {
+        let Some(now) = self.cache.value(key) else { return Ok(None) };
         let mut patch = status.clone();
         if let (Some(fields), Some(old)) =
             (patch.as_object_mut(), now.get("status").and_then(Value::as_object))

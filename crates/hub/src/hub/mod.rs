@@ -36,6 +36,7 @@ use crate::{
         cache::Cache,
         departures::Departures,
         kinds::CLUSTER_GROUP,
+        node_history::NodeHistories,
         policies::Policies,
         recovery::{Recovering, Recovery},
         revisions::Revisions,
@@ -122,6 +123,7 @@ impl Hub {
             now: options.now,
             recovery: recovery.clone(),
             departures: Departures::default(),
+            node_histories: NodeHistories::default(),
             revisions: Revisions::default(),
             connectors: ClusterConnectors::default(),
             apis: cluster_apis(policies.clone()),
@@ -138,7 +140,7 @@ impl Hub {
             (FleetHealth::new(reports.clone()), PlacementStatuses::default());
         let gossip = GossipCell::default();
         let extensions = certificates.as_ref().map_or_else(Extensions::default, |it| {
-            routes::extensions(&server, &hub, &reports, &gossip, it)
+            routes::extensions(&hub, &policies, &reports, &gossip, it)
         });
         let parts = Parts {
             hub: hub.clone(),

@@ -1,11 +1,14 @@
 //! The hub's HTTP API beside the Kubernetes API, under `/kogge/v1/`.
 //!
 //! `agents` serves the agents that dial the hub, `admin` users and administrators. The paths are in
-//! [`crate::pull`].
+//! [`crate::pull`]. `node_history` and `placement` serve users by their `rights` on objects.
 
 mod admin;
 mod agents;
+mod node_history;
+mod placement;
 mod response;
+mod rights;
 mod tunnel;
 
 use std::sync::Arc;
@@ -13,7 +16,7 @@ use std::sync::Arc;
 use futures::{FutureExt as _, future::BoxFuture};
 use http::{Method, Request, Response, StatusCode};
 use kogge_apiserver::{
-    ApiServer, Body, User,
+    Body, User,
     serve::{Extensions, ExtraRoutes, Incoming},
 };
 
@@ -27,6 +30,7 @@ use crate::{
         streams::Streams, token::BootstrapTokens,
     },
     reports::Reports,
+    state::policies::Policies,
 };
 
 const PREFIX: &str = "/kogge/v1/";
@@ -35,6 +39,7 @@ const PREFIX: &str = "/kogge/v1/";
 #[derive(Clone)]
 struct Routes {
     hub: Shared,
+    policies: Policies,
     reports: Reports,
     gossip: GossipCell,
     positions: Positions,
@@ -45,8 +50,8 @@ struct Routes {
 
 /// Returns the routes, and the authentication of bootstrap tokens, for the API server.
 pub(crate) fn extensions(
-    server: &ApiServer,
     hub: &Shared,
+    policies: &Policies,
     reports: &Reports,
     gossip: &GossipCell,
     certificates: &AgentCertificates,
@@ -54,11 +59,12 @@ pub(crate) fn extensions(
     let tokens = BootstrapTokens { cache: hub.cache.clone(), now: hub.now };
     let routes = Routes {
         hub: hub.clone(),
+        policies: policies.clone(),
         reports: reports.clone(),
         gossip: gossip.clone(),
         positions: Positions {
             hub: hub.clone(),
-            server: server.clone(),
+            server: hub.written.server().clone(),
             authority: certificates.authority.clone(),
         },
         foreign: ForeignAgents::default(),
@@ -95,6 +101,9 @@ impl Routes {
     ) -> Result<Response<Body>, Refusal> {
         let path = request.uri().path().to_owned();
         let (method, query) = (request.method(), request.uri().query());
+        if let Some(name) = node_history::autoscaler_of(&path) {
+            return self.node_history(user, method, name, query);
+        }
         match path.as_str() {
             AUTHORITY_PATH if method == Method::GET => {
                 let pem = Body::whole(self.positions.authority.certificate_pem().to_owned());
@@ -107,6 +116,7 @@ impl Routes {
             GOSSIP_PATH if method == Method::GET => self.fleet_report(user, query).await,
             FLEET_KEY_PATH => self.fleet_key(user, method).await,
             RECOVERY_PATH => self.recovery(user, method, query).await,
+            placement::PATH => self.preview_placement(user, request).await,
             _ => self.serve_agent(user, &path, request).await,
         }
     }

@@ -143,6 +143,14 @@ impl Policies {
         PolicyIndex::new(others.into_iter().chain([policy.clone()]).collect())
     }
 
+    /// A view of the same clusters, with one policy as it would be after its write.
+    pub fn with(&self, policy: &Policy) -> Self {
+        if policy.namespace.as_deref().is_some_and(|it| self.is_reserved(it)) {
+            return self.clone();
+        }
+        Self { index: Arc::new(RwLock::new(Arc::new(self.index_with(policy)))), ..self.clone() }
+    }
+
     fn index(&self) -> Arc<PolicyIndex> {
         locks::read(&self.index).clone()
     }

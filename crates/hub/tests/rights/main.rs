@@ -1,4 +1,5 @@
-//! The rights of bootstrap tokens, of agents' certificates, and of users who write Clusters.
+//! The rights of bootstrap tokens, of agents' certificates, and of users who write Clusters or call
+//! the hub's own routes.
 #![expect(clippy::unwrap_used, reason = "test helpers")]
 
 mod certificates;
@@ -6,3 +7,4 @@ mod credentials;
 mod fleet;
 mod reports;
 mod requests;
+mod routes;

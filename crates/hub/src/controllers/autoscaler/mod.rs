@@ -6,9 +6,9 @@
 
 mod decide;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::nodes::ClusterAutoscaler;
+use kogge_api::nodes::{ClusterAutoscaler, ClusterNodeCounts};
 use kogge_client::{Error, ObjectKey};
 use serde_json::json;
 
@@ -42,6 +42,14 @@ impl AutoscalerController {
     fn autoscalers(&self) -> Vec<ClusterAutoscaler> {
         let all = self.hub.cache.values(AUTOSCALER_GROUP, AUTOSCALER_KIND).into_iter();
         all.filter_map(|it| serde_json::from_value(it).ok()).collect()
+    }
+
+    fn record_history(&self, seen: &Observed, counts: &[ClusterNodeCounts]) {
+        let coverage = Coverage::of(&seen.autoscaler.spec).unwrap_or_default();
+        let covered: BTreeSet<&str> =
+            seen.clusters.iter().filter(|it| coverage.has(it)).map(|it| it.name.as_str()).collect();
+        let uid = &seen.autoscaler.metadata.uid;
+        self.hub.node_histories.record(uid, counts, |it| covered.contains(it), seen.now);
     }
 
     /// Sends every cluster the complete set of autoscalers that cover it, so that each run corrects
@@ -80,16 +88,19 @@ impl Controller for AutoscalerController {
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let autoscalers = self.autoscalers();
         self.distribute(&autoscalers);
+        self.hub.node_histories.retain(&autoscalers);
         let Some(autoscaler) = autoscalers.into_iter().find(|it| it.metadata.name == key.name)
         else {
             return Ok(None);
         };
-        let status = decide(&Observed {
+        let seen = Observed {
             now: (self.hub.now)(),
             clusters: self.policies.clusters(),
             reports: self.reports.autoscaler(&key.name),
             autoscaler,
-        });
+        };
+        let status = decide(&seen);
+        self.record_history(&seen, &status.clusters);
         self.hub.replace_status(API_VERSION, key, &json!(status)).await?;
         Ok(None)
     }

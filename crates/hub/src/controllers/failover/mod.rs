@@ -319,7 +319,7 @@ impl FailoverController {
             }
             Effect::SetConditions(conditions) => {
                 let status = json!({ "conditions": conditions });
-                self.hub.patch_status(CLUSTER_API_VERSION, &key, &status).await
+                self.hub.patch_status(CLUSTER_API_VERSION, &key, &status).await.map(drop)
             }
             Effect::RemoveApproval => {
                 let none = json!({"metadata": {"annotations": {APPROVE: null}}});

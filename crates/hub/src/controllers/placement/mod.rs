@@ -3,12 +3,14 @@
 //! Reading order: `place` calls the planner (`kogge-placement`), and [`decide`] turns its answer
 //! into writes. `unselected` does so for templates that no policy selects any more. `binding`
 //! builds the record, and `explain` its messages. This file reads and writes around them.
+//! `preview` decides without writing.
 
 mod available_replicas;
 mod binding;
 mod decide;
 mod explain;
 mod place;
+mod preview;
 mod suspended;
 #[cfg(test)]
 mod tests;
@@ -21,7 +23,7 @@ use kogge_placement::Cluster;
 use serde_json::{Value, json};
 
 use self::decide::{Effect, decide};
-pub(crate) use self::{decide::Observed, explain::name_of, place::could_leave};
+pub(crate) use self::{decide::Observed, explain::name_of, place::could_leave, preview::preview};
 use crate::{
     engine::{
         context::Shared,
@@ -127,7 +129,17 @@ pub(crate) fn observe(
     reports: &Reports,
     key: &ObjectKey,
 ) -> Observed {
-    let template = hub.cache.value(key);
+    observe_with(hub, policies, reports, key, hub.cache.value(key))
+}
+
+/// Like [`observe`], with `template` in place of the stored one.
+pub(crate) fn observe_with(
+    hub: &Shared,
+    policies: &Policies,
+    reports: &Reports,
+    key: &ObjectKey,
+    template: Option<Value>,
+) -> Observed {
     let binding = hub.cache.value(&bindings::key_for(key));
     let (policy, passed_over) = match &template {
         Some(it) => policies.follow(it, binding.as_ref().and_then(|binding| claim(binding, it))),

@@ -7,7 +7,10 @@ use kogge_placement::{Cluster, Policy, PolicyIndex};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::decide::{Effect, Observed, decide};
+use super::{
+    decide::{Effect, Observed, decide},
+    preview,
+};
 use crate::state::{bindings::claim, policies};
 
 struct Life {
@@ -87,10 +90,13 @@ impl Life {
         clusters.into_iter().flatten().map(place).collect()
     }
 
-    /// Checks the clusters after a run. A second run must change nothing.
+    /// Checks the clusters after a run, and its preview. A second run must change nothing.
     #[track_caller]
     fn check(&mut self, want: &str) -> String {
+        let previewed = json!(preview(&self.observe()));
         let (_, message) = self.run();
+        let placed = self.binding.as_ref().and_then(|it| it["spec"].get("clusters"));
+        assert_eq!(&previewed["clusters"], placed.unwrap_or(&json!([])));
         assert_eq!(self.places().join(" "), want, "{message}");
         assert_eq!(self.run().0, 0, "a second run writes nothing");
         message

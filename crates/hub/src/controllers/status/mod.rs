@@ -86,7 +86,7 @@ impl StatusController {
         }
         if let Some(status) = plan.template {
             let api_version = object::text(template, "/apiVersion");
-            match self.hub.replace_status(api_version, key, &status).await {
+            match self.hub.replace_status(api_version, key, &status).await.map(drop) {
                 // The hub may have another schema of a custom resource than the cluster.
                 Err(error) if matches!(error.fault, Fault::Invalid(_)) => {
                     tracing::warn!(%key, error = error.chain(), "could not write the status of a \

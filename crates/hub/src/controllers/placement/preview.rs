@@ -1,0 +1,31 @@
+//! The result that a decision would have, without its writes. Pure.
+
+use kogge_api::work::TargetCluster;
+use serde::{Deserialize as _, Serialize};
+
+use super::decide::{Effect, Observed, decide};
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Preview {
+    scheduled: bool,
+    /// The message of the condition Scheduled.
+    message: String,
+    /// The clusters of the binding after the decision, including those that stay if it fails.
+    clusters: Vec<TargetCluster>,
+}
+
+pub(crate) fn preview(seen: &Observed) -> Preview {
+    let plan = decide(seen);
+    let stored = seen.binding.as_ref().map(|it| &it["spec"]);
+    let spec = plan.effects.iter().fold(stored, |before, effect| match effect {
+        Effect::CreateBinding { spec, .. } | Effect::UpdateBinding { spec, .. } => Some(spec),
+        Effect::DeleteBinding => None,
+        Effect::RecordEvent { .. } | Effect::RecordMove { .. } => before,
+    });
+    let clusters = spec.and_then(|it| Vec::deserialize(&it["clusters"]).ok()).unwrap_or_default();
+    let (scheduled, message) = match plan.decision {
+        Some(it) => (it.scheduled, it.message),
+        None => (false, "no policy selects this object, so it stays on the hub".to_owned()),
+    };
+    Preview { scheduled, message, clusters }
+}

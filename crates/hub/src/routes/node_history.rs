@@ -1,0 +1,45 @@
+//! `GET /kogge/v1/clusterautoscalers/NAME/history[?cluster=a,b]`: node counts over the last day.
+
+use std::collections::BTreeSet;
+
+use http::{Method, Response};
+use kogge_apiserver::{Body, User};
+use kogge_client::{ObjectKey, object};
+
+use super::{
+    PREFIX, Routes,
+    response::{Refusal, error, json_answer},
+};
+use crate::state::kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND};
+
+/// The name of the autoscaler, if the path belongs to this route.
+pub(super) fn autoscaler_of(path: &str) -> Option<&str> {
+    path.strip_prefix(PREFIX)?.strip_prefix("clusterautoscalers/")?.strip_suffix("/history")
+}
+
+impl Routes {
+    pub(super) fn node_history(
+        &self,
+        user: &User,
+        method: &Method,
+        name: &str,
+        query: Option<&str>,
+    ) -> Result<Response<Body>, Refusal> {
+        let key = ObjectKey::new(AUTOSCALER_GROUP, AUTOSCALER_KIND, "", name);
+        self.require(user, "get", "clusterautoscalers", &key)?;
+        if method != Method::GET {
+            return Err(error(405, "MethodNotAllowed", "only GET is allowed"));
+        }
+        let Some(autoscaler) = self.hub.cache.value(&key) else {
+            let message = format!("clusterautoscalers.{AUTOSCALER_GROUP} {name:?} not found");
+            return Err(error(404, "NotFound", &message));
+        };
+        // Clients may encode the commas. Names of clusters need no encoding.
+        let query = query.unwrap_or_default().replace("%2C", ",").replace("%2c", ",");
+        let lists = query.split('&').filter_map(|it| it.strip_prefix("cluster="));
+        let named: BTreeSet<&str> = lists.flat_map(|it| it.split(',')).collect();
+        let wanted = |cluster: &str| named.is_empty() || named.contains(cluster);
+        let uid = object::uid(&autoscaler);
+        Ok(json_answer(&self.hub.node_histories.get(uid, wanted, (self.hub.now)())))
+    }
+}

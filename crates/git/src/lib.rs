@@ -27,6 +27,6 @@ pub use error::{FetchError, TreeError};
 pub use reference::{Reference, Revision};
 pub use remote::{Access, Credentials, Remote};
 pub use render::{BuildError, Options, RenderedObject, Renderer, render, try_system_calls};
-pub use repository::Repository;
+pub use repository::{Commit, Repository};
 pub use tree::Tree;
 pub use write::{Author, WriteError, commit_all, init_with};

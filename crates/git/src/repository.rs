@@ -36,6 +36,15 @@ pub struct Repository {
     fetching: Mutex<()>,
 }
 
+/// The description of a commit.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Commit {
+    /// The first line of the message.
+    pub subject: String,
+    /// The author's name, without the email address.
+    pub author: String,
+}
+
 /// A bare repository, `<generation>.git` in the cache directory.
 #[derive(Debug, Clone)]
 struct Store {
@@ -88,6 +97,15 @@ impl Repository {
     /// The directory `path` of a fetched commit. `""`, `.` and `./` are the root.
     pub fn tree(&self, commit: &str, path: &str) -> Result<Tree, TreeError> {
         Tree::open(self.store().repository, commit, path)
+    }
+
+    /// Describes a fetched commit. `None` if it is missing or unreadable.
+    pub fn commit(&self, id: &str) -> Option<Commit> {
+        let store = self.store().repository.to_thread_local();
+        let commit = store.find_commit(ObjectId::from_hex(id.as_bytes()).ok()?).ok()?;
+        let message = commit.message_raw().ok()?.to_string();
+        let subject = message.trim().lines().next().unwrap_or_default().to_owned();
+        Some(Commit { subject, author: commit.author().ok()?.name.to_string() })
     }
 
     fn store(&self) -> Store {

@@ -157,6 +157,36 @@ fn annotations_protect_objects_from_git() {
     assert_eq!(it.get("secret/renamed", ".data"), r#"{"login":"Zmlyc3Q="}"#);
 }
 
+#[test]
+fn history_has_the_changes_of_each_commit_and_no_drift() {
+    let Some(it) = Hub::follow(&[
+        ("app/README", "The directory stays without manifests."),
+        ("app/a.yaml", &config_map("a", "data: {key: one}")),
+        ("app/b.yaml", &config_map("b", "data: {key: one}")),
+    ]) else {
+        return;
+    };
+    let entry = |index: usize, key: &str| {
+        it.get("kustomization/app", &format!(".status.history[{index}].metadata.{key}"))
+    };
+    it.apply(&kustomization("app", ""));
+    it.kubectl.wait(&["get", "kustomization", "app"], "Applied revision");
+    it.applied("app", &it.commit(&[("app/a.yaml", &config_map("a", "data: {key: two}"))]));
+    it.kubectl.ok(&["patch", "configmap", "b", "-p", r#"{"data":{"key":"by-hand"}}"#]);
+    it.kubectl.wait(&["get", "events"], "DriftHealed");
+
+    let commit = it.commit(&[("app/a.yaml", ""), ("app/b.yaml", "")]);
+    it.kubectl.wait(&["get", "kustomization", "app"], "the render is empty");
+    assert_eq!(entry(0, "held"), "default_a__ConfigMap\ndefault_b__ConfigMap");
+    it.kubectl.ok(&["annotate", "kustomization", "app", "kogge.dev/approve-deletions=true"]);
+    it.applied("app", &commit);
+    assert_eq!(entry(0, "held"), "");
+    assert_eq!(entry(0, "changes"), "deleted default_a__ConfigMap\ndeleted default_b__ConfigMap");
+    assert_eq!(entry(1, "changes"), "configured default_a__ConfigMap data.key");
+    assert_eq!(entry(2, "changes"), "created default_a__ConfigMap\ncreated default_b__ConfigMap");
+    assert_eq!([entry(2, "subject"), entry(2, "author")], ["first", "test"]);
+}
+
 const WEB: &str = "
 apiVersion: apps/v1
 kind: Deployment

@@ -45,7 +45,7 @@ fn compare(sent: &Value, stored: &Value, at: &str, found: &mut Vec<String>) {
     }
 }
 
-fn below(at: &str, name: &str) -> String {
+pub(crate) fn below(at: &str, name: &str) -> String {
     match (at, name.contains(['.', '/'])) {
         ("", _) => name.to_owned(),
         (_, true) => format!("{at}[{name}]"),

@@ -3,12 +3,13 @@
 //!
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
 //! `env`, `cluster_fields` (with `pod`). Then back: `admission`, `drift` (with `fields`), `health`,
-//! `status`. Finally `inventory` and `prune`.
+//! `status`. Finally `inventory`, `prune` and `diff`.
 
 pub mod admission;
 pub mod canonical;
 pub mod cluster_fields;
 pub mod couple;
+pub mod diff;
 pub mod drift;
 pub mod env;
 pub mod fields;

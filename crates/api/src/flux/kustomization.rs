@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use jiff::Timestamp;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use crate::Condition;
@@ -86,6 +87,34 @@ pub struct KustomizationStatus {
     pub last_handled_reconcile_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inventory: Option<Inventory>,
+    /// The attempted revisions, newest first.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "readable_snapshots")]
+    pub history: Vec<Snapshot>,
+}
+
+/// The attempts to apply one revision with one spec. The fields are those of Flux's `Snapshot`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Snapshot {
+    /// `sha256:` and a hash of the revision and the spec.
+    pub digest: String,
+    pub first_reconciled: Timestamp,
+    pub last_reconciled: Timestamp,
+    /// Go duration.
+    pub last_reconciled_duration: String,
+    /// The reason of the condition Ready.
+    pub last_reconciled_status: String,
+    /// The number of attempts that changed the status.
+    pub total_reconciliations: i64,
+    /// `revision`, `subject`, `author`, `changes`, `more` and `held`. Empty values are omitted.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub metadata: BTreeMap<String, String>,
+}
+
+/// The schema accepts any entry, and an unreadable one must not stop the Kustomization.
+fn readable_snapshots<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<Snapshot>, D::Error> {
+    let all = Vec::<Value>::deserialize(input)?;
+    Ok(all.into_iter().filter_map(|it| serde_json::from_value(it).ok()).collect())
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

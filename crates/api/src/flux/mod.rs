@@ -6,7 +6,7 @@ mod kustomization;
 pub use git_repository::{Artifact, GitRef, GitRepository, GitRepositorySpec, GitRepositoryStatus};
 pub use kustomization::{
     Dependency, Inventory, InventoryEntry, Kustomization, KustomizationSpec, KustomizationStatus,
-    SourceRef,
+    Snapshot, SourceRef,
 };
 
 use crate::Row;

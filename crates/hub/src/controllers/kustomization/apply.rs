@@ -13,6 +13,7 @@ use kogge_sync::order;
 use serde_json::{Value, json};
 
 use super::{
+    changes::{Change, PendingChanges},
     inventory::entry,
     item::Item,
     marks::{self, Treatment, treatment},
@@ -21,7 +22,7 @@ use super::{
     resolve::refused,
     takeover::{Takeover, take_over},
 };
-use crate::{engine::context::Shared, reports::Reports, tenancy::Identity};
+use crate::{engine::context::Shared, reports::Reports, state::cache::Object, tenancy::Identity};
 
 /// The field manager of everything that comes from Git.
 pub(super) const MANAGER: &str = "kogge-kustomization";
@@ -53,6 +54,7 @@ pub(super) struct Applier<'a> {
     pub hub: &'a Shared,
     pub reports: &'a Reports,
     pub memory: &'a Memory,
+    pub changes: &'a PendingChanges,
     pub me: &'a ObjectKey,
     /// The user that the Kustomization acts as.
     pub identity: Identity,
@@ -199,8 +201,8 @@ impl Applier<'_> {
 
     async fn write(&self, item: &Item, mode: Mode, done: &mut Done) -> Result<(), Refused> {
         let key = &item.key;
-        let live = self.hub.cache.get(key);
-        if let Some(change) = self.memory.read(self.me, key, |it| drift(it, live.as_ref(), self.me))
+        let old = self.hub.cache.get(key);
+        if let Some(change) = self.memory.read(self.me, key, |it| drift(it, old.as_ref(), self.me))
         {
             done.events.push((true, "DriftHealed", format!("{key}: {change}; restored from Git")));
         }
@@ -232,8 +234,20 @@ impl Applier<'_> {
                 done.events.push((true, "DriftHealed", message));
             }
         }
+        self.record_change(item, old.as_ref(), &live);
         self.memory.record(self.me, key.clone(), LastApply::new(&item.value, &live, None));
         Ok(())
+    }
+
+    /// Records an apply for the history. Applying the same manifest again only heals drift.
+    fn record_change(&self, item: &Item, old: Option<&Object>, live: &Value) {
+        let heals_drift = self.memory.read(self.me, &item.key, |known| match known {
+            Some(known) => known.has_manifest(&item.value),
+            None => self.already_applied.contains(entry(&item.value).id.as_str()),
+        });
+        if !heals_drift && let Some(change) = Change::between(old.map(Object::value), live) {
+            self.changes.add(self.me, live, change);
+        }
     }
 
     /// Makes Git the owner of fields that kubectl set. Returns the object before that.

@@ -9,13 +9,14 @@ use kogge_api::{
     flux::{GitRepository, InventoryEntry, Kustomization},
 };
 use kogge_client::{ObjectKey, chain};
-use kogge_git::{BuildError, Options, RenderedObject};
+use kogge_git::{BuildError, Commit, Options, RenderedObject};
 use kogge_sync::inventory::Id;
 
 use super::{
     GROUP, KustomizationController,
-    decide::{Attempt, UNSUPPORTED},
+    decide::{ARTIFACT_FAILED, Attempt, UNSUPPORTED},
     dependencies::waits_for,
+    history::needs_commit,
     inventory::entries,
     prune::Elsewhere,
     source_of,
@@ -43,11 +44,11 @@ impl KustomizationController {
                 "GitRepository {}/{} does not exist",
                 source_key.namespace, source_key.name
             );
-            return Err(Attempt::failed("", "ArtifactFailed", message));
+            return Err(Attempt::failed("", ARTIFACT_FAILED, message));
         };
         let Some(artifact) = &source.status.artifact else {
             let message = "the source has no artifact yet".to_owned();
-            return Err(Attempt::blocked("", "ArtifactFailed", message));
+            return Err(Attempt::blocked("", ARTIFACT_FAILED, message));
         };
         let revision = artifact.revision.clone();
         if let Some(message) =
@@ -61,6 +62,17 @@ impl KustomizationController {
         }
     }
 
+    /// Reads the commit of a revision, unless the history has it already.
+    pub(super) async fn commit(&self, it: &Kustomization, revision: &str) -> Option<Commit> {
+        if !needs_commit(it, revision) {
+            return None;
+        }
+        let (git, key, id) = (self.git.clone(), source_of(it), commit_id(revision));
+        let url = self.source(&key)?.spec.url;
+        let read = move || git.repository(&key, &url).ok()?.commit(&id);
+        tokio::task::spawn_blocking(read).await.ok()?
+    }
+
     fn source(&self, key: &ObjectKey) -> Option<GitRepository> {
         serde_json::from_value(self.hub.cache.value(key)?).ok()
     }
@@ -72,7 +84,7 @@ impl KustomizationController {
         source: GitRepository,
         revision: &str,
     ) -> Result<Rendered, Failure> {
-        let commit = revision.rsplit_once("sha1:").map_or("", |it| it.1).to_owned();
+        let commit = commit_id(revision);
         // The source contains the URLs of remote bases, so its namespace must have the access as
         // well.
         let access = self.hub.tenants.shared_access(&it.metadata.namespace, &key.namespace);
@@ -80,7 +92,7 @@ impl KustomizationController {
         let (git, path, url) = (self.git.clone(), it.spec.path.clone(), source.spec.url);
         let rendered = tokio::task::spawn_blocking(move || {
             let repository = git.repository(&key, &url).map_err(|it| chain(&it));
-            let repository = repository.map_err(|it| ("ArtifactFailed", it))?;
+            let repository = repository.map_err(|it| (ARTIFACT_FAILED, it))?;
             let tree = repository.tree(&commit, &path);
             let tree = tree.map_err(|it| ("BuildFailed", chain(&it)))?;
             git.renderer.render(&tree, &options).map_err(|it| (reason(&it), chain(&it)))
@@ -144,6 +156,10 @@ impl KustomizationController {
             Err(_) => Contents::Owned,
         }
     }
+}
+
+fn commit_id(revision: &str) -> String {
+    revision.rsplit_once("sha1:").map_or("", |it| it.1).to_owned()
 }
 
 fn is_entry_of(entry: &InventoryEntry, key: &ObjectKey) -> bool {

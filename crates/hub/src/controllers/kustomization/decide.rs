@@ -9,7 +9,10 @@ use kogge_api::{
     parse_duration, set_condition,
 };
 
-use super::spec::unsupported;
+use super::{
+    history::{self, Details},
+    spec::unsupported,
+};
 use crate::{controllers::source::REQUESTED_AT, tenancy};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
@@ -21,6 +24,7 @@ const BLOCKED_RETRY: Duration = Duration::from_secs(1);
 pub(super) const HEALTH_CHECK_FAILED: &str = "HealthCheckFailed";
 pub(super) const UNSUPPORTED: &str = "Unsupported";
 pub(super) const ACCESS_DENIED: &str = "AccessDenied";
+pub(super) const ARTIFACT_FAILED: &str = "ArtifactFailed";
 pub(super) const PRUNE_FAILED: &str = "PruneFailed";
 
 /// The result of an attempt.
@@ -37,6 +41,7 @@ pub(super) struct Attempt {
     pub prunes_later: bool,
     /// Set if the Kustomization has the hub's rights only until its namespace is switched.
     pub warning: Option<String>,
+    pub details: Details,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -76,6 +81,7 @@ impl Attempt {
             used_approval: false,
             prunes_later: false,
             warning: None,
+            details: Details::default(),
         }
     }
 }
@@ -106,7 +112,10 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     let (holds, reason, message) = ready(attempt);
     let known = find_condition(&before.status.conditions, "Ready");
     let has_changed = known.is_none_or(|it| it.reason != reason || it.message != message);
-    let event = has_changed.then(|| (holds == ConditionStatus::False, reason, message.clone()));
+    // Every new source lacks an artifact at first. It reports a failed fetch itself.
+    let awaits_source = matches!(attempt.outcome, Outcome::Blocked { reason: ARTIFACT_FAILED, .. });
+    let event = (has_changed && !awaits_source)
+        .then(|| (holds == ConditionStatus::False, reason, message.clone()));
     let ready = Condition::new("Ready", holds, reason, message.as_str()).observed(generation);
     set_condition(&mut status.conditions, ready, now);
     for (kind, holds) in other_conditions(&attempt.outcome) {
@@ -119,6 +128,7 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     }
     unsupported(&before.spec).report(&mut status.conditions, generation, now);
     tenancy::report(&mut status.conditions, attempt.warning.as_deref(), generation, now);
+    history::record(&mut status, before, &attempt.revision, &attempt.details, now);
     Plan { status: Some(status).filter(|it| *it != before.status), event }
 }
 
@@ -237,6 +247,13 @@ mod tests {
         assert!(plan.event.is_some());
         it.status = plan.status.unwrap();
         assert_eq!(decide(&it, &attempt, Timestamp::UNIX_EPOCH), Plan::default());
+    }
+
+    #[test]
+    fn waiting_for_the_first_fetch_causes_no_event() {
+        let attempt = Attempt::blocked("", ARTIFACT_FAILED, "no artifact yet".into());
+        let plan = decide(&kustomization(), &attempt, Timestamp::UNIX_EPOCH);
+        assert!(plan.status.is_some() && plan.event.is_none());
     }
 
     #[test]

@@ -47,6 +47,10 @@ impl LastApply {
             rival,
         }
     }
+
+    pub fn has_manifest(&self, manifest: &Value) -> bool {
+        self.manifest == canonical::hash(&canonical::bytes(manifest))
+    }
 }
 
 /// Compares an object on the hub with its manifest. `exists` checks whether a Kustomization exists.
@@ -60,7 +64,7 @@ pub(super) fn sync_state(
     exists: impl Fn(&ObjectKey) -> bool,
     already_applied: bool,
 ) -> SyncState {
-    let known = known.filter(|it| it.manifest == canonical::hash(&canonical::bytes(manifest)));
+    let known = known.filter(|it| it.has_manifest(manifest));
     let Some(live) = live else {
         // A finished Job that has expired would run again.
         let expires = manifest["kind"] == "Job"

@@ -2,13 +2,16 @@
 //!
 //! Reading order: this file follows an attempt from source to status. `spec`, `dependencies`,
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `memory` and
-//! `takeover` those of an object. `build` reads Git, `apply` writes to the hub.
+//! `takeover` those of an object. `build` reads Git, `apply` writes to the hub. `changes` and
+//! `history` record the effect of each revision.
 
 mod apply;
 mod build;
+mod changes;
 mod decide;
 mod dependencies;
 mod health;
+mod history;
 mod inventory;
 mod item;
 mod marks;
@@ -34,11 +37,13 @@ use tokio::time::Instant;
 
 use self::{
     apply::{Applier, Refused},
+    changes::PendingChanges,
     decide::{
         ACCESS_DENIED, Attempt, HEALTH_CHECK_FAILED, Outcome, PRUNE_FAILED, decide, requeue_after,
         timeout,
     },
     health::{Health, assess, checked},
+    history::Details,
     inventory::{entries, grown},
     memory::Memory,
     prune::deletes_objects,
@@ -73,13 +78,21 @@ pub(crate) struct KustomizationController {
     git: Git,
     reports: Reports,
     memory: Memory,
+    changes: PendingChanges,
     /// Revisions that wait for their objects to be healthy, and since when.
     waiting: Mutex<BTreeMap<ObjectKey, (String, Instant)>>,
 }
 
 impl KustomizationController {
     pub fn new(hub: Shared, git: Git, reports: Reports) -> Self {
-        Self { hub, git, reports, memory: Memory::default(), waiting: Mutex::default() }
+        Self {
+            hub,
+            git,
+            reports,
+            memory: Memory::default(),
+            changes: PendingChanges::default(),
+            waiting: Mutex::default(),
+        }
     }
 
     fn find(&self, namespace: &str, name: &str) -> Option<Kustomization> {
@@ -125,6 +138,7 @@ impl KustomizationController {
             inventory: Some(pruned.keep),
             used_approval: pruned.used_approval,
             prunes_later: pruned.waits_for.is_some(),
+            details: Details { held: pruned.held_ids, ..Details::default() },
             ..Attempt::of(&revision, outcome)
         })
     }
@@ -149,6 +163,7 @@ impl KustomizationController {
             hub: &self.hub,
             reports: &self.reports,
             memory: &self.memory,
+            changes: &self.changes,
             me,
             client: self.hub.tenants.client(&identity),
             identity,
@@ -210,9 +225,13 @@ impl KustomizationController {
         attempt: &Attempt,
     ) -> Result<(), Error> {
         let plan = decide(it, attempt, (self.hub.now)());
-        if let Some(status) = plan.status {
-            self.hub.replace_status(API_VERSION, key, &json!(status)).await?;
+        if let Some(status) = plan.status
+            && let Some(written) = self.hub.replace_status(API_VERSION, key, &json!(status)).await?
+        {
+            // The next attempt adds to the history that it finds in the cache.
+            self.hub.revisions.reached(&written).await;
         }
+        self.changes.clear(key);
         if let Some((warning, reason, message)) = plan.event {
             self.hub.events.record(Event::about(object, warning, reason, message));
         }
@@ -335,6 +354,7 @@ impl Controller for KustomizationController {
         let Some(owner) = self.hub.cache.value(key) else {
             locks::lock(&self.waiting).remove(key);
             self.memory.forget_all(key);
+            self.changes.clear(key);
             return Ok(None);
         };
         let Ok(it) = serde_json::from_value::<Kustomization>(owner.clone()) else {
@@ -349,7 +369,11 @@ impl Controller for KustomizationController {
         if deletes_objects(&it.spec) && !it.metadata.finalizers.iter().any(|it| it == FINALIZER) {
             self.set_finalizers(key, &owner, |all| all.push(FINALIZER.to_owned())).await?;
         }
-        let attempt = self.attempt(key, &it, &owner).await?;
+        let started = Instant::now();
+        let mut attempt = self.attempt(key, &it, &owner).await?;
+        attempt.details.duration = started.elapsed();
+        attempt.details.changes = self.changes.get(key);
+        attempt.details.commit = self.commit(&it, &attempt.revision).await;
         let owned = attempt.inventory.as_deref().unwrap_or_else(|| entries(&it));
         // The inventory of this attempt is written in any case, or objects would be forgotten.
         let warning = self.warning(&it, owned).await.unwrap_or_else(|error| {

@@ -57,6 +57,8 @@ pub(super) struct Pruned {
     pub keep: Vec<InventoryEntry>,
     /// Why the deletions wait for approval, and the command that approves them.
     pub held: Option<String>,
+    /// The ids of the objects whose deletion waits for approval.
+    pub held_ids: Vec<String>,
     /// The right that the ServiceAccount lacks to prune. Then nothing is pruned.
     pub forbidden: Option<String>,
     /// The Kustomization that some objects wait for.
@@ -100,6 +102,7 @@ pub(super) fn plan(
         prune(&owned, &whole, approval.is_some_and(|it| it == "true"))
     {
         plan.held = Some(held(it, why, waiting.len()));
+        plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
     }
     plan.keep.sort();
@@ -131,6 +134,7 @@ pub(super) fn hold_unchanged(it: &Kustomization, mut plan: Pruned) -> Pruned {
     let is_approved = it.metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
     if !is_approved && plan.held.is_none() && !plan.delete.is_empty() {
         plan.held = Some(held(it, Hold::TooMany, plan.delete.len()));
+        plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
         plan.keep.sort();
     }

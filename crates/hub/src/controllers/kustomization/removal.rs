@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use super::{
     FINALIZER, KustomizationController, OWNER_NAME, OWNER_NAMESPACE,
     apply::{Applier, MANAGER},
+    changes::Change,
     decide::{Attempt, PRUNE_FAILED, timeout},
     inventory::{self, entries},
     prune::{self, Elsewhere, Fate, Pruned, deletes_objects, fate, left_git},
@@ -205,6 +206,7 @@ impl Applier<'_> {
                 Err(error) if !error.is_not_found() => return Err(error),
                 _ => deleted.push(key),
             }
+            self.changes.add(self.me, &live, Change::Deleted);
         }
         Ok(deleted)
     }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use http::{Request, Response};
+use http::{HeaderMap, Request, Response};
 use kube::{
     Config,
     client::Body,
@@ -15,7 +15,7 @@ use tower::{BoxError, Service};
 
 use crate::{
     address::Address,
-    client::Client,
+    client::{Client, encode},
     dial::{self, Dial},
     error::{ConnectError, chain},
     forward::Forwarder,
@@ -57,8 +57,17 @@ async fn read(yaml: &str, context: Option<&str>) -> Result<Config, ConnectError>
         .map_err(|it| ConnectError::Kubeconfig(kubeconfig_fault(&it)))?;
     let options =
         KubeConfigOptions { context: context.map(str::to_owned), ..KubeConfigOptions::default() };
+    let mut clusters = kubeconfig.clusters.iter().filter_map(|it| it.cluster.as_ref());
+    let names_proxy = clusters.any(|it| it.proxy_url.is_some());
     let config = Config::from_custom_kubeconfig(kubeconfig, &options).await;
-    config.map_err(|it| ConnectError::Kubeconfig(chain(&it)))
+    let mut config = config.map_err(|it| ConnectError::Kubeconfig(chain(&it)))?;
+    // As in kubectl, HTTPS_PROXY does not apply to this machine.
+    if !names_proxy
+        && matches!(config.cluster_url.host(), Some("127.0.0.1" | "localhost" | "[::1]"))
+    {
+        config.proxy_url = None;
+    }
+    Ok(config)
 }
 
 /// Creates a client with the bearer token of a joined cluster.
@@ -94,6 +103,22 @@ where
     B::Error: Into<BoxError>,
 {
     Client::new(kube::Client::new(service, "default"))
+}
+
+/// Creates a client that reads from a cluster through the hub. It shares the connections and
+/// credentials of `hub`, so that a credential plugin does not run for each cluster. `prepare` may
+/// change the headers of each request.
+pub fn through_hub(hub: &Client, cluster: &str, prepare: fn(&mut HeaderMap)) -> Client {
+    let (hub, cluster) = (hub.clone(), encode(cluster));
+    from_service(tower::service_fn(move |request: Request<Body>| {
+        let (hub, mut request) = (hub.clone(), request.map(|_| Bytes::new()));
+        let uri = format!("/clusters/{cluster}{}", request.uri()).parse();
+        prepare(request.headers_mut());
+        async move {
+            *request.uri_mut() = uri?;
+            Ok::<_, BoxError>(hub.forward(request).await?)
+        }
+    }))
 }
 
 fn from_config(mut config: Config, dial: Option<Dial>) -> Result<Client, ConnectError> {

@@ -40,8 +40,8 @@ impl Client {
         if let Some(found) = self.kinds.find_in_group(group, kind) {
             return Ok(found);
         }
-        let found = self.discover().await?;
-        found.into_iter().find(|it| it.group == group && it.kind == kind).ok_or_else(|| {
+        self.kinds.replace(self.discover().await?);
+        self.kinds.find_in_group(group, kind).ok_or_else(|| {
             let fault = Fault::NoSuchKind { api_version: group.into(), kind: kind.into() };
             Error::new("find", format!("the resource of {kind}"), fault)
         })

@@ -2,6 +2,9 @@
 
 use serde_json::Value;
 
+/// The label with the cluster of an object, in the fleet view and in the output of `kogge get`.
+pub const CLUSTER_LABEL: &str = "kogge.dev/cluster";
+
 pub fn name(object: &Value) -> &str {
     text(object, "/metadata/name")
 }
@@ -38,4 +41,14 @@ pub fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
 /// The whole number at a JSON pointer.
 pub fn number(object: &Value, pointer: &str) -> Option<i64> {
     object.pointer(pointer).and_then(Value::as_i64)
+}
+
+/// The list at a JSON pointer, empty if there is none.
+pub fn items<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
+    object.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+/// The condition of this type in the object's status.
+pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
+    items(object, "/status/conditions").iter().find(|it| it["type"] == kind)
 }

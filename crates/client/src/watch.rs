@@ -26,6 +26,7 @@ pub struct Scope {
     /// Empty for all namespaces.
     pub namespace: String,
     pub label_selector: String,
+    pub field_selector: String,
     /// Requests only labels, annotations, owners and managers, a fraction of the bytes.
     pub metadata_only: bool,
     /// Drops the spec when an object is received. The schemas of a CustomResourceDefinition take
@@ -33,14 +34,27 @@ pub struct Scope {
     pub without_spec: bool,
 }
 
+impl Scope {
+    /// Returns the selectors as parameters of a URL, each after an `&`.
+    pub fn selectors(&self) -> String {
+        let mut query = String::new();
+        for (kind, selector) in [("label", &self.label_selector), ("field", &self.field_selector)] {
+            if !selector.is_empty() {
+                query.push_str(&format!("&{kind}Selector={}", encode(selector)));
+            }
+        }
+        query
+    }
+}
+
 #[derive(Debug)]
-pub enum WatchEvent {
+pub enum WatchEvent<T = Value> {
     /// All objects at this resourceVersion. Objects that are not in the list no longer exist.
-    Reset { items: Vec<Value>, version: String },
+    Reset { items: Vec<T>, version: String },
     /// An object was added or changed.
-    Applied(Value),
+    Applied(T),
     /// An object was deleted. This is its last state.
-    Deleted(Value),
+    Deleted(T),
     /// The watch failed. It continues by itself with a `Reset`.
     Broken(Error),
 }
@@ -57,7 +71,8 @@ const MIN_INTERVAL: Duration = Duration::from_millis(500);
 const TIMEOUT_SECONDS: u32 = 290;
 
 const METADATA_OBJECT: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
-const METADATA_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
+/// The media type of a list whose items have only their metadata.
+pub const METADATA_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 
 /// Watches until the stream is dropped.
 pub fn watch(
@@ -65,8 +80,22 @@ pub fn watch(
     resource: Resource,
     scope: Scope,
 ) -> impl Stream<Item = WatchEvent> + Send {
+    watch_as(client, resource, scope, |it| it)
+}
+
+/// Like [`watch`], but converts each object when it arrives. So only one page of a large list is in
+/// memory as JSON.
+pub fn watch_as<T: Send + 'static>(
+    client: Client,
+    resource: Resource,
+    scope: Scope,
+    convert: fn(Value) -> T,
+) -> impl Stream<Item = WatchEvent<T>> + Send {
     let (send, receive) = tokio::sync::mpsc::channel(64);
-    let task = tokio::spawn(async move { follow(&client, &resource, &scope, &send).await });
+    let task =
+        tokio::spawn(
+            async move { follow(&client, &resource, &scope, &Output { send, convert }).await },
+        );
     let abort = AbortOnDrop(task);
     futures::stream::unfold((receive, abort), |(mut receive, abort)| async move {
         receive.recv().await.map(|event| (event, (receive, abort)))
@@ -81,13 +110,17 @@ impl Drop for AbortOnDrop {
     }
 }
 
-type Sender = tokio::sync::mpsc::Sender<WatchEvent>;
+struct Output<T> {
+    send: tokio::sync::mpsc::Sender<WatchEvent<T>>,
+    convert: fn(Value) -> T,
+}
 
-async fn follow(client: &Client, resource: &Resource, scope: &Scope, send: &Sender) {
+async fn follow<T>(client: &Client, resource: &Resource, scope: &Scope, output: &Output<T>) {
+    let Output { send, convert } = output;
     let mut backoff = FIRST_RETRY;
     loop {
         let listed = tokio::select! {
-            listed = list(client, resource, scope) => listed,
+            listed = list(client, resource, scope, *convert) => listed,
             () = client.aborted() => continue,
         };
         let error = match listed {
@@ -98,7 +131,7 @@ async fn follow(client: &Client, resource: &Resource, scope: &Scope, send: &Send
                 }
                 loop {
                     let opened = Instant::now();
-                    match events(client, resource, scope, &mut version, send).await {
+                    match events(client, resource, scope, &mut version, output).await {
                         Ok(()) if send.is_closed() => return,
                         // A proxy may end every watch at once.
                         Ok(()) => tokio::time::sleep_until(opened + MIN_INTERVAL).await,
@@ -121,15 +154,16 @@ async fn follow(client: &Client, resource: &Resource, scope: &Scope, send: &Send
     }
 }
 
-async fn list(
+async fn list<T>(
     client: &Client,
     resource: &Resource,
     scope: &Scope,
-) -> Result<(Vec<Value>, String), Error> {
+    convert: fn(Value) -> T,
+) -> Result<(Vec<T>, String), Error> {
     let mut items = Vec::new();
     let mut next = String::new();
     loop {
-        let path = format!("{}?limit=500{}{next}", base(resource, scope), selector(scope));
+        let path = format!("{}?limit=500{}{next}", base(resource, scope), scope.selectors());
         let mut request = request(Method::GET, &path, JSON, None);
         if scope.metadata_only {
             let accept = header::HeaderValue::from_static(METADATA_LIST);
@@ -143,7 +177,7 @@ async fn list(
         let mut page =
             page.map_err(|error| Error::new("list", base(resource, scope), Fault::from(error)))?;
         if let Some(Value::Array(more)) = page.get_mut("items").map(Value::take) {
-            items.extend(more.into_iter().map(|item| with_kind(item, resource)));
+            items.extend(more.into_iter().map(|item| convert(with_kind(item, resource))));
         }
         match page.pointer("/metadata/continue").and_then(Value::as_str) {
             Some(token) if !token.is_empty() => next = format!("&continue={}", encode(token)),
@@ -153,17 +187,17 @@ async fn list(
 }
 
 /// Runs one watch request until the server ends it. Sets `version` to that of the last event.
-async fn events(
+async fn events<T>(
     client: &Client,
     resource: &Resource,
     scope: &Scope,
     version: &mut String,
-    send: &Sender,
+    Output { send, convert }: &Output<T>,
 ) -> Result<(), Error> {
     let path = format!(
         "{}?watch=true&allowWatchBookmarks=true&timeoutSeconds={TIMEOUT_SECONDS}&resourceVersion={version}{}",
         base(resource, scope),
-        selector(scope)
+        scope.selectors()
     );
     let mut request = request(Method::GET, &path, JSON, None);
     if scope.metadata_only {
@@ -186,11 +220,11 @@ async fn events(
         let event = match event {
             RawEvent::Added(object) | RawEvent::Modified(object) => {
                 resource_version(&object).clone_into(version);
-                WatchEvent::Applied(with_kind(object, resource))
+                WatchEvent::Applied(convert(with_kind(object, resource)))
             }
             RawEvent::Deleted(object) => {
                 resource_version(&object).clone_into(version);
-                WatchEvent::Deleted(with_kind(object, resource))
+                WatchEvent::Deleted(convert(with_kind(object, resource)))
             }
             RawEvent::Bookmark(mark) => {
                 *version = mark.metadata.resource_version;
@@ -263,14 +297,6 @@ impl ListWithoutSpec {
 
 fn base(resource: &Resource, scope: &Scope) -> String {
     resource.path(&scope.namespace, None)
-}
-
-fn selector(scope: &Scope) -> String {
-    if scope.label_selector.is_empty() {
-        String::new()
-    } else {
-        format!("&labelSelector={}", encode(&scope.label_selector))
-    }
 }
 
 /// Sets the object's kind. List items have none, and metadata has the kind PartialObjectMetadata.

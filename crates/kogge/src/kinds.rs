@@ -1,9 +1,6 @@
-//! Kinds as users name them, and the label of objects that come from a cluster.
+//! Kinds as users name them.
 
 use kogge_client::{Client, Error, Resource};
-
-/// The label with the cluster of an object, in the fleet's view and in the output of `kogge get`.
-pub const CLUSTER_LABEL: &str = "kogge.dev/cluster";
 
 /// Finds a kind by the names that kubectl accepts: `deploy`, `deploy.apps`, and with a served
 /// version `deploy.v1.apps` or, in the core group, `cm.v1.`.

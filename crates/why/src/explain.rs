@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use kogge_client::{
     ObjectKey,
-    object::{self, number, text},
+    object::{self, condition, items, number, text},
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -88,7 +88,7 @@ pub struct Event {
 /// Returns the names of the volume claims that a workload's pods mount.
 pub fn volume_claims(workload: &Value) -> Vec<String> {
     let pod = if workload["kind"] == "Pod" { workload } else { &workload["spec"]["template"] };
-    let volumes = list(pod, "/spec/volumes").iter();
+    let volumes = items(pod, "/spec/volumes").iter();
     let name = |it: &Value| Some(it.pointer("/persistentVolumeClaim/claimName")?.as_str()?.into());
     volumes.filter_map(name).collect()
 }
@@ -118,18 +118,18 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
 
 /// Returns the state on each cluster. Clusters that were chosen a moment ago have not reported yet.
 fn clusters(observed: &Observed) -> Vec<OnCluster> {
-    let items = list(&observed.binding, "/status/aggregatedStatus");
-    if items.is_empty() {
-        let chosen = list(&observed.binding, "/spec/clusters").iter();
+    let reports = items(&observed.binding, "/status/aggregatedStatus");
+    if reports.is_empty() {
+        let chosen = items(&observed.binding, "/spec/clusters").iter();
         return chosen.map(|it| OnCluster::unreported(text(it, "/name"))).collect();
     }
-    items.iter().map(|it| OnCluster::of(&observed.key.kind, it)).collect()
+    reports.iter().map(|it| OnCluster::of(&observed.key.kind, it)).collect()
 }
 
 /// Returns the state in the fleet, and the text of the first line.
 fn summary(observed: &Observed, clusters: &[OnCluster], now: Timestamp) -> (State, String) {
     if fleet_cluster::is_cluster(&observed.key) {
-        let conditions = list(&observed.object, "/status/conditions");
+        let conditions = items(&observed.object, "/status/conditions");
         let (state, text) = fleet_cluster::summary(conditions);
         return (state, text.to_owned());
     }
@@ -225,7 +225,7 @@ fn placement(observed: &Observed) -> String {
     }
     match condition(&observed.binding, "Scheduled") {
         Some(it) if it["status"] == "True" => text(it, "/message").to_owned(),
-        Some(it) if list(&observed.binding, "/spec/clusters").is_empty() => {
+        Some(it) if items(&observed.binding, "/spec/clusters").is_empty() => {
             format!("nowhere ({}): {}", text(it, "/reason"), text(it, "/message"))
         }
         Some(it) => format!("as before ({}): {}", text(it, "/reason"), text(it, "/message")),
@@ -241,8 +241,8 @@ fn routes(clusters: &[Value]) -> Vec<String> {
 
 /// Describes a volume claim that is not bound on all its clusters, since pods wait for it there.
 fn unbound(claim: &VolumeClaim) -> Option<String> {
-    let items = list(&claim.binding, "/status/aggregatedStatus").iter();
-    let unbound: Vec<&Value> = items.filter(|it| it["health"] != "Healthy").collect();
+    let reports = items(&claim.binding, "/status/aggregatedStatus").iter();
+    let unbound: Vec<&Value> = reports.filter(|it| it["health"] != "Healthy").collect();
     let reason = text(unbound.first()?, "/appliedMessage");
     let clusters: Vec<&str> = unbound.iter().map(|it| text(it, "/clusterName")).collect();
     Some(format!("persistentvolumeclaim/{}: {reason} on {}", claim.name, clusters.join(", ")))
@@ -259,11 +259,11 @@ fn problems(observed: &Observed, state: State) -> Vec<String> {
         problems.push(format!("Kustomization {namespace}/{name}: {}", describe(it)));
     }
     if object::is_deleting(&observed.object) {
-        let finalizers = list(&observed.object, "/metadata/finalizers").iter();
+        let finalizers = items(&observed.object, "/metadata/finalizers").iter();
         let names: Vec<&str> = finalizers.filter_map(Value::as_str).collect();
         problems.push(format!("it is being deleted, and held by finalizers: {}", names.join(", ")));
     }
-    let conditions = list(&observed.object, "/status/conditions").iter();
+    let conditions = items(&observed.object, "/status/conditions").iter();
     if fleet_cluster::is_cluster(&observed.key) {
         let reported = conditions.filter(|it| fleet_cluster::is_problem(it));
         problems.extend(reported.map(describe));
@@ -300,12 +300,4 @@ fn events(observed: &Observed) -> Vec<Event> {
         message: text(it, "/message").replace('\n', "; "),
     };
     observed.events.iter().filter(is_new).take(MAX_EVENTS).map(event).collect()
-}
-
-fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    list(object, "/status/conditions").iter().find(|it| it["type"] == kind)
-}
-
-fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
-    value.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }

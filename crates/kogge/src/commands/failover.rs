@@ -7,7 +7,7 @@ use std::io::Write;
 use anyhow::{Context as _, bail};
 use kogge_client::{
     Client, ObjectKey,
-    object::{self, text},
+    object::{self, condition, text},
 };
 use serde_json::{Value, json};
 
@@ -174,11 +174,6 @@ fn move_rows(binding: &Value, condition: &Value) -> Vec<[String; 4]> {
         [key.to_string(), state.to_owned(), cluster.to_owned(), why.to_owned()]
     };
     lines.map(row).collect()
-}
-
-fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    let all = object.pointer("/status/conditions").and_then(Value::as_array)?;
-    all.iter().find(|it| it["type"] == kind)
 }
 
 fn is_true(object: &Value, kind: &str) -> bool {

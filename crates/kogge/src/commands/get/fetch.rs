@@ -5,8 +5,7 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use bytes::Bytes;
-use http::{HeaderValue, Request, header::ACCEPT};
+use http::{HeaderMap, HeaderValue, header::ACCEPT};
 use kogge_client::{Client, Resource, encode, object};
 use serde_json::{Value, json};
 
@@ -49,7 +48,8 @@ pub(super) async fn fetch(
     cluster: &str,
     query: &Query<'_>,
 ) -> anyhow::Result<Option<Listing>> {
-    let client = connect(hub, cluster, query.as_table);
+    let prepare: fn(&mut HeaderMap) = if query.as_table { accept_table } else { |_| () };
+    let client = kogge_client::through_hub(hub, cluster, prepare);
     let Some(resource) = within(query.timeout, resource_named(&client, query.kind)).await?? else {
         return Ok(None);
     };
@@ -60,22 +60,11 @@ pub(super) async fn fetch(
     Ok(Some(listing))
 }
 
-/// Returns a client that reads from a cluster. It shares the connections and credentials of `hub`,
-/// so that a credential plugin does not run for each cluster.
-fn connect(hub: &Client, cluster: &str, as_table: bool) -> Client {
-    let (hub, cluster) = (hub.clone(), cluster.to_owned());
-    kogge_client::from_service(tower::service_fn(move |request: Request<kube::client::Body>| {
-        let (hub, mut request) = (hub.clone(), request.map(|_| Bytes::new()));
-        let uri = format!("/clusters/{cluster}{}", request.uri()).parse();
-        // Discovery asks for a media type of its own.
-        if as_table && request.headers().get(ACCEPT).is_some_and(|it| it == JSON) {
-            request.headers_mut().insert(ACCEPT, HeaderValue::from_static(TABLE));
-        }
-        async move {
-            *request.uri_mut() = uri?;
-            Ok::<_, tower::BoxError>(hub.forward(request).await?)
-        }
-    }))
+fn accept_table(headers: &mut HeaderMap) {
+    // Discovery asks for a media type of its own.
+    if headers.get(ACCEPT).is_some_and(|it| it == JSON) {
+        headers.insert(ACCEPT, HeaderValue::from_static(TABLE));
+    }
 }
 
 async fn within<T>(limit: Duration, request: impl Future<Output = T>) -> anyhow::Result<T> {

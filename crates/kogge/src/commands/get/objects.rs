@@ -1,5 +1,6 @@
 //! The output of `-o json`, `-o yaml` and `-o name`. Pure.
 
+use kogge_client::object::CLUSTER_LABEL;
 use kogge_client::{ObjectKey, object};
 use serde_json::{Value, json};
 
@@ -7,7 +8,6 @@ use super::{
     fetch::Listing,
     table::{is_control, printable},
 };
-use crate::kinds::CLUSTER_LABEL;
 
 /// Returns one List of all objects. Each has a label with its cluster. As in kubectl's output, it
 /// has no `managedFields`.

@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail};
-use kogge_client::{Client, Error, ObjectKey, Resource, object};
+use kogge_client::{
+    Client, Error, ObjectKey, Resource,
+    object::{self, CLUSTER_LABEL},
+};
 use kogge_why::{Observed, VolumeClaim, volume_claims};
 use serde_json::Value;
 
-use crate::kinds::{CLUSTER_LABEL, resource_named};
+use crate::kinds::resource_named;
 
 const CLUSTER_VERSION: &str = "cluster.karmada.io/v1alpha1";
 const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";

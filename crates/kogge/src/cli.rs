@@ -7,8 +7,8 @@ use tracing_subscriber::{filter::Targets, prelude::*};
 
 use crate::{
     commands::{
-        agent, apply, completion, failover, get, gossip, hub, identity, init, join, kubeconfig,
-        man, sim, token, unjoin, up, why,
+        agent, apply, completion, console, failover, get, gossip, hub, identity, init, join,
+        kubeconfig, man, sim, token, unjoin, up, why,
     },
     examples,
 };
@@ -38,7 +38,7 @@ enum Command {
     #[command(after_long_help = examples::UP)]
     Up(up::Args),
     #[command(after_long_help = examples::HUB)]
-    Hub(hub::Args),
+    Hub(Box<hub::Args>),
     #[command(after_long_help = examples::AGENT)]
     Agent(agent::Args),
     #[command(after_long_help = examples::TOKEN)]
@@ -50,6 +50,8 @@ enum Command {
     #[command(after_long_help = examples::APPLY)]
     Apply(apply::Args),
     Why(why::Args),
+    #[command(after_long_help = examples::CONSOLE)]
+    Console(console::Args),
     #[command(after_long_help = examples::GET)]
     Get(get::Args),
     #[command(after_long_help = examples::KUBECONFIG)]
@@ -76,9 +78,10 @@ impl Cli {
         let level = match (self.verbose, &self.command) {
             // These commands report a failure once; kube logs it at each attempt.
             (0, Command::Agent(_)) => "info,kube_client=off",
-            (0, Command::Get(_) | Command::Gossip(_) | Command::Kubeconfig(_)) => {
-                "warn,kube_client=off"
-            }
+            (
+                0,
+                Command::Console(_) | Command::Get(_) | Command::Gossip(_) | Command::Kubeconfig(_),
+            ) => "warn,kube_client=off",
             (0, Command::Hub(_) | Command::Sim(_)) | (1, _) => "info",
             (0, _) => "warn",
             // kube logs error responses, and an API server may quote a Secret in them.
@@ -120,6 +123,7 @@ impl Cli {
             Command::Init(args) => init::run(args, out),
             Command::Apply(args) => apply::run(args, out).await,
             Command::Why(args) => why::run(args, out).await,
+            Command::Console(args) => console::run(args, out).await,
             Command::Get(args) => get::run(args, out).await,
             Command::Kubeconfig(args) => kubeconfig::run(args, out).await,
             Command::Gossip(args) => gossip::run(args, out).await,

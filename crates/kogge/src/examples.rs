@@ -10,8 +10,16 @@ Start here:
 pub const UP: &str = "\
 Examples:
   kogge up                        A hub and three simulated clusters
+  kogge up --demo                 With more workloads, to explore the console
   kogge up --members 10           Ten clusters
   kogge up --fresh                Delete the fleet of earlier runs and start again";
+
+pub const CONSOLE: &str = "\
+Examples:
+  kogge console                   The fleet of the current context
+  kogge console --context prod    Another fleet
+  kogge console --no-browser --port 8080
+                                  Only print the link, for example behind ssh -L";
 
 pub const HUB: &str = "\
 Examples:

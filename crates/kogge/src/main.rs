@@ -3,6 +3,7 @@
 mod cli;
 mod clock;
 mod commands;
+mod console;
 mod data_dir;
 mod examples;
 mod gossip_port;

@@ -123,7 +123,7 @@ pub fn reachable(address: SocketAddr) -> IpAddr {
     if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() }
 }
 
-async fn bind(address: IpAddr, port: Port) -> anyhow::Result<TcpListener> {
+pub async fn bind(address: IpAddr, port: Port) -> anyhow::Result<TcpListener> {
     let (port, may_differ) = match port {
         Port::Exact(port) => (port, false),
         Port::Preferred(port) => (port, true),

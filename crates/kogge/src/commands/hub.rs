@@ -22,7 +22,7 @@ use kogge_store::{Embedded, Store as _};
 pub use self::encryption::EncryptionArgs;
 use self::{audit::AuditArgs, limits::LimitArgs, oidc::OidcArgs};
 use crate::{
-    clock, data_dir,
+    clock, console, data_dir,
     gossip_port::{self, GossipPort},
     hub_identity::{self, HubIdentity},
     kubeconfig,
@@ -67,6 +67,9 @@ pub struct Args {
     /// The hub places, moves and deletes nothing until you run `kogge identity recovered`.
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
+    /// Do not serve the console at /ui. `kogge console` still works
+    #[arg(long, conflicts_with_all = ["client_secret_file", "scopes"])]
+    no_console: bool,
     #[command(flatten)]
     encryption: EncryptionArgs,
     #[command(flatten)]
@@ -95,6 +98,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let mut stop = Stop::listen()?;
     let oidc = args.oidc.start()?;
+    let sign_in = args.oidc.sign_in(oidc.as_deref())?;
     let dir = args.data_dir.clone().map_or_else(data_dir::default, Ok)?;
     data_dir::create(&dir)?;
     if let Some(file) = &args.identity {
@@ -118,11 +122,17 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         names: &args.names,
     };
     let extensions = Extensions { limits: args.limits.limits(), oidc, ..hub.extensions() };
-    let Endpoint { serving, admin, address } =
-        serving::serve(hub.server(), &options, extensions, clock::now()).await?;
+    let Endpoint { serving, admin, address } = if args.no_console {
+        serving::serve(hub.server(), &options, extensions, clock::now()).await?
+    } else {
+        console::serve_with_hub(hub.server(), &options, extensions, sign_in).await?
+    };
     let _gossip = gossip(&hub, &dir, address, args.gossip_port, &args.names).await?;
     let path = dir.join("kubeconfig");
     writeln!(out, "The fleet's API: {}", admin.server)?;
+    if !args.no_console {
+        writeln!(out, "The console: {}/ui", admin.server)?;
+    }
     kubeconfig::write(&path, &kubeconfig::build(&[admin]))?;
     print_recovery(&hub, out)?;
     if is_new {

@@ -18,8 +18,12 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-pub use self::{claims::ClaimRules, issuer::IssuerError, keys::Algorithm};
-use self::{issuer::Issuer, keys::Key};
+use self::keys::Key;
+pub use self::{
+    claims::ClaimRules,
+    issuer::{Issuer, IssuerError},
+    keys::Algorithm,
+};
 use super::jwt::Jwt;
 use crate::user::User;
 
@@ -33,6 +37,7 @@ const MAX_WAIT: Duration = Duration::from_secs(5);
 
 /// Verifies ID tokens. Fetches keys until it is dropped.
 pub struct Oidc {
+    issuer: Issuer,
     rules: ClaimRules,
     algorithms: Vec<Algorithm>,
     fetched: watch::Receiver<Fetched>,
@@ -59,8 +64,12 @@ impl Oidc {
         let issuer = Issuer::new(&rules.issuer, authority_pem)?;
         let (publish, fetched) = watch::channel(Fetched::default());
         let (refresh, mut task) = (Arc::new(Notify::new()), JoinSet::new());
-        task.spawn(follow(issuer, publish, refresh.clone()));
-        Ok(Self { rules, algorithms, fetched, refresh, _task: task })
+        task.spawn(follow(issuer.separate(), publish, refresh.clone()));
+        Ok(Self { issuer, rules, algorithms, fetched, refresh, _task: task })
+    }
+
+    pub fn issuer(&self) -> &Issuer {
+        &self.issuer
     }
 
     /// Returns the user of a token, or the reason for its refusal.

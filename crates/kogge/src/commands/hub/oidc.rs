@@ -1,10 +1,12 @@
-//! The flags for users of an OpenID Connect issuer. kube-apiserver has the same flags.
+//! The flags for users of an OpenID Connect issuer. kube-apiserver has the same flags, except
+//! for the two that only the console needs.
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use clap::builder::NonEmptyStringValueParser as NonEmpty;
-use kogge_apiserver::authn::oidc::{Algorithm, ClaimRules, IssuerError, Oidc};
+use futures::{FutureExt as _, future::BoxFuture};
+use kogge_apiserver::authn::oidc::{Algorithm, ClaimRules, Issuer, IssuerError, Oidc};
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "OpenID Connect")]
@@ -45,6 +47,17 @@ pub struct OidcArgs {
     /// Claim that every token must have, with its value. Can be repeated
     #[arg(long = "oidc-required-claim", value_name = "CLAIM=VALUE", value_parser = claim)]
     required_claims: Vec<(String, String)>,
+    /// File with the client's secret, for signing in to the console. A public client needs none
+    #[arg(long = "oidc-client-secret-file", value_name = "FILE")]
+    client_secret_file: Option<PathBuf>,
+    /// Scopes besides openid that the console requests, separated by commas
+    #[arg(
+        long = "oidc-scopes",
+        value_name = "NAMES",
+        default_value = "email,profile",
+        value_delimiter = ','
+    )]
+    scopes: Vec<String>,
 }
 
 impl OidcArgs {
@@ -71,6 +84,37 @@ impl OidcArgs {
             Err(error @ IssuerError::Url) => Err(anyhow!("--oidc-issuer-url: {error}")),
             Err(error @ IssuerError::Authority) => Err(anyhow!("--oidc-ca-file: {error}")),
         }
+    }
+
+    /// Returns the console's sign-in with the issuer that [`Self::start`] has returned.
+    pub fn sign_in(&self, oidc: Option<&Oidc>) -> anyhow::Result<Option<kogge_web::Oidc>> {
+        let (Some(oidc), Some(id)) = (oidc, &self.client_id) else { return Ok(None) };
+        let read = |it: &PathBuf| {
+            let failed = || format!("could not read --oidc-client-secret-file {}", it.display());
+            let secret = crate::text::read_file(it).with_context(failed)?.trim().to_owned();
+            ensure!(!secret.is_empty(), "--oidc-client-secret-file {} is empty", it.display());
+            Ok(secret)
+        };
+        let secret = self.client_secret_file.as_ref().map(read).transpose()?;
+        let provider =
+            Box::new(OidcClient { issuer: oidc.issuer().clone(), id: id.clone(), secret });
+        Ok(Some(kogge_web::Oidc { provider, client_id: id.clone(), scopes: self.scopes.clone() }))
+    }
+}
+
+struct OidcClient {
+    issuer: Issuer,
+    id: String,
+    secret: Option<String>,
+}
+
+impl kogge_web::Provider for OidcClient {
+    fn authorization_endpoint(&self) -> BoxFuture<'_, Result<String, String>> {
+        self.issuer.authorization_endpoint().boxed()
+    }
+
+    fn redeem(&self, form: Vec<(&'static str, String)>) -> BoxFuture<'_, Result<String, String>> {
+        self.issuer.redeem(form, self.id.clone(), self.secret.clone()).boxed()
     }
 }
 

@@ -27,7 +27,7 @@ use tokio::task::JoinSet;
 use self::members::Member;
 use super::hub::{self, CONTEXT};
 use crate::{
-    clock, data_dir,
+    clock, console, data_dir,
     kubeconfig::{self, Access, Contexts, Entry, cluster_names},
     serving::{self, Port, ServerOptions},
     stop::Stop,
@@ -47,8 +47,11 @@ const OWN: [&str; 5] = ["hub", "members", "my-project", "kubeconfig", "sample"];
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Number of simulated clusters
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=250))]
     members: u16,
+    /// Also apply a shop with several workloads and policies, to explore the console
+    #[arg(long)]
+    demo: bool,
     /// Directory for all data [default: $XDG_DATA_HOME/kogge]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
@@ -77,11 +80,15 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         () = stop.requested() => return Ok(()),
         fleet = Fleet::start(args, &dir, out) => {
             let fleet = fleet?;
+            let access = Access::read(&dir.join("kubeconfig"), None)?;
+            let console = console::Local::start(&access, Port::Preferred(console::PORT)).await?;
+            writeln!(out, "console  {}", console.url)?;
             let last = fleet.members.last().map_or("", |it| it.name.as_str());
             guide::write(&dir, last, out)?;
             out.flush()?;
             stop.requested().await;
             writeln!(out, "stopping")?;
+            drop(console);
             fleet.stop().await;
         }
     }
@@ -109,7 +116,7 @@ impl Fleet {
             names: &[],
         };
         let endpoint =
-            serving::serve(hub.server(), &options, hub.extensions(), clock::now()).await?;
+            console::serve_with_hub(hub.server(), &options, hub.extensions(), None).await?;
         writeln!(
             out,
             "hub      {}{}",
@@ -136,6 +143,9 @@ impl Fleet {
             tasks.spawn(gossip::run(hub.clone(), gossip.clone(), member.name.clone(), gossip_dir));
         }
         objects::sample(&client, dir, clock::now()).await?;
+        if args.demo {
+            objects::demo(&client).await?;
+        }
         writeln!(out, "Git      {}", dir.join("my-project").display())?;
         ready::wait(&client, &ready::sample(), out).await?;
         Ok(Self { hub, endpoint, members, gossip: tasks })

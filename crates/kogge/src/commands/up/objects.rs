@@ -9,6 +9,7 @@ use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_client::{Apply, Client};
 use kogge_git::Author;
 use kogge_hub::{ENDPOINT, EndpointRecord};
+use kogge_model::yaml::{self, Reading};
 use serde_json::{Value, json};
 
 use super::members::Member;
@@ -72,6 +73,14 @@ pub async fn sample(hub: &Client, dir: &Path, now: Timestamp) -> anyhow::Result<
         apply(hub, &object).await?;
     }
     fs::write(&marker, "").with_context(|| format!("could not write {}", marker.display()))
+}
+
+/// Applies the shop of `--demo`.
+pub async fn demo(hub: &Client) -> anyhow::Result<()> {
+    for document in yaml::documents(include_str!("demo.yaml"), Reading::Kubectl)? {
+        apply(hub, &document.value).await?;
+    }
+    Ok(())
 }
 
 fn sample_objects(url: &str) -> [Value; 4] {

@@ -1,0 +1,66 @@
+//! `kogge console`: serves the console of a hub on this machine.
+
+use std::{
+    io::{self, IsTerminal as _, Write},
+    process::Stdio,
+};
+
+use tokio::process::Command;
+
+use crate::{
+    console::{Local, PORT},
+    kubeconfig::Target,
+    serving::Port,
+    stop::Stop,
+};
+
+/// Open the fleet's console in a browser
+///
+/// Serves the console on 127.0.0.1 until Ctrl-C, with the rights of your kubeconfig. The printed
+/// link works once: it gives one browser a cookie.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Port to listen on [default: 6442, or a free one if that is taken]
+    #[arg(long)]
+    port: Option<u16>,
+    /// Only print the link
+    #[arg(long)]
+    no_browser: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    let port = args.port.map_or(Port::Preferred(PORT), Port::Exact);
+    let console = Local::start(&args.target.access()?, port).await?;
+    let mut stop = Stop::listen()?;
+    writeln!(out, "console  {}\nThe link works once. Ctrl-C stops the console.", console.url)?;
+    out.flush()?;
+    if !args.no_browser && io::stdout().is_terminal() {
+        open_browser(&console.url);
+    }
+    stop.requested().await;
+    Ok(())
+}
+
+fn open_browser(url: &str) {
+    // Without a display, xdg-open would give the one-time key to a browser for terminals.
+    let has_display =
+        ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|it| std::env::var_os(it).is_some());
+    let program = match std::env::consts::OS {
+        "macos" => "open",
+        _ if has_display => "xdg-open",
+        _ => return,
+    };
+    let mut command = Command::new(program);
+    // The browser has its own process group, so that Ctrl-C does not close it.
+    command
+        .arg(url)
+        .process_group(0)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    if let Err(error) = command.spawn() {
+        tracing::warn!("could not run {program}: {error}; open the link yourself");
+    }
+}

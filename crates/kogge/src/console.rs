@@ -1,0 +1,115 @@
+//! Starts the console: on loopback for one user, or at `/ui` of a hub for a team.
+
+use std::{
+    future::pending,
+    net::{Ipv4Addr, SocketAddr},
+    sync::{Arc, OnceLock},
+};
+
+use anyhow::{Context as _, anyhow};
+use futures::{FutureExt as _, StreamExt as _, future::BoxFuture};
+use http::{Request, Response};
+use kogge_apiserver::{
+    ApiServer, Body, User,
+    serve::{Draining, Extensions, ExtraRoutes, Incoming},
+};
+use kogge_client::{ConnectError, Credentials};
+use kogge_web::{Connect, Console, Oidc};
+use tokio::task::JoinSet;
+
+use crate::{
+    clock,
+    kubeconfig::Access,
+    serving::{self, Endpoint, Port, ServerOptions},
+};
+
+/// The default port on loopback. The hub and the clusters of `kogge up` have the following ones.
+pub const PORT: u16 = 6442;
+
+/// A console on loopback. It stops when it is dropped.
+pub struct Local {
+    /// It contains the one-time key.
+    pub url: String,
+    _task: JoinSet<()>,
+}
+
+impl Local {
+    pub async fn start(access: &Access, port: Port) -> anyhow::Result<Self> {
+        let listener = serving::bind(Ipv4Addr::LOCALHOST.into(), port).await?;
+        let address = listener.local_addr().context("could not read the address of a listener")?;
+        let (client, namespace) = (access.client().await?, access.namespace.as_deref());
+        let started = Console::for_user(client, namespace, address.port(), clock::now).await;
+        let (console, key) =
+            started.map_err(|it| anyhow!("could not use {}: {it}", access.server()))?;
+        let mut task = JoinSet::new();
+        task.spawn(console.serve_on(listener));
+        Ok(Self { url: format!("http://{address}/?key={key}"), _task: task })
+    }
+}
+
+/// Like [`serving::serve`], with the console at `/ui`.
+///
+/// The console connects to this same listener with each user's token. So authentication, limits and
+/// the audit log treat it like any other client.
+pub async fn serve_with_hub(
+    server: &ApiServer,
+    options: &ServerOptions<'_>,
+    mut extensions: Extensions,
+    oidc: Option<Oidc>,
+) -> anyhow::Result<Endpoint> {
+    let own = Arc::new(OnceLock::new());
+    let console = Arc::new(Console::for_team(connect(own.clone()), oidc, clock::now));
+    extensions.extra_routes = Some(Arc::new(Routes { console, others: extensions.extra_routes }));
+    let endpoint = serving::serve(server, options, extensions, clock::now()).await?;
+    let address = SocketAddr::new(serving::reachable(endpoint.address), endpoint.address.port());
+    own.get_or_init(|| Credentials {
+        server: format!("https://{address}"),
+        ca: Some(endpoint.admin.ca.clone().into_bytes()),
+        token: String::new(),
+        insecure_skip_tls_verification: false,
+    });
+    Ok(endpoint)
+}
+
+fn connect(own: Arc<OnceLock<Credentials>>) -> Connect {
+    Box::new(move |token| {
+        let own =
+            own.get().cloned().ok_or_else(|| ConnectError::Client("the hub is starting".into()));
+        async move { kogge_client::from_token(&Credentials { token, ..own? }, None).await }.boxed()
+    })
+}
+
+/// The console, and the hub's other routes.
+struct Routes {
+    console: Arc<Console>,
+    others: Option<Arc<dyn ExtraRoutes>>,
+}
+
+impl ExtraRoutes for Routes {
+    fn owns_path(&self, path: &str) -> bool {
+        Console::owns_path(path) || self.others.as_ref().is_some_and(|it| it.owns_path(path))
+    }
+
+    fn answer(
+        &self,
+        user: Arc<User>,
+        request: Request<Incoming>,
+    ) -> BoxFuture<'static, Response<Body>> {
+        if let Some(others) = self.others.as_ref().filter(|it| it.owns_path(request.uri().path())) {
+            return others.answer(user, request);
+        }
+        let (console, draining) =
+            (self.console.clone(), request.extensions().get::<Draining>().cloned());
+        let stopped = async move {
+            match draining {
+                Some(mut draining) => draining.begun().await,
+                None => pending().await,
+            }
+        };
+        let convert = |body| match body {
+            kogge_web::Body::Whole(bytes) => Body::whole(bytes),
+            kogge_web::Body::Events(events) => Body::stream(events.take_until(stopped)),
+        };
+        async move { console.answer(request).await.map(convert) }.boxed()
+    }
+}

@@ -1,0 +1,131 @@
+//! The confirmation of an action, and its execution.
+//!
+//! The page shows a dry run, and its form carries a hash of that preview. The console plans again
+//! when the user confirms. It writes only if the new preview has the same hash.
+
+use http::StatusCode;
+use jiff::Timestamp;
+use kogge_client::ObjectKey;
+use maud::{Markup, html};
+
+use super::{
+    Action,
+    plan::{Plan, Request},
+};
+use crate::{
+    data::Visit,
+    link::{self, Params},
+    problem::{Problem, Result},
+    rows::Tone,
+    text::hash,
+    ui::{Page, form, parts},
+};
+
+pub enum Submitted {
+    Done,
+    /// The effect has changed since the user saw it. The page shows the new one.
+    Outdated(Box<Page>),
+}
+
+struct Confirmation {
+    action: Action,
+    plan: Plan,
+    preview: Markup,
+    time: Timestamp,
+}
+
+pub async fn page(visit: &Visit, action: &str, key: ObjectKey) -> Result<Page> {
+    let prepared = Confirmation::prepare(visit, action, &key, visit.now).await;
+    Ok(prepared.map_or_else(|it| Page::of_problem(&it).fixed(), |it| it.page(visit, &key)))
+}
+
+pub async fn submit(
+    visit: &Visit,
+    action: &str,
+    key: &ObjectKey,
+    form: &Params,
+) -> Result<Submitted> {
+    let time =
+        form.get("time").parse().map_err(|_| Problem::invalid("time: it is not a timestamp"))?;
+    let it = Confirmation::prepare(visit, action, key, time).await?;
+    if it.plan.writes.is_empty() || hash(&it.preview.0) != form.get("preview") {
+        let page = it.page(visit, key);
+        let note =
+            "Nothing was changed, since the effect differs from your preview. Check it again.";
+        let body = html! { (parts::notice(Tone::Warn, note)) (page.body) };
+        return Ok(Submitted::Outdated(Box::new(Page {
+            status: StatusCode::CONFLICT,
+            body,
+            ..page
+        })));
+    }
+    for write in &it.plan.writes {
+        write.apply(visit).await?;
+    }
+    Ok(Submitted::Done)
+}
+
+impl Confirmation {
+    async fn prepare(visit: &Visit, name: &str, key: &ObjectKey, time: Timestamp) -> Result<Self> {
+        let action = Action::ALL.into_iter().find(|it| it.name() == name && it.applies_to(key));
+        let action = action
+            .ok_or_else(|| Problem::not_found(format!("a {} has no action {name:?}", key.kind)))?;
+        if !action.is_allowed(visit, key).await? {
+            return Err(Problem::forbidden(format!(
+                "your roles do not allow this action on {key}"
+            )));
+        }
+        let mut plan =
+            action.plan(&Request { visit, key, object: visit.get(key).await?, time }).await?;
+        let differences = dry_run(visit, &mut plan).await.unwrap_or_else(|refusal| {
+            plan.writes.clear();
+            parts::problem(&refusal)
+        });
+        let preview = html! {
+            p.summary { (plan.summary) }
+            @for it in &plan.warnings { (parts::notice(Tone::Warn, it)) }
+            (plan.effects)
+            (differences)
+        };
+        Ok(Self { action, plan, preview, time })
+    }
+
+    fn page(self, visit: &Visit, key: &ObjectKey) -> Page {
+        let label = self.action.label();
+        let buttons = html! {
+            form.buttons method="post" action=(visit.params.with(&[])) {
+                (form::token(visit))
+                input type="hidden" name="time" value=(self.time);
+                input type="hidden" name="preview" value=(hash(&self.preview.0));
+                button.primary disabled[self.plan.writes.is_empty()] { (label) }
+                a.button href=(link::to(key)) { "Cancel" }
+            }
+        };
+        let body = html! {
+            div.confirm {
+                @if !self.plan.fields.0.is_empty() { (form::filter(visit, &[], &self.plan.fields)) }
+                (parts::card("What will change", "", html! { (self.preview) footer { (buttons) } }))
+            }
+        };
+        let trail =
+            html! { span { (key.namespace) } span { (key.kind) } (parts::object_link(key)) };
+        Page {
+            trail,
+            ..Page::new(format!("{label}: {}", key.name), self.plan.command, body).fixed()
+        }
+    }
+}
+
+/// Returns the change of each object, and adds the hub's warnings to the plan.
+async fn dry_run(visit: &Visit, plan: &mut Plan) -> Result<Markup> {
+    let mut parts = Vec::new();
+    for write in &plan.writes {
+        let preview = write.preview(visit).await?;
+        plan.warnings.extend(preview.warnings);
+        parts.push(html! {
+            div.part { h3 { (write.key.kind) " " (write.key.name) } span.muted { "on the hub" } }
+            (preview.difference.unwrap_or_else(|| parts::empty("It stays as it is.", "")))
+        });
+    }
+    Ok(html! { @for it in parts { (it) } })
+}

@@ -1,0 +1,111 @@
+//! Sync now, suspend and resume, as the `flux` command does them, and approvals.
+
+use kogge_client::object;
+use maud::{Markup, html};
+use serde_json::json;
+
+use super::{
+    Action,
+    plan::{Plan, Request, Write},
+};
+use crate::{
+    data::Row as _,
+    problem::{Optional as _, Result},
+    rows::{GitObject, Hold, short_revision},
+    text::{arguments, quote},
+    ui::parts,
+};
+
+const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
+
+/// A Kustomization also fetches its repository, if the user may request that.
+pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
+    let Request { visit, key, object, time } = request;
+    if object["spec"]["suspend"] == true {
+        return Ok(Plan::nothing(Markup::default(), "It is suspended. Resume it first."));
+    }
+    let mut keys = vec![(*key).clone()];
+    if let Some(source) = GitObject::of(object).source
+        && Action::Sync.is_allowed(visit, &source).await?
+        && visit.get(&source).await.optional()?.is_some()
+    {
+        keys.insert(0, source);
+    }
+    let summary = match (keys.len(), key.kind.as_str()) {
+        (1, "Kustomization") => "The hub applies the last fetched revision now.",
+        _ => "The hub fetches the repository now, and applies its newest revision.",
+    };
+    let patch = json!({"metadata": {"annotations": {REQUESTED_AT: time}}});
+    let command =
+        |it| format!("kubectl annotate {} --overwrite {REQUESTED_AT}={time}", arguments(it));
+    Ok(Plan {
+        summary: summary.to_owned(),
+        writes: keys.iter().map(|it| Write::merge(it, patch.clone())).collect(),
+        command: keys.iter().map(command).collect::<Vec<_>>().join(" && "),
+        ..Plan::default()
+    })
+}
+
+pub(super) fn suspend(request: &Request<'_>, suspends: bool) -> Plan {
+    let summary = if suspends {
+        "New commits have no effect until you resume it. Workloads keep running."
+    } else {
+        "The hub applies the newest revision, with all commits since the suspension."
+    };
+    let patch = json!({"spec": {"suspend": suspends}});
+    Plan {
+        summary: summary.to_owned(),
+        warnings: request.git_warning("suspend").into_iter().collect(),
+        command: format!(
+            "kubectl patch {} --type=merge -p {}",
+            arguments(request.key),
+            quote(&patch.to_string())
+        ),
+        writes: vec![Write::merge(request.key, patch)],
+        ..Plan::default()
+    }
+}
+
+pub(super) fn approve(request: &Request<'_>) -> Plan {
+    let Request { visit, key, object, .. } = request;
+    let is_chosen = |it: &Hold| ["", it.subject].contains(&visit.param("hold"));
+    let Some(hold) = Hold::all_of(object).into_iter().find(is_chosen) else {
+        return Plan::nothing(Markup::default(), "Nothing waits for an approval.");
+    };
+    let summary = match (hold.subject, key.kind.as_str()) {
+        ("failover", _) => {
+            "The cluster's workloads start on other clusters. If it returns, its old copies are deleted."
+        }
+        ("removal", _) => {
+            "These clusters leave the fleet. Their workloads keep running without kogge."
+        }
+        (_, "Cluster") => {
+            "The agent deletes the objects that the hub no longer places on this cluster."
+        }
+        _ => "The hub deletes the objects that have left Git, also from all clusters.",
+    };
+    let annotation = format!("kogge.dev/approve-{}", hold.subject);
+    // The version keeps the approval from applying to a later hold.
+    let metadata = json!({"resourceVersion": object::resource_version(object), "annotations": {&annotation: "true"}});
+    Plan {
+        summary: summary.to_owned(),
+        warnings: vec![hold.message],
+        effects: held_objects(&GitObject::of(object)),
+        writes: vec![Write::merge(key, json!({"metadata": metadata}))],
+        command: format!("kubectl annotate {} {annotation}=true", arguments(key)),
+        ..Plan::default()
+    }
+}
+
+fn held_objects(kustomization: &GitObject) -> Markup {
+    let Some(commit) = kustomization.commits.first() else { return Markup::default() };
+    let rows = html! {
+        @for it in commit.held() {
+            tr { td { span.verb.bad { "deleted" } } td { (it.kind) } td { (it.namespace) } td { (parts::object_link(&it)) } }
+        }
+    };
+    html! {
+        div.part { h3 { (commit.subject) } code { (short_revision(&commit.revision)) } }
+        (parts::table(["Change", "Kind", "Namespace", "Name"], rows))
+    }
+}

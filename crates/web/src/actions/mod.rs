@@ -1,0 +1,126 @@
+//! The writes that the console offers. Each has a page that shows its effect and asks to confirm.
+//!
+//! Reading order: this file (actions and their rights), `plan` (an action as data), `confirm` (its
+//! page and its execution). `rollout`, `placement` and `git` create the plans.
+
+mod confirm;
+mod git;
+mod placement;
+mod plan;
+mod rollout;
+
+use kogge_client::ObjectKey;
+use maud::{Markup, html};
+
+pub use self::confirm::{Submitted, page, submit};
+use self::plan::{Plan, Request};
+use crate::{
+    data::{Rights, Visit},
+    kinds, link,
+    problem::Result,
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    Scale,
+    Restart,
+    RollBack,
+    Move,
+    Sync,
+    Suspend,
+    Resume,
+    Approve,
+}
+
+impl Action {
+    const ALL: [Self; 8] = [
+        Self::Scale,
+        Self::Restart,
+        Self::RollBack,
+        Self::Move,
+        Self::Sync,
+        Self::Suspend,
+        Self::Resume,
+        Self::Approve,
+    ];
+
+    /// The name in URLs.
+    pub fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+
+    fn label(self) -> String {
+        match self {
+            Self::RollBack => "Roll back".to_owned(),
+            Self::Sync => "Sync now".to_owned(),
+            _ => format!("{self:?}"),
+        }
+    }
+
+    fn applies_to(self, key: &ObjectKey) -> bool {
+        let resources = match self {
+            Self::Scale => ["Deployment", "StatefulSet"].map(kinds::apps).into(),
+            Self::Restart | Self::RollBack => {
+                ["Deployment", "StatefulSet", "DaemonSet"].map(kinds::apps).into()
+            }
+            Self::Move => kinds::workloads().into(),
+            Self::Sync | Self::Suspend | Self::Resume => {
+                vec![kinds::kustomizations(), kinds::repositories()]
+            }
+            Self::Approve => vec![kinds::kustomizations(), kinds::clusters(), kinds::federations()],
+        };
+        resources.iter().any(|it| kinds::is(key, it))
+    }
+
+    pub async fn is_allowed(self, visit: &Visit, key: &ObjectKey) -> Result<bool> {
+        if !self.applies_to(key) {
+            return Ok(false);
+        }
+        let (resource, name) = (visit.resource(key).await?, key.name.as_str());
+        let suffice = |rights: &Rights| {
+            let allow = |verbs: &[&str], resource, target: &str| {
+                verbs.iter().all(|it| rights.allow(it, &resource, target))
+            };
+            let may_patch = |target: &str| allow(&["get", "patch"], resource.clone(), target);
+            match self {
+                Self::Scale => may_patch(&format!("{name}/scale")),
+                Self::RollBack => {
+                    may_patch(name) && allow(&["list"], rollout::revisions_of(key), "")
+                }
+                Self::Move => {
+                    allow(&["get", "create", "patch"], kinds::policies(), "")
+                        && allow(&["get", "list"], kinds::bindings(true), "")
+                }
+                _ => may_patch(name),
+            }
+        };
+        // Rights in the whole fleet save a review for each namespace of a table.
+        Ok(suffice(&*visit.rights("").await?) || suffice(&*visit.rights(&key.namespace).await?))
+    }
+
+    async fn plan(self, request: &Request<'_>) -> Result<Plan> {
+        match self {
+            Self::Scale => placement::scale(request).await,
+            Self::Restart => rollout::restart(request).await,
+            Self::RollBack => rollout::roll_back(request).await,
+            Self::Move => placement::relocate(request).await,
+            Self::Sync => git::sync(request).await,
+            Self::Suspend => Ok(git::suspend(request, true)),
+            Self::Resume => Ok(git::suspend(request, false)),
+            Self::Approve => Ok(git::approve(request)),
+        }
+    }
+}
+
+/// Links to those of the actions that the object has and the user may perform.
+pub async fn buttons(visit: &Visit, key: &ObjectKey, actions: &[Action]) -> Result<Markup> {
+    let mut allowed = Vec::new();
+    for it in actions {
+        if it.is_allowed(visit, key).await? {
+            allowed.push(it);
+        }
+    }
+    Ok(
+        html! { @for it in allowed { a.button href=(link::action(&it.name(), key)) { (it.label()) } } },
+    )
+}

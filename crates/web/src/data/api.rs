@@ -1,0 +1,88 @@
+//! Single requests to the hub, with limits for time and size.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Request, Response, header, request::Builder};
+use http_body_util::{BodyExt as _, Limited};
+use kogge_client::{Client, Resource, encode, forward::ResponseBody};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use tokio::time::timeout;
+
+use crate::problem::{Problem, Result};
+
+const TIMEOUT: Duration = Duration::from_secs(15);
+const MAX_BYTES: usize = 128 << 20;
+
+/// The characters that kubectl escapes in a name. The hub compares names as they arrive.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~')
+    .remove(b':')
+    .remove(b'@')
+    .remove(b'+')
+    .remove(b'=');
+
+pub const JSON: &str = "application/json";
+
+/// Returns the path of an object, or of its collection if `name` is empty.
+pub fn path(resource: &Resource, namespace: &str, name: &str) -> String {
+    let name = utf8_percent_encode(name, ESCAPED).to_string();
+    resource.path(&encode(namespace), Some(name.as_str()).filter(|it| !it.is_empty()))
+}
+
+pub async fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T> {
+    Ok(send(client, Request::get(path), &Value::Null).await?.into_body())
+}
+
+pub async fn post<T: DeserializeOwned>(client: &Client, path: &str, body: &Value) -> Result<T> {
+    let request = Request::post(path).header(header::CONTENT_TYPE, JSON);
+    Ok(send(client, request, body).await?.into_body())
+}
+
+/// Sends a request, without a body if that is null. Fails unless the status is a success.
+pub async fn send<T: DeserializeOwned>(
+    client: &Client,
+    request: Builder,
+    body: &Value,
+) -> Result<Response<T>> {
+    in_time(async {
+        let (head, body) = open(client, request, body).await?.into_parts();
+        Ok(Response::from_parts(head, json(body).await?))
+    })
+    .await
+}
+
+/// Like [`send`], but returns the body as a stream.
+pub async fn open(
+    client: &Client,
+    request: Builder,
+    body: &Value,
+) -> Result<Response<ResponseBody>> {
+    let body = if body.is_null() { Bytes::new() } else { body.to_string().into() };
+    let request = request.header(header::USER_AGENT, "kogge-console").body(body);
+    let response = client.forward(request.map_err(|it| Problem::invalid(it.to_string()))?).await?;
+    let status = response.status();
+    if status.is_success() {
+        return Ok(response);
+    }
+    let failure: Value = json(response.into_body()).await.unwrap_or_default();
+    let message = failure["message"].as_str().map_or_else(|| status.to_string(), str::to_owned);
+    Err(Problem::new(status, message))
+}
+
+pub async fn in_time<T>(request: impl Future<Output = Result<T>>) -> Result<T> {
+    let late = |_| Problem::unavailable(format!("no answer within {} s", TIMEOUT.as_secs()));
+    timeout(TIMEOUT, request).await.map_err(late)?
+}
+
+async fn json<T: DeserializeOwned>(body: ResponseBody) -> Result<T> {
+    let unread = |cause| Problem::unavailable(format!("could not read a response: {cause}"));
+    let bytes =
+        Limited::new(body, MAX_BYTES).collect().await.map_err(|it| unread(it.to_string()))?;
+    serde_json::from_slice(&bytes.to_bytes()).map_err(|it| unread(it.to_string()))
+}

@@ -1,0 +1,21 @@
+//! Reads from the hub with the credentials of the user.
+//!
+//! Reading order: `visit` (the interface for pages), `viewer` (one user's state), `rights`, `api`
+//! (single requests), `cache` (data that tasks keep up to date). `list`, `logs` and `index` are
+//! those tasks.
+
+pub mod api;
+mod cache;
+pub mod index;
+mod list;
+pub mod logs;
+mod rights;
+mod viewer;
+mod visit;
+
+pub use self::{
+    list::{Query, Row, Rows},
+    rights::Rights,
+    viewer::Viewer,
+    visit::Visit,
+};

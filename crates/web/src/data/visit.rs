@@ -1,0 +1,217 @@
+//! One rendering of a page. It records the data that the page reads, and so its next change.
+
+use std::{
+    collections::BTreeSet,
+    future::pending,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures::{
+    FutureExt as _,
+    future::{BoxFuture, select_all, try_join_all},
+};
+use jiff::Timestamp;
+use kogge_client::{Client, ObjectKey, Resource, object};
+use kogge_model::locks;
+use serde_json::Value;
+use tokio::{sync::watch::Receiver, time::sleep};
+
+use super::{
+    api,
+    list::{self, Listed, Query, Row, Rows},
+    rights::Rights,
+    viewer::{MAX_NAMESPACES, Viewer},
+};
+use crate::{
+    link::Params,
+    problem::{Optional as _, Problem, Result},
+};
+
+/// A list stays for this long after its last use, so that a return to a page is fast.
+const LIST_IDLE: Duration = Duration::from_mins(2);
+const OBJECT_IDLE: Duration = Duration::from_secs(15);
+
+/// The most namespaces that are checked for rights. Each costs a request.
+const MAX_REVIEWS: usize = 50;
+
+pub struct Visit {
+    pub viewer: Arc<Viewer>,
+    pub params: Params,
+    pub now: Timestamp,
+    /// The session's token against forged requests. Each form that posts must contain it.
+    pub form_token: String,
+    changes: Mutex<Vec<BoxFuture<'static, ()>>>,
+    /// The objects that the page has read with [`Visit::get`].
+    objects: Mutex<Vec<Query>>,
+}
+
+impl Visit {
+    pub fn new(viewer: Arc<Viewer>, params: Params, now: Timestamp, form_token: String) -> Self {
+        Self {
+            viewer,
+            params,
+            now,
+            form_token,
+            changes: Mutex::default(),
+            objects: Mutex::default(),
+        }
+    }
+
+    pub fn param(&self, name: &str) -> &str {
+        self.params.get(name)
+    }
+
+    pub fn client(&self) -> &Client {
+        &self.viewer.client
+    }
+
+    pub async fn rights(&self, namespace: &str) -> Result<Arc<Rights>> {
+        self.viewer.rights(namespace).await
+    }
+
+    pub async fn resource(&self, key: &ObjectKey) -> Result<Resource> {
+        api::in_time(async { Ok(self.client().resource_of_kind(&key.group, &key.kind).await?) })
+            .await
+    }
+
+    /// Reads an object from the hub itself, so a page shows the user's last write.
+    pub async fn get(&self, key: &ObjectKey) -> Result<Value> {
+        let resource = self.resource(key).await?;
+        let path = api::path(&resource, &key.namespace, &key.name);
+        let query = Query::all(resource).namespace(&key.namespace);
+        locks::lock(&self.objects).push(query.field("metadata.name", &key.name));
+        api::get(self.client(), &path).await
+    }
+
+    /// Reads an object from a cluster, as the user.
+    pub async fn get_on(&self, cluster: &str, key: &ObjectKey) -> Result<Value> {
+        let client = kogge_client::through_hub(self.client(), cluster, |_| ());
+        let own = async { Ok(client.resource_of_kind(&key.group, &key.kind).await?) };
+        let resource = match self.resource(key).await.optional()? {
+            Some(resource) => resource,
+            None => api::in_time(own).await?,
+        };
+        api::get(&client, &api::path(&resource, &key.namespace, &key.name)).await
+    }
+
+    /// Lists from the cache. A user who may not list in the whole fleet gets the objects of their
+    /// [namespaces](Self::namespaces).
+    pub async fn list<R: Row>(&self, query: Query) -> Result<Rows<R>> {
+        if !query.resource.namespaced || !query.scope.namespace.is_empty() {
+            return self.list_in_scope(query).await;
+        }
+        let namespaces = self.namespaces(&query.resource).await?;
+        if namespaces.is_empty() {
+            return Err(may_not_list(&query));
+        }
+        let lists = namespaces.iter().map(|it| self.list_in_scope(query.clone().namespace(it)));
+        Ok(try_join_all(lists).await?.concat())
+    }
+
+    /// Like [`Self::list`], but empty if the user may not list.
+    pub async fn visible<R: Row>(&self, query: Query) -> Result<Rows<R>> {
+        Ok(self.list(query).await.optional()?.unwrap_or_default())
+    }
+
+    /// Returns the namespaces in which the user may list a kind, or one empty name for all. RBAC has
+    /// no such query. So the candidates are the namespaces that the user has opened or may list.
+    pub async fn namespaces(&self, resource: &Resource) -> Result<Vec<String>> {
+        if self.rights("").await?.allow("list", resource, "") {
+            return Ok(vec![String::new()]);
+        }
+        if !resource.namespaced {
+            return Ok(Vec::new());
+        }
+        let listed =
+            self.list_in_scope::<Value>(Query::all(Resource::namespaces())).await.optional()?;
+        let listed = listed.iter().flatten().map(|it| object::name(it).to_owned());
+        let names: Vec<_> =
+            self.viewer.remembered().into_iter().chain(listed).take(MAX_REVIEWS).collect();
+        let rights = try_join_all(names.iter().map(|it| self.rights(it))).await?;
+        let mut allowed = BTreeSet::new();
+        for (name, rights) in names.into_iter().zip(rights) {
+            if allowed.len() < MAX_NAMESPACES && rights.allow("list", resource, "") {
+                allowed.insert(name);
+            }
+        }
+        Ok(allowed.into_iter().collect())
+    }
+
+    async fn list_in_scope<R: Row>(&self, query: Query) -> Result<Rows<R>> {
+        let rights = self.rights(&query.scope.namespace).await?;
+        if !rights.allow("list", &query.resource, "") {
+            return Err(may_not_list(&query));
+        }
+        if !query.scope.namespace.is_empty() {
+            self.viewer.remember(&query.scope.namespace);
+        }
+        if !rights.allow("watch", &query.resource, "") {
+            return list::once(self.client(), &query).await;
+        }
+        let mut list = self.watch::<R>(query, LIST_IDLE);
+        self.follow(&list);
+        api::in_time(async {
+            match list.wait_for(Option::is_some).await.as_deref() {
+                Ok(Some(Ok(rows))) => Ok(rows.values().cloned().collect()),
+                Ok(Some(Err(problem))) => Err(problem.clone()),
+                _ => Err(Problem::unavailable("too many pages are open at once")),
+            }
+        })
+        .await
+    }
+
+    fn watch<R: Row>(&self, query: Query, max_idle: Duration) -> Receiver<Listed<R>> {
+        let client = self.client().clone();
+        self.viewer.cache.subscribe(query.path(), max_idle, |it| list::follow(client, query, it))
+    }
+
+    /// Renders the page again at the next change of a value. Call it before reading the value.
+    pub(super) fn follow<T: Send + Sync + 'static>(&self, value: &Receiver<T>) {
+        let mut value = value.clone();
+        value.mark_unchanged();
+        let changed = async move {
+            if value.changed().await.is_err() {
+                pending::<()>().await;
+            }
+        };
+        locks::lock(&self.changes).push(changed.boxed());
+    }
+
+    /// Renders the page again after this time, for data without a watch.
+    pub fn expire_after(&self, time: Duration) {
+        locks::lock(&self.changes).push(sleep(time).boxed());
+    }
+
+    /// Starts to follow the single objects that an earlier rendering of the same page has read.
+    /// Only live pages call this, so a plain request starts no watch for them.
+    pub async fn follow_objects_of(&self, earlier: &Self) {
+        let queries = locks::lock(&earlier.objects).clone();
+        for query in queries {
+            let Ok(rights) = self.rights(&query.scope.namespace).await else { return };
+            if ["list", "watch"].iter().all(|it| rights.allow(it, &query.resource, "")) {
+                self.follow(&self.watch::<Version>(query, OBJECT_IDLE));
+            }
+        }
+    }
+
+    /// Returns when the page may have changed, or after `at_most`.
+    pub async fn changed(&self, at_most: Duration) {
+        self.expire_after(at_most);
+        let changes = std::mem::take(&mut *locks::lock(&self.changes));
+        select_all(changes).await;
+    }
+}
+
+#[derive(PartialEq)]
+struct Version(String);
+
+impl Row for Version {
+    fn of(object: &Value) -> Self {
+        Self(object::resource_version(object).to_owned())
+    }
+}
+
+fn may_not_list(query: &Query) -> Problem {
+    Problem::forbidden(format!("your roles do not allow you to list {}", query.resource.plural))
+}

@@ -1,0 +1,130 @@
+//! The console's URLs. The whole state of a page is in its URL.
+
+use kogge_client::{ObjectKey, encode};
+
+use crate::problem::{Problem, Result};
+
+/// Stands for the missing namespace of a cluster-scoped object. No namespace has this name.
+pub const NO_NAMESPACE: &str = "-";
+
+/// The parameters of a query or a form. An empty value counts as absent.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Params(Vec<(String, String)>);
+
+impl Params {
+    pub fn parse(text: &[u8]) -> Self {
+        let pairs = form_urlencoded::parse(text).map(|it| (it.0.into(), it.1.trim().to_owned()));
+        Self(pairs.filter(|it| !it.1.is_empty()).collect())
+    }
+
+    pub fn get(&self, name: &str) -> &str {
+        self.0.iter().find(|it| it.0 == name).map_or("", |it| &it.1)
+    }
+
+    pub fn all(&self, name: &str) -> Vec<&str> {
+        self.0.iter().filter(|it| it.0 == name).map(|it| it.1.as_str()).collect()
+    }
+
+    /// Returns a link to the same page with some parameters replaced.
+    pub fn with(&self, changes: &[(&str, &str)]) -> String {
+        let pairs = self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let kept = pairs.filter(|it| changes.iter().all(|change| change.0 != it.0));
+        query(&kept.chain(changes.iter().copied()).collect::<Vec<_>>())
+    }
+}
+
+/// Returns `?` and the parameters that have a value.
+pub fn query(pairs: &[(&str, &str)]) -> String {
+    let given = pairs.iter().filter(|it| !it.1.is_empty());
+    format!("?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish())
+}
+
+/// Splits a path below `/ui` into decoded segments.
+pub fn segments(path: &str) -> Result<Vec<String>> {
+    let decode = |it| {
+        let text = percent_encoding::percent_decode_str(it).decode_utf8_lossy();
+        checked_name("the address", &text).map(str::to_owned)
+    };
+    path.split('/').filter(|it| !it.is_empty()).skip(1).map(decode).collect()
+}
+
+/// Refuses a name that could lead to another path of the API.
+pub fn checked_name<'a>(field: &str, name: &'a str) -> Result<&'a str> {
+    if matches!(name, "." | "..") || name.contains(['/', '%']) || name.contains(char::is_control) {
+        return Err(Problem::invalid(format!("{field}: {name:?} is not a valid name")));
+    }
+    Ok(name)
+}
+
+pub fn cluster(name: &str) -> String {
+    format!("/ui/clusters/{}", encode(name))
+}
+
+/// Returns the main page of an object of the hub or of the fleet view.
+pub fn to(key: &ObjectKey) -> String {
+    match (key.group.as_str(), key.kind.as_str()) {
+        ("cluster.karmada.io", "Cluster") => cluster(&key.name),
+        ("kustomize.toolkit.fluxcd.io", "Kustomization") => {
+            format!("/ui/git/{}/{}", encode(&key.namespace), encode(&key.name))
+        }
+        _ => object(key),
+    }
+}
+
+/// Returns the page that objects of all kinds have.
+pub fn object(key: &ObjectKey) -> String {
+    format!("/ui/objects/{}", path(key))
+}
+
+/// Returns the page of an object on one cluster.
+pub fn on_cluster(key: &ObjectKey, cluster: &str) -> String {
+    object(key) + &query(&[("on", cluster)])
+}
+
+pub fn tab(key: &ObjectKey, tab: &str) -> String {
+    object(key) + &query(&[("tab", tab)])
+}
+
+pub fn action(name: &str, key: &ObjectKey) -> String {
+    format!("/ui/actions/{name}/{}", path(key))
+}
+
+/// Returns `Deployment.apps/shop/web`.
+fn path(key: &ObjectKey) -> String {
+    let kind = format!("{}.{}", key.kind, key.group);
+    let namespace = if key.namespace.is_empty() { NO_NAMESPACE } else { &key.namespace };
+    [kind.trim_end_matches('.'), namespace, &key.name].map(encode).join("/")
+}
+
+/// The reverse of [`path`].
+pub fn key(kind: &str, namespace: &str, name: &str) -> ObjectKey {
+    let (kind, group) = kind.split_once('.').unwrap_or((kind, ""));
+    ObjectKey::new(group, kind, if namespace == NO_NAMESPACE { "" } else { namespace }, name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn link_leads_back_to_its_object() {
+        let role = ObjectKey::new("rbac.authorization.k8s.io", "ClusterRole", "", "a:b <c>?#");
+        for it in [role, ObjectKey::new("", "Pod", "shop", "web.eu")] {
+            let parts = segments(&object(&it)).unwrap();
+            assert_eq!(key(&parts[1], &parts[2], &parts[3]), it);
+        }
+    }
+
+    #[test]
+    fn names_cannot_leave_their_path() {
+        for name in ["..", "%2e%2e", "a%2Fexec", "%252f", "a%0a"] {
+            assert!(segments(&format!("/ui/objects/Pod/shop/{name}")).is_err(), "{name}");
+        }
+    }
+
+    #[test]
+    fn link_keeps_the_other_parameters() {
+        let params = Params::parse(b"q=a%26b&page=2&health=");
+        assert_eq!(params.with(&[("page", ""), ("sort", "name")]), "?q=a%26b&sort=name");
+    }
+}

@@ -1,0 +1,126 @@
+//! The first page: the fleet's numbers, a cell for each cluster, and a table.
+
+mod grid;
+mod table;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use maud::{Markup, html};
+
+use super::{holds, workloads};
+use crate::{
+    data::Visit,
+    kinds,
+    problem::{Optional as _, Result},
+    rows::{Cluster, Event, Hold, Status, Tone, Usage, Workload},
+    text::{count, shorten},
+    ui::{
+        Page, Section,
+        parts::{self, card, figure, tone_bar},
+    },
+};
+
+/// The rows of the two short lists.
+const GLIMPSE: usize = 5;
+
+/// A cluster, with the health of its workloads.
+struct Cell<'a> {
+    cluster: &'a Cluster,
+    workloads: Vec<Tone>,
+    status: Status,
+}
+
+pub async fn page(visit: &Visit) -> Result<Page> {
+    let (clusters, workloads, holds, events) = tokio::join!(
+        Cluster::all(visit),
+        Workload::all(visit, ""),
+        Hold::all(visit),
+        Event::newest(visit, |it| it.labels(kinds::ON_HUB)),
+    );
+    let Some(clusters) = clusters.optional()? else { return workloads::page(visit).await };
+    let (workloads, holds, events) = (workloads?, holds?, events?);
+    let (cells, held) = (cells(&clusters, &workloads), holds::card(visit, &holds).await?);
+    let body = html! {
+        (strip(&clusters, &workloads, &holds))
+        (held)
+        (grid::grid(&cells))
+        div.columns { (first_workloads(&workloads)) (activity(visit, &events)) }
+        @if !cells.is_empty() { (table::table(visit, &cells)?) }
+    };
+    let sum = |of: fn(&Cluster) -> i64| {
+        usize::try_from(clusters.iter().map(|it| of(it)).sum::<i64>()).unwrap_or(0)
+    };
+    let lead = html! {
+        (count(clusters.len(), "cluster")) " with " (count(sum(|it| it.nodes.total), "node"))
+        " and " (count(sum(|it| it.pods.used), "pod"))
+    };
+    Ok(Page { lead, ..Page::of_section(Section::FLEET, "kubectl get clusters -o wide", body) })
+}
+
+fn cells<'a>(clusters: &'a [Arc<Cluster>], workloads: &[Workload]) -> Vec<Cell<'a>> {
+    let mut tones = BTreeMap::<&str, Vec<Tone>>::new();
+    for share in workloads.iter().flat_map(Workload::shares) {
+        tones.entry(share.cluster()).or_default().push(share.tone());
+    }
+    let cell = |cluster: &'a Arc<Cluster>| {
+        let workloads = tones.remove(cluster.name.as_str()).unwrap_or_default();
+        let status = match workloads.iter().filter(|it| it.is_problem()).count() {
+            _ if cluster.status.tone != Tone::Good => cluster.status.clone(),
+            0 if workloads.contains(&Tone::Busy) => Status::new(Tone::Busy, "in progress"),
+            0 => cluster.status.clone(),
+            problems => Status::new(Tone::Warn, count(problems, "unhealthy workload")),
+        };
+        Cell { cluster, workloads, status }
+    };
+    clusters.iter().map(cell).collect()
+}
+
+fn strip(clusters: &[Arc<Cluster>], workloads: &[Workload], holds: &[Hold]) -> Markup {
+    let ready = clusters.iter().filter(|it| it.is_ready).count();
+    let healthy = workloads.iter().filter(|it| it.status.tone == Tone::Good).count();
+    let cpu: Usage = clusters.iter().filter(|it| it.is_ready).map(|it| it.milli_cpu).sum();
+    let of = |all: usize| format!("of {all}");
+    let changes = if holds.len() == 1 { "change" } else { "changes" };
+    html! {
+        div.strip.card {
+            (figure("Clusters ready", ready, &of(clusters.len()), tone_bar(clusters.iter().map(|it| it.status.tone))))
+            (figure("Workloads healthy", healthy, &of(workloads.len()), tone_bar(workloads.iter().map(|it| it.status.tone))))
+            (figure("Held for approval", holds.len(), changes, tone_bar(holds.iter().map(|_| Tone::Warn))))
+            (figure("CPU requested", parts::cores(cpu.used), &format!("of {} cores", parts::cores(cpu.total)), parts::bar(cpu)))
+        }
+    }
+}
+
+fn first_workloads(workloads: &[Workload]) -> Markup {
+    let list = html! {
+        ul.rows {
+            @for it in workloads.iter().take(GLIMPSE) {
+                li { div { (parts::object_cell(it.key())) } (it.status) (workloads::spread(it)) }
+            }
+        }
+        @if workloads.is_empty() { (parts::empty("No workload is visible yet.", "kogge init my-project")) }
+    };
+    card(
+        "Workloads",
+        html! { a href=(Section::WORKLOADS.path) { "Show all " (workloads.len()) } },
+        list,
+    )
+}
+
+fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
+    let list = html! {
+        ul.rows {
+            @for it in events.iter().take(GLIMPSE) {
+                li {
+                    div {
+                        (parts::object_link(&it.subject)) " " (it.reason)
+                        small title=(it.message) { (shorten(&it.message, 120)) }
+                    }
+                    (parts::age(&it.time.to_string(), visit.now))
+                }
+            }
+        }
+        @if events.is_empty() { (parts::empty("No recent event is visible.", "")) }
+    };
+    card("Activity", "", list)
+}

@@ -1,0 +1,190 @@
+//! Repositories, Kustomizations, and the changes of each commit.
+
+use std::sync::Arc;
+
+use kogge_client::ObjectKey;
+use maud::{Markup, html};
+
+use super::holds;
+use crate::{
+    actions::{self, Action},
+    data::{Query, Row as _, Rows, Visit},
+    kinds, link,
+    problem::{Optional as _, Result},
+    rows::{Commit, GitObject, Hold, Tone, short_revision},
+    text::{self, contains_all},
+    ui::{
+        Page, Paged, Section, form,
+        parts::{self, card},
+        tables,
+        tree::Branch,
+    },
+};
+
+pub async fn list(visit: &Visit) -> Result<Page> {
+    let (kustomizations, repositories) = tokio::try_join!(
+        matching(visit, kinds::kustomizations()),
+        matching(visit, kinds::repositories())
+    )?;
+    let holds: Vec<Hold> = kustomizations.iter().flat_map(|it| it.holds.clone()).collect();
+    let mut latest: Vec<_> = kustomizations
+        .iter()
+        .flat_map(|it| it.commits.iter().map(|commit| (&it.key, commit)))
+        .collect();
+    latest.retain(|it| it.1.changes().next().is_some() || it.1.status.tone.is_problem());
+    latest.sort_by(|a, b| b.1.time.cmp(&a.1.time));
+    latest.truncate(5);
+    let held = holds::card(visit, &holds).await?;
+    let kustomizations = table(visit, "Kustomizations", "Path", &kustomizations).await?;
+    let repositories = table(visit, "Repositories", "URL", &repositories).await?;
+    let body = html! {
+        (form::filter(visit, &[], form::text(visit, "q", "Name, path or status")))
+        (held) (kustomizations) (repositories)
+        @if !latest.is_empty() { (card("Latest changes", "", commits(visit, &latest))) }
+    };
+    let lead = html! { "Kustomizations apply the objects of repositories to the hub" };
+    Ok(Page {
+        lead,
+        ..Page::of_section(Section::GIT, "kubectl get gitrepositories,kustomizations -A", body)
+    })
+}
+
+async fn matching(visit: &Visit, resource: kogge_client::Resource) -> Result<Rows<GitObject>> {
+    let mut all: Rows<GitObject> = visit.visible(Query::all(resource)).await?;
+    all.retain(|it| {
+        contains_all(
+            visit.param("q"),
+            &[&it.key.name, &it.key.namespace, &it.location, &it.status.text],
+        )
+    });
+    all.sort_by_key(|it| it.status.tone.rank());
+    Ok(all)
+}
+
+async fn table(
+    visit: &Visit,
+    title: &str,
+    location: &str,
+    all: &[Arc<GitObject>],
+) -> Result<Markup> {
+    if all.is_empty() {
+        return Ok(card(title, "", parts::empty("None is visible.", "")));
+    }
+    let name = title.to_lowercase();
+    let (page, mut rows) = (Paged::of(&visit.params, &name, all, 15), Vec::new());
+    for it in page.items {
+        let buttons = buttons(visit, it).await?;
+        rows.push(html! {
+            tr {
+                td { (parts::object_link(&it.key)) small { (it.key.namespace) } }
+                td { (it.status) @if it.status.tone == Tone::Bad { small.message { (text::shorten(&it.message, 200)) } } }
+                td.message { code { (it.location) } @if let Some(source) = &it.source { small { "in " (source.name) } } }
+                td { code { (short_revision(&it.revision)) } }
+                td { div.buttons { (buttons) } }
+            }
+        });
+    }
+    let rows = html! { @for it in rows { (it) } };
+    Ok(card(title, &page, parts::table(["Name", "Status", location, "Revision", "Actions"], rows)))
+}
+
+pub async fn buttons(visit: &Visit, it: &GitObject) -> Result<Markup> {
+    let is_suspended = it.status.tone == Tone::Idle;
+    let offered: &[Action] =
+        if is_suspended { &[Action::Resume] } else { &[Action::Sync, Action::Suspend] };
+    actions::buttons(visit, &it.key, offered).await
+}
+
+pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
+    let object = visit.get(&kinds::key(&kinds::kustomizations(), namespace, name)).await?;
+    let it = GitObject::of(&object);
+    let source = match &it.source {
+        Some(key) => visit.get(key).await.optional()?.map(|it| GitObject::of(&it)),
+        None => None,
+    };
+    let (held, buttons) = (holds::card(visit, &it.holds).await?, buttons(visit, &it).await?);
+    let inventory = GitObject::inventory(&object);
+    let objects = Paged::of(&visit.params, "objects", &inventory, 30);
+    let history: Vec<_> = it.commits.iter().map(|commit| (&it.key, commit)).collect();
+    let body = html! {
+        (held)
+        @for failed in source.iter().chain([&it]).filter(|it| it.status.tone == Tone::Bad) {
+            (parts::notice(Tone::Bad, &failed.message))
+        }
+        (card("From Git to the hub", &objects, flow(source.as_ref(), &it, objects.items)))
+        (card("Commits", "", commits(visit, &history)))
+        (tables::conditions(visit, &object))
+    };
+    Ok(Page {
+        section: Some(Section::GIT),
+        trail: html! { span { (namespace) } span { "Kustomization" } },
+        lead: html! { (it.status) " " code { (short_revision(&it.revision)) } },
+        buttons: html! { (buttons) a.button href=(link::tab(&it.key, "yaml")) { "YAML" } },
+        ..Page::new(
+            name,
+            format!(
+                "kubectl describe kustomization/{} {}",
+                text::quote(name),
+                text::scope(namespace)
+            ),
+            body,
+        )
+    })
+}
+
+fn flow(source: Option<&GitObject>, it: &GitObject, objects: &[ObjectKey]) -> Markup {
+    let leaves = html! {
+        @if !objects.is_empty() {
+            li { div.leaves { @for key in objects { a.chip href=(link::to(key)) { small { (key.kind) } (key.name) } } } }
+        }
+    };
+    let branch = |it: &GitObject| {
+        let detail =
+            format!("{} {}\n{}", it.status.text, short_revision(&it.revision), it.location);
+        Branch::of(&it.key).described(it.status.tone, detail)
+    };
+    let applied = Branch { link: None, ..branch(it) }.with(leaves);
+    match source {
+        Some(source) => branch(source).with(applied).root(),
+        None => applied.root(),
+    }
+}
+
+/// Each commit comes with the Kustomization that has applied it.
+fn commits(visit: &Visit, commits: &[(&ObjectKey, &Commit)]) -> Markup {
+    html! {
+        @if commits.is_empty() { (parts::empty("The hub has not recorded a commit yet.", "")) }
+        ol.commits {
+            @for (kustomization, it) in commits {
+                li.(it.status.tone.class()) {
+                    p { b { (it.subject) } " " (it.status) }
+                    p.facts {
+                        code { (short_revision(&it.revision)) }
+                        span { (it.author) }
+                        span { (kustomization.name) }
+                        span { (parts::age(&it.time, visit.now)) " ago" }
+                    }
+                    (changes(it))
+                }
+            }
+        }
+    }
+}
+
+fn changes(commit: &Commit) -> Markup {
+    html! {
+        ul.changes {
+            @for (verb, key, fields) in commit.changes() {
+                @let tone = match verb { "created" => Tone::Good, "deleted" => Tone::Bad, "held" => Tone::Warn, _ => Tone::Busy };
+                li {
+                    span.verb.(tone.class()) { (verb) }
+                    span.muted { (key.kind) }
+                    @if verb == "deleted" { (key.name) } @else { (parts::object_link(&key)) }
+                    @if !fields.is_empty() { code { (fields.replace(',', ", ")) } }
+                }
+            }
+            @if !commit.more.is_empty() { li.muted { "and " (commit.more) " more" } }
+            @if commit.changes().next().is_none() { li.muted { "No object has changed." } }
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! The changes that wait for an approval, as a part of other pages.
+
+use maud::{Markup, html};
+
+use crate::{
+    actions::Action,
+    data::Visit,
+    link,
+    problem::Result,
+    rows::{Hold, Tone},
+    ui::{Paged, parts},
+};
+
+/// Empty without holds.
+pub async fn card(visit: &Visit, holds: &[Hold]) -> Result<Markup> {
+    let (page, mut rows) = (Paged::of(&visit.params, "holds", holds, 5), Vec::new());
+    for it in page.items {
+        let link =
+            link::action(&Action::Approve.name(), &it.key) + &link::query(&[("hold", it.subject)]);
+        let may_approve = Action::Approve.is_allowed(visit, &it.key).await?;
+        rows.push(html! {
+            li {
+                div { (parts::object_cell(&it.key)) }
+                p { (parts::status(Tone::Warn, it.subject)) " " (it.message) }
+                @if may_approve { a.button.primary href=(link) { "Review" } }
+            }
+        });
+    }
+    let list = html! { ul.holds { @for it in &rows { (it) } } };
+    Ok(
+        html! { div #held { @if !holds.is_empty() { (parts::card("Held for approval", &page, list)) } } },
+    )
+}

@@ -1,0 +1,59 @@
+//! A function for each URL. It reads through a [`Visit`] and returns a [`Page`].
+
+mod cluster;
+mod fleet;
+mod git;
+mod gossip;
+mod holds;
+mod nodes;
+mod object;
+mod search;
+mod workloads;
+
+use futures::FutureExt as _;
+use kogge_client::Resource;
+
+use crate::{
+    actions,
+    data::Visit,
+    kinds, link,
+    problem::{Problem, Result},
+    ui::{Page, Section},
+};
+
+/// `path` has the segments below `/ui`.
+pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
+    let page = match *path {
+        [] => fleet::page(visit).boxed(),
+        ["workloads"] => workloads::page(visit).boxed(),
+        ["git"] => git::list(visit).boxed(),
+        ["git", namespace, name] => git::page(visit, namespace, name).boxed(),
+        ["clusters", name] => cluster::page(visit, name).boxed(),
+        ["nodes"] => nodes::page(visit).boxed(),
+        ["gossip"] => gossip::page(visit).boxed(),
+        ["search"] => search::page(visit).boxed(),
+        ["objects", kind, namespace, name] => {
+            object::page(visit, link::key(kind, namespace, name)).boxed()
+        }
+        ["actions", action, kind, namespace, name] => {
+            actions::page(visit, action, link::key(kind, namespace, name)).boxed()
+        }
+        _ => return Err(Problem::not_found("the console has no such page")),
+    };
+    page.await
+}
+
+/// Returns the sections in which the user may see something.
+pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
+    let rights = visit.rights("").await?;
+    let may_list = |resource| rights.allow("list", &resource, "");
+    let sees_git = !visit.namespaces(&kinds::kustomizations()).await?.is_empty();
+    let sections = [
+        (Section::FLEET, may_list(kinds::clusters())),
+        (Section::WORKLOADS, true),
+        (Section::GIT, sees_git || may_list(kinds::repositories())),
+        (Section::NODES, may_list(kinds::autoscalers()) || may_list(Resource::nodes())),
+        (Section::GOSSIP, rights.allow_path(gossip::PATH)),
+    ];
+    Ok(sections.into_iter().filter(|it| it.1).map(|it| it.0).collect())
+}

@@ -1,0 +1,144 @@
+//! The node autoscalers with their history on each cluster, and all nodes.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use kogge_client::{
+    ObjectKey, Resource, encode,
+    object::{self, condition, items, number, text},
+};
+use maud::{Markup, html};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::{
+    data::{Query, Visit, api},
+    kinds, link,
+    problem::{Optional as _, Problem, Result},
+    rows::{Node, Tone},
+    text::{matches, natural},
+    ui::{
+        Page, Paged, Section,
+        chart::{self, Sample},
+        form, parts, tables,
+    },
+};
+
+const HOURS: [(&str, &str); 3] =
+    [("1", "Last hour"), ("6", "Last 6 hours"), ("24", "Last 24 hours")];
+
+/// A chart starts where the hub's record starts, but covers at least this many seconds.
+const MIN_SPAN: i64 = 120;
+
+const COUNTS: [(&str, &str); 4] = [
+    ("current", "/currentNodeCount"),
+    ("up", "/desiredScaleUpCount"),
+    ("down", "/desiredScaleDownCount"),
+    ("new", "/newNodeCount"),
+];
+
+#[derive(Default, Deserialize)]
+struct History {
+    since: i64,
+    clusters: BTreeMap<String, Vec<Sample>>,
+}
+
+pub async fn page(visit: &Visit) -> Result<Page> {
+    let chosen = Some(visit.param("hours")).filter(|it| !it.is_empty()).unwrap_or("6");
+    let hours = chosen.parse().ok().filter(|it| (1..=24).contains(it));
+    let hours: i64 =
+        hours.ok_or_else(|| Problem::invalid("hours: it must be a number from 1 to 24"))?;
+    let (autoscalers, nodes) = tokio::join!(
+        visit.list::<Value>(Query::all(kinds::autoscalers())),
+        visit.list::<Node>(Query::all(Resource::nodes()).labels(object::CLUSTER_LABEL)),
+    );
+    let autoscalers = autoscalers.optional()?;
+    let nodes = if autoscalers.is_some() { nodes.optional()? } else { Some(nodes?) };
+    let page =
+        Paged::of(&visit.params, "autoscalers", autoscalers.as_deref().unwrap_or_default(), 3);
+    let mut cards = Vec::new();
+    for it in page.items {
+        cards.push(autoscaler(visit, it, hours).await?);
+    }
+    let fields = html! {
+        (form::text(visit, "cluster", "Clusters, such as eu-*")) (form::select("hours", "Time", chosen, &HOURS))
+    };
+    let body = html! {
+        (form::filter(visit, &[], fields))
+        @for it in cards { (it) }
+        (page)
+        @if autoscalers.as_ref().is_some_and(Vec::is_empty) {
+            (parts::card("Autoscalers", "", parts::empty("The fleet has no ClusterAutoscaler.", "kubectl explain clusterautoscaler.spec")))
+        }
+        @if let Some(nodes) = nodes {
+            (tables::nodes(visit, nodes.into_iter().filter(|it| matches(visit.param("cluster"), &it.cluster)).collect()))
+        }
+    };
+    let lead = html! { "On each cluster, new = current + up − down" };
+    Ok(Page {
+        lead,
+        ..Page::of_section(Section::NODES, "kubectl describe clusterautoscalers", body)
+    })
+}
+
+async fn autoscaler(visit: &Visit, it: &Value, hours: i64) -> Result<Markup> {
+    let mut clusters: Vec<&Value> = items(it, "/status/clusters").iter().collect();
+    clusters.retain(|it| matches(visit.param("cluster"), text(it, "/name")));
+    clusters.sort_by_cached_key(|it| natural(text(it, "/name")));
+    let page = Paged::of(&visit.params, "clusters", &clusters, 9);
+    let names: Vec<&str> = page.items.iter().map(|it| text(it, "/name")).collect();
+    let path = format!(
+        "/kogge/v1/clusterautoscalers/{}/history?cluster={}",
+        encode(object::name(it)),
+        names.join(",")
+    );
+    let history: History = if names.is_empty() {
+        History::default()
+    } else {
+        api::get(visit.client(), &path).await.optional()?.unwrap_or_default()
+    };
+    let now = visit.now.as_second();
+    let seconds = history.since.clamp(now - hours * 3600, now - MIN_SPAN)..now;
+    let ready = condition(it, "Ready").unwrap_or(&Value::Null);
+    let aside = html! {
+        (parts::status(if ready["status"] == "True" { Tone::Good } else { Tone::Warn }, text(ready, "/message")))
+        a href=(link::tab(&ObjectKey::of(it), "yaml")) { (bounds(it)) }
+        (page)
+    };
+    let body = html! {
+        div.charts { @for it in page.items { (cluster(it, &history, &seconds)) } }
+        @if names.is_empty() { (parts::empty("It scales none of these clusters.", "")) }
+    };
+    Ok(parts::card(object::name(it), aside, body))
+}
+
+fn bounds(autoscaler: &Value) -> String {
+    let least = number(autoscaler, "/spec/minAvailable").unwrap_or(0);
+    match number(autoscaler, "/spec/maxAvailable") {
+        Some(most) => format!("{least} to {most} nodes each"),
+        None => format!("{least} or more nodes each"),
+    }
+}
+
+fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
+    let name = text(counts, "/name");
+    let samples = history.clusters.get(name).map_or(&[][..], Vec::as_slice);
+    let samples =
+        &samples[samples.partition_point(|it| it.second <= seconds.start).saturating_sub(1)..];
+    let most = samples.iter().map(|it| it.current.max(it.new)).max().unwrap_or(0);
+    let minutes = (seconds.end - seconds.start) / 60;
+    html! {
+        div {
+            div.counts {
+                h3 { (name) }
+                dl { @for (label, pointer) in COUNTS { div.(label) { dt { (label) } dd { (number(counts, pointer).unwrap_or(0)) } } } }
+            }
+            (chart::nodes(samples, seconds, most + most / 5 + 1, &format!("Nodes of {name}, at most {most}")))
+            p.axis {
+                span { @if minutes < 120 { (minutes) " min ago" } @else { (minutes / 60) " h ago" } }
+                span { "peak " (most) }
+                span { "now" }
+            }
+            small { (text(counts, "/message")) }
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! The events of an object, of its copies on the clusters, and of its pods and their owners.
+
+use std::collections::BTreeSet;
+
+use maud::Markup;
+
+use super::Subject;
+use crate::{
+    data::Visit,
+    problem::{Optional as _, Result},
+    rows::Event,
+    text::{self, matches},
+    ui::tables,
+};
+
+pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)> {
+    // Events of cluster-scoped objects are in the namespace `default`.
+    let namespace = if it.key.namespace.is_empty() { "default" } else { &it.key.namespace };
+    let mut events = Event::newest(visit, |all| all.namespace(namespace)).await?;
+    let pods = if it.is_workload() { it.pods(visit).await.optional()? } else { None };
+    let owners: BTreeSet<&str> = pods.iter().flatten().map(|it| it.owner.1.as_str()).collect();
+    let is_related = |event: &Event| {
+        let name = event.subject_name();
+        let parent = name.rsplit_once('-').map_or("", |it| it.0);
+        match (event.subject.kind.as_str(), it.key.kind.as_str()) {
+            (kind, own) if kind == own => {
+                [name, &event.subject.name].contains(&it.key.name.as_str())
+            }
+            // A ReplicaSet reports why it has no pod.
+            ("ReplicaSet", "Deployment") | ("Job", "CronJob") => parent == it.key.name,
+            ("Pod", _) => owners.contains(parent),
+            _ => false,
+        }
+    };
+    let clusters = if it.cluster.is_empty() { visit.param("cluster") } else { &it.cluster };
+    events.retain(|it| is_related(it) && matches(clusters, &it.cluster));
+    let command = format!(
+        "kubectl events {} | grep -Fe {}",
+        text::scope(namespace),
+        text::quote(&it.key.name)
+    );
+    Ok((command, tables::events(visit, &events)))
+}

@@ -1,0 +1,106 @@
+//! The logs of several pods, in the order of their timestamps.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use futures::future::try_join_all;
+use kogge_client::object::annotation;
+use maud::{Markup, html};
+
+use super::Subject;
+use crate::{
+    data::{
+        Row as _, Visit,
+        logs::{self, Log, MAX_LINES},
+    },
+    link,
+    problem::Result,
+    rows::{Pod, Tone, workload},
+    text::{self, contains_all, count, natural},
+    ui::{Paged, form, parts},
+};
+
+/// The style sheet has a colour for each.
+const MAX_PODS: usize = 8;
+/// The text of all lines on the page.
+const MAX_BYTES: usize = 50_000;
+
+const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
+
+pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)> {
+    let (pods, arguments) = if it.is_workload() {
+        (it.pods(visit).await?, it.pod_arguments())
+    } else {
+        (vec![Arc::new(Pod::of(&it.object))], text::arguments(&it.key))
+    };
+    let pods = in_turns(&pods);
+    let page = Paged::of(&visit.params, "pods", &pods, MAX_PODS);
+    let template = workload::pod_template(&it.object);
+    let first = kogge_client::object::text(template, "/spec/containers/0/name");
+    let chosen = Some(visit.param("container")).filter(|it| !it.is_empty());
+    let container = chosen.or(annotation(template, DEFAULT_CONTAINER)).unwrap_or(first);
+    let logs =
+        try_join_all(page.items.iter().map(|it| logs::read(visit, &it.key, container))).await?;
+    let containers: BTreeSet<_> =
+        page.items.iter().flat_map(|it| &it.containers).map(|it| (it, it)).collect();
+    let fields = html! {
+        (form::text(visit, "q", "Filter lines"))
+        @if 1 < containers.len() { (form::select("container", "Container", container, &Vec::from_iter(containers))) }
+    };
+    let aside = html! { (form::filter(visit, &["tab", "cluster", "pods"], fields)) (page) };
+    let body = if pods.is_empty() {
+        parts::empty("No pod runs on these clusters.", "")
+    } else {
+        lines(visit, page.items, &logs)
+    };
+    let command = format!(
+        "kubectl logs {arguments} -c {} --prefix --timestamps --tail={MAX_LINES}",
+        text::quote(container)
+    );
+    Ok((command, parts::card(&format!("Logs of {}", count(page.items.len(), "pod")), aside, body)))
+}
+
+/// Returns the pods that have a node. Those with a problem come first, then one of each cluster.
+fn in_turns(pods: &[Arc<Pod>]) -> Vec<&Pod> {
+    let (mut turns, mut sorted) = (BTreeMap::<&str, usize>::new(), BTreeMap::new());
+    for pod in pods.iter().filter(|it| !it.node.is_empty()) {
+        let turn = turns.entry(&pod.cluster).or_default();
+        *turn += 1;
+        sorted.insert((pod.status.tone.rank(), *turn, natural(&pod.cluster)), &**pod);
+    }
+    sorted.into_values().collect()
+}
+
+fn lines(visit: &Visit, pods: &[&Pod], logs: &[Log]) -> Markup {
+    let all = logs
+        .iter()
+        .enumerate()
+        .flat_map(|(index, log)| log.lines.iter().map(move |it| (index, it)));
+    let mut lines: Vec<_> =
+        all.filter(|it| contains_all(visit.param("q"), &[&it.1.text])).collect();
+    lines.sort_by_key(|it| it.1.time);
+    let fitting = lines.iter().rev().take(MAX_LINES).scan(MAX_BYTES, |room, it| {
+        *room = room.checked_sub(it.1.text.len())?;
+        Some(())
+    });
+    let shown = &lines[lines.len() - fitting.count()..];
+    let label = |pod: &Pod| {
+        format!("{} {}", pod.cluster, pod.name().rsplit('-').next().unwrap_or_default())
+    };
+    html! {
+        div.part { @for (index, pod) in pods.iter().enumerate() { a.chip.{ "pod" (index) } href=(link::to(&pod.key)) { (label(pod)) } } }
+        div.log tabindex="0" {
+            pre {
+                @for (index, line) in shown {
+                    time { (line.time.strftime("%m-%d %H:%M:%S")) } " " b.{ "pod" (index) } { (label(pods[*index])) } " " (line.text) "\n"
+                }
+            }
+        }
+        @for (pod, log) in pods.iter().zip(logs) {
+            @if let Some(problem) = &log.problem { (parts::notice(Tone::Warn, format!("{}: {}", pod.key.name, problem.message))) }
+        }
+        footer { "The last " (count(shown.len(), "line")) ". Times are in UTC." }
+    }
+}

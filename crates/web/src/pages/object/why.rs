@@ -1,0 +1,154 @@
+//! The explanation of `kogge why`, as a picture.
+
+use std::collections::BTreeMap;
+
+use kogge_client::ObjectKey;
+use kogge_why::{Explanation, Observed, VolumeClaim};
+use maud::{Markup, html};
+use serde_json::{Value, json};
+
+use super::Subject;
+use crate::{
+    data::{Query, Visit},
+    kinds, link,
+    problem::{Optional as _, Result},
+    rows::{Binding, Cluster, Event, Share, Status, Tone, omission, workload},
+    text::{self, count, name_some, natural, shorten},
+    ui::{parts, tree::Branch},
+};
+
+/// With more clusters than this, those with the same state share a box.
+const MAX_BOXES: usize = 5;
+
+/// `None` for objects that are not placed, and for users who may not read bindings.
+pub(super) async fn explain(visit: &Visit, it: &Subject) -> Result<Option<Explanation>> {
+    if it.binding.is_none() && !(it.is_workload() && it.sees_bindings) {
+        return Ok(None);
+    }
+    let mut volume_claims = Vec::new();
+    for name in kogge_why::volume_claims(&it.object) {
+        let key = ObjectKey::new("", "PersistentVolumeClaim", &it.key.namespace, &name);
+        let binding = Binding::find(visit, &key).await?.map(|it| it.key.clone());
+        volume_claims.push(VolumeClaim { name, binding: or_null(visit, binding).await? });
+    }
+    let (binding, source, clusters, events) = tokio::try_join!(
+        or_null(visit, it.binding.as_ref().map(|it| it.key.clone())),
+        or_null(visit, workload::source(&it.object)),
+        visit.visible::<Cluster>(Query::all(kinds::clusters())),
+        Event::newest(visit, |all| all.namespace(&it.key.namespace).labels(kinds::ON_HUB)),
+    )?;
+    let runs_on = |name: &str| it.binding.as_ref().is_some_and(|it| it.on(name).is_some());
+    let relays = clusters.iter().filter_map(|it| it.relay.as_ref().filter(|_| runs_on(&it.name)));
+    let events = events.iter().filter(|event| event.subject == it.key);
+    let observed = Observed {
+        key: it.key.clone(),
+        may_run: true,
+        object: it.object.clone(),
+        source,
+        binding,
+        needed_by: Vec::new(),
+        clusters: relays.map(|it| json!({"status": {"conditions": [it]}})).collect(),
+        volume_claims,
+        events: events.map(|it| json!({"lastTimestamp": it.time, "reason": it.reason.text, "message": it.message})).collect(),
+    };
+    Ok(Some(kogge_why::explain(&observed, visit.now)))
+}
+
+async fn or_null(visit: &Visit, key: Option<ObjectKey>) -> Result<Value> {
+    let Some(key) = key else { return Ok(Value::Null) };
+    Ok(visit.get(&key).await.optional()?.unwrap_or_default())
+}
+
+pub(super) fn status(it: &Explanation) -> Status {
+    Status::new(it.state.into(), it.summary.trim_start_matches("is "))
+}
+
+pub(super) fn picture(
+    visit: &Visit,
+    it: &Subject,
+    why: &Explanation,
+    links_clusters: bool,
+) -> Markup {
+    let (decision, reasons) = why.placed.split_once('\n').unwrap_or((&why.placed, ""));
+    let clusters = html! { (chosen(it, links_clusters)) (omitted(reasons)) };
+    let status = status(why);
+    let template = Branch::new(&it.key.kind, &it.key.name).described(status.tone, status.text);
+    let template = template.with(policy(it.binding.as_deref(), decision).with(clusters));
+    let root = match workload::source(&it.object).filter(|_| why.from.is_some()) {
+        Some(source) => {
+            Branch { detail: "applies it from Git".into(), ..Branch::of(&source) }.with(template)
+        }
+        None => template,
+    };
+    let body = html! {
+        (root.root())
+        @for line in &why.wrong { (parts::notice(Tone::Bad, shorten(line, 600))) }
+        @for line in why.failover.iter().chain(&why.waits_for) { (parts::notice(Tone::Warn, shorten(line, 600))) }
+        @for line in reasons.lines().filter(|it| omission(it).is_none()).take(MAX_BOXES) { (parts::notice(Tone::Idle, line)) }
+        details {
+            summary { "As text: " code { "kogge why " (text::arguments(&it.key)) } }
+            pre.code tabindex="0" { (shorten(&kogge_why::text(why, visit.now), 20_000)) }
+        }
+    };
+    parts::card("Why it runs here", "", body)
+}
+
+fn policy(binding: Option<&Binding>, decision: &str) -> Branch {
+    let branch = binding
+        .and_then(|it| it.policy.as_ref())
+        .map_or_else(|| Branch::new("Policy", "none"), Branch::of);
+    // The other parts of the sentence are the boxes on both sides.
+    let core = decision.split(": ").find(|it| it.starts_with("placed on"));
+    match (binding.filter(|it| it.is_scheduled), core) {
+        (Some(binding), Some(core)) => {
+            Branch { detail: format!("{core}\n{}", binding.division), ..branch }
+        }
+        _ => branch.described(Tone::Warn, shorten(decision, 300)),
+    }
+}
+
+fn chosen(it: &Subject, links_clusters: bool) -> Markup {
+    let shares = it.binding.as_ref().map(|it| it.ranked()).unwrap_or_default();
+    let mut groups: Vec<Vec<&Share>> = Vec::new();
+    for share in &shares {
+        let is_alike = |other: &Share| {
+            (other.tone(), other.report.state) == (share.tone(), share.report.state)
+        };
+        match groups.iter_mut().find(|it| MAX_BOXES < shares.len() && is_alike(it[0])) {
+            Some(group) => group.push(share),
+            None => groups.push(vec![share]),
+        }
+    }
+    html! {
+        @for group in groups {
+            @let (first, names) = (group[0], group.iter().map(|it| it.cluster()).collect::<Vec<_>>());
+            @let is_uniform = group.iter().all(|it| it.report.text() == first.report.text());
+            @let detail = if is_uniform { shorten(&first.report.text(), 300) } else { first.report.state.text().into() };
+            @let link = (links_clusters && names.len() == 1).then(|| link::cluster(names[0]));
+            (Branch { link, ..of_clusters("On", &names).described(first.tone(), detail) })
+        }
+    }
+}
+
+fn omitted(reasons: &str) -> Markup {
+    let mut groups = BTreeMap::<&str, Vec<&str>>::new();
+    for (cluster, reason) in reasons.lines().filter_map(omission) {
+        groups.entry(reason).or_default().push(cluster);
+    }
+    let mut groups = Vec::from_iter(groups);
+    if MAX_BOXES < groups.len() {
+        let others = groups.split_off(MAX_BOXES - 1).into_iter().flat_map(|it| it.1).collect();
+        groups.push(("the text below has their reasons", others));
+    }
+    for (_, names) in &mut groups {
+        names.sort_by_key(|it| natural(it));
+    }
+    html! {
+        @for (reason, names) in groups { (Branch { is_omitted: true, detail: reason.into(), ..of_clusters("Not on", &names) }) }
+    }
+}
+
+fn of_clusters(preposition: &str, names: &[&str]) -> Branch {
+    let clusters = if names.len() == 1 { "cluster".into() } else { count(names.len(), "cluster") };
+    Branch::new(&format!("{preposition} {clusters}"), &name_some(names, 3))
+}

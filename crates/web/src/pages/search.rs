@@ -1,0 +1,197 @@
+//! Finds objects by name, on the hub and in the clusters. The dialog of Ctrl-K shows this page.
+
+use std::collections::BTreeMap;
+
+use kogge_client::{ObjectKey, Resource};
+use maud::{Markup, html};
+
+use crate::{
+    data::{
+        Visit, api,
+        index::{self, Index, Name},
+    },
+    kinds, link,
+    problem::{Optional as _, Result},
+    rows::{Cluster, Tone},
+    text::{self, contains_all, count, matches, name_some},
+    ui::{Page, form, parts},
+};
+
+const MAX_RESULTS: usize = 40;
+
+/// A search without a kind lists about sixty kinds in each cluster.
+const MAX_CLUSTERS_FOR_ALL_KINDS: usize = 10;
+
+/// The parts of `cm/core dns @eu-*`.
+#[derive(Debug, Default, PartialEq)]
+struct Terms<'a> {
+    kind: &'a str,
+    clusters: &'a str,
+    words: String,
+}
+
+/// The order of a result, then its name, namespace and kind.
+type Rank<'a> = (u8, &'a str, &'a str, &'a str, &'a str);
+
+/// The objects that match, each with the places that have it.
+type Results<'a> = BTreeMap<Rank<'a>, Vec<&'a str>>;
+
+pub async fn page(visit: &Visit) -> Result<Page> {
+    let terms = Terms::parse(visit.param("q"));
+    let results = if terms == Terms::default() { hints() } else { search(visit, &terms).await? };
+    let body = html! {
+        (form::filter(visit, &[], form::text(visit, "q", "Search any object in any cluster")))
+        div #results .card { (results) }
+    };
+    let kind = if terms.kind.is_empty() { "all" } else { terms.kind };
+    let greps =
+        terms.words.split_whitespace().map(|it| format!(" | grep -iFe {}", text::quote(it)));
+    let command = format!("kubectl get -A -- {}{}", text::quote(kind), greps.collect::<String>());
+    Ok(Page::new("Search", command, body))
+}
+
+impl<'a> Terms<'a> {
+    fn parse(text: &'a str) -> Self {
+        let (mut terms, mut words) = (Self::default(), Vec::new());
+        for word in text.split_whitespace().take(10) {
+            if let Some(clusters) = word.strip_prefix('@') {
+                terms.clusters = clusters;
+            } else if let Some((kind, name)) = word.split_once('/') {
+                terms.kind = kind;
+                words.push(name);
+            } else {
+                words.push(word);
+            }
+        }
+        Self { words: words.join(" ").trim().to_owned(), ..terms }
+    }
+
+    /// Returns the order of an object in the results, if it matches. `place` is empty for the hub.
+    fn rank(&self, resource: &Resource, it: &Name, place: &str) -> Option<u8> {
+        let is_viewed = index::is_in_fleet_view(resource);
+        let cluster = it.name.rsplit_once('.').filter(|_| is_viewed).map_or(place, |it| it.1);
+        if !matches(self.clusters, cluster)
+            || !contains_all(&self.words, &[&it.name, &it.namespace, &resource.kind])
+        {
+            return None;
+        }
+        let closeness = if it.name == self.words {
+            0
+        } else if contains_all(&self.words, &[&it.name]) {
+            1
+        } else {
+            2
+        };
+        Some(closeness * 2 + u8::from(is_viewed))
+    }
+}
+
+async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
+    let known = Cluster::all(visit).await.optional()?.unwrap_or_default();
+    let mut clusters: Vec<String> = known.iter().map(|it| it.name.clone()).collect();
+    clusters.retain(|it| matches(terms.clusters, it));
+    let kind = match terms.kind {
+        "" => None,
+        name => api::in_time(async { Ok(visit.client().resource_named(name).await?) }).await?,
+    };
+    let is_too_wide = terms.kind.is_empty() && MAX_CLUSTERS_FOR_ALL_KINDS < clusters.len();
+    if is_too_wide || kind.as_ref().is_some_and(index::is_in_fleet_view) {
+        clusters.clear();
+    }
+    let (hub, clusters) =
+        tokio::try_join!(index::of_hub(visit), index::of_clusters(visit, clusters, terms.kind))?;
+    let (results, has_more) = best(terms, kind.as_ref(), [&hub, &clusters]);
+    let failed: Vec<_> = hub
+        .places
+        .iter()
+        .chain(&clusters.places)
+        .filter_map(|it| Some((place(it.0), it.1.as_ref().err()?)))
+        .collect();
+    Ok(html! {
+        ul.results { @for (rank, places) in &results { (result(rank, places)) } }
+        @if !hub.is_complete || !clusters.is_complete { footer { (parts::status(Tone::Busy, "The search goes on")) } }
+        @else if results.is_empty() { (parts::empty("No object matches.", "")) }
+        @if has_more { footer { "These are the first " (MAX_RESULTS) " results." } }
+        @if is_too_wide {
+            footer { p { "This covers the hub, pods and nodes. For other objects of clusters, add a kind or a cluster: " code { "cm/name" } " or " code { "@cluster" } } }
+        }
+        @if let Some((_, problem)) = failed.first() {
+            @let names: Vec<&str> = failed.iter().map(|it| it.0).collect();
+            (parts::notice(Tone::Warn, format!("could not search {}: {}", name_some(&names, 3), problem.message)))
+        }
+    })
+}
+
+/// Returns the first results, and whether there are more. `kind` is the hub's kind for the terms.
+fn best<'a>(
+    terms: &Terms<'_>,
+    kind: Option<&Resource>,
+    indexes: [&'a Index; 2],
+) -> (Results<'a>, bool) {
+    let (mut results, mut has_more) = (Results::new(), false);
+    for (place, lists) in indexes.iter().flat_map(|it| &it.places) {
+        let is_wanted = |it| terms.kind.is_empty() || !place.is_empty() || kind == Some(it);
+        for list in lists.iter().flat_map(|it| it.iter()).filter(|it| is_wanted(&it.resource)) {
+            let Resource { kind, group, .. } = &list.resource;
+            for it in &list.objects {
+                let Some(rank) = terms.rank(&list.resource, it, place) else { continue };
+                results
+                    .entry((rank, &it.name, &it.namespace, kind, group))
+                    .or_default()
+                    .push(place);
+                if MAX_RESULTS < results.len() {
+                    results.pop_last();
+                    has_more = true;
+                }
+            }
+        }
+    }
+    (results, has_more)
+}
+
+fn result(&(_, name, namespace, kind, group): &Rank<'_>, places: &[&str]) -> Markup {
+    let key = ObjectKey::new(group, kind, namespace, name);
+    let to =
+        |place: &str| if place.is_empty() { link::to(&key) } else { link::on_cluster(&key, place) };
+    let (first, copies) = places.split_first().unwrap_or((&"", &[]));
+    html! {
+        li {
+            a.result href=(to(first)) { small { (kind) } b { (name) } span.muted { (namespace) @if !first.is_empty() { " on " (first) } } }
+            @if !kinds::is_workload(&key) || !first.is_empty() {
+                @for it in copies.iter().take(2) { a.chip href=(to(it)) { (it) } }
+                @if 2 < copies.len() { small { "+" (copies.len() - 2) } }
+            } @else if !copies.is_empty() { small { (count(copies.len(), "cluster")) } }
+        }
+    }
+}
+
+fn place(cluster: &str) -> &str {
+    if cluster.is_empty() { "the hub" } else { cluster }
+}
+
+fn hints() -> Markup {
+    let hints = [
+        ("web shop", "Words in a name, a namespace or a kind"),
+        ("cm/dns", "One kind, with a name that kubectl accepts"),
+        ("web @eu-*", "Only in these clusters"),
+    ];
+    parts::details(&hints.map(|it| (it.0, it.1.to_owned())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn terms_have_a_kind_clusters_and_words() {
+        let want = Terms { kind: "cm", clusters: "eu-*", words: "core dns".into() };
+        assert_eq!(Terms::parse(" cm/core @eu-* dns"), want);
+    }
+
+    #[test]
+    fn pod_is_in_the_cluster_of_its_name() {
+        let pod = Name { namespace: "shop".into(), name: "web-1.eu-1".into() };
+        let rank = |text| Terms::parse(text).rank(&Resource::pods(), &pod, "");
+        assert_eq!(["WEB @eu-*", "shop pod", "web @us-*"].map(rank), [Some(3), Some(5), None]);
+    }
+}

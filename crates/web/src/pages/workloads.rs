@@ -1,0 +1,170 @@
+//! The matrix of workloads and clusters.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use kogge_client::Resource;
+use maud::{Markup, html};
+use tokio::time::timeout;
+
+use crate::{
+    data::{Query, Rows, Visit},
+    link,
+    problem::{Problem, Result},
+    rows::{Pod, Share, Tone, Workload},
+    text::{self, contains_all, count, matches, natural},
+    ui::{
+        Page, Paged, Section, form,
+        parts::{self, short_image},
+    },
+};
+
+const ROWS: usize = 25;
+const COLUMNS: usize = 6;
+
+/// The time that the page waits for the pods. Later they arrive as a live update.
+const PODS_WAIT: Duration = Duration::from_millis(500);
+
+const HEALTHS: [(&str, &str); 4] =
+    [("", "Any health"), ("bad", "With problems"), ("busy", "In progress"), ("good", "Healthy")];
+
+pub async fn page(visit: &Visit) -> Result<Page> {
+    let namespace = link::checked_name("namespace", visit.param("namespace"))?;
+    if !HEALTHS.iter().any(|it| it.0 == visit.param("health")) {
+        return Err(Problem::invalid("health: it must be bad, busy or good"));
+    }
+    // Each letter that a user types into the filter would otherwise start new lists.
+    let sees_all = visit.rights("").await?.allow("list", &Resource::deployments(), "");
+    let scope = if sees_all { "" } else { namespace };
+    let mut workloads = Workload::all(visit, scope).await?;
+    let namespaces: BTreeSet<String> =
+        workloads.iter().map(|it| it.key().namespace.clone()).collect();
+    workloads.retain(|it| is_match(visit, it));
+    let rows = Paged::of(&visit.params, "workloads", &workloads, ROWS);
+    let clusters = columns(rows.items, visit.param("cluster"));
+    let columns = Paged::of(&visit.params, "clusters", &clusters, COLUMNS);
+    let pods = pods(visit, scope, columns.items).await;
+    let body = html! {
+        section.card {
+            header { (filter(visit, &namespaces)) div { (columns) } }
+            @if !workloads.is_empty() { (matrix(rows.items, columns.items, &pods)) }
+            @else if !namespaces.is_empty() { (parts::empty("No workload matches the filter.", "")) }
+            @else if sees_all { (parts::empty("The hub has no workload yet.", "kogge init my-project")) }
+            @else { (parts::empty("No workload is visible. Enter a namespace in which you have a role.", "")) }
+            footer { (rows) }
+        }
+    };
+    let command = format!(
+        "kubectl get deploy,sts,ds,job,cronjob,resourcebinding {} -o wide",
+        text::scope(namespace)
+    );
+    let lead = html! { (count(workloads.len(), "workload")) ", with ready and desired replicas and the running image" };
+    Ok(Page { lead, ..Page::of_section(Section::WORKLOADS, command, body) })
+}
+
+fn filter(visit: &Visit, namespaces: &BTreeSet<String>) -> Markup {
+    let fields = html! {
+        (form::text(visit, "q", "Name, kind or image"))
+        input type="search" name="namespace" value=(visit.param("namespace")) list="namespaces"
+            placeholder="Namespace" aria-label="Namespace" autocomplete="off";
+        datalist #namespaces { @for it in namespaces.iter().take(200) { option { (it) } } }
+        (form::text(visit, "cluster", "Clusters, such as eu-*"))
+        (form::select("health", "Health", visit.param("health"), &HEALTHS))
+    };
+    form::filter(visit, &[], fields)
+}
+
+/// With a filter for clusters, the health on those clusters counts.
+fn is_match(visit: &Visit, it: &Workload) -> bool {
+    let tone = match visit.param("cluster") {
+        "" => Some(it.status.tone),
+        pattern => {
+            it.shares().iter().filter(|it| matches(pattern, it.cluster())).map(Share::tone).max()
+        }
+    };
+    let has_health = tone.is_some_and(|tone| match visit.param("health") {
+        "bad" => tone.is_problem(),
+        wanted => wanted.is_empty() || wanted == tone.class(),
+    });
+    let key = it.key();
+    has_health
+        && ["", &key.namespace].contains(&visit.param("namespace"))
+        && contains_all(visit.param("q"), &[&key.name, &key.kind, &it.template.images.join(" ")])
+}
+
+/// Returns the clusters of these workloads, those with a problem first.
+fn columns<'a>(workloads: &'a [Workload], pattern: &str) -> Vec<&'a str> {
+    let mut ranks = BTreeMap::new();
+    for share in workloads.iter().flat_map(Workload::shares) {
+        let rank = ranks.entry(share.cluster()).or_insert(u8::MAX);
+        *rank = share.tone().rank().min(*rank);
+    }
+    let mut names: Vec<&str> = ranks.keys().copied().filter(|it| matches(pattern, it)).collect();
+    let all_fit = names.len() <= COLUMNS;
+    names.sort_by_cached_key(|it| (if all_fit { 0 } else { ranks[it] }, natural(it)));
+    names
+}
+
+async fn pods(visit: &Visit, namespace: &str, clusters: &[&str]) -> Rows<Pod> {
+    if clusters.is_empty() {
+        return Vec::new();
+    }
+    let query = Query::all(Resource::pods()).namespace(namespace).clusters(clusters);
+    timeout(PODS_WAIT, visit.list(query)).await.ok().and_then(Result::ok).unwrap_or_default()
+}
+
+fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Markup {
+    let rows = html! {
+        @for it in workloads {
+            @let pods: Vec<&Pod> = pods.iter().map(AsRef::as_ref).filter(|pod| pod.belongs_to(it.key())).collect();
+            tr {
+                td { (parts::object_cell(it.key())) }
+                td { (it.status) (spread(it)) }
+                td { @for image in &it.template.images { div { code title=(image) { (short_image(image)) } } } }
+                @for cluster in clusters { td.share { @if let Some(share) = it.on(cluster) { (cell(it, share, &pods)) } } }
+            }
+        }
+    };
+    parts::table(["Workload", "Status", "Desired image"].iter().chain(clusters), rows)
+}
+
+/// The number of a workload's clusters on which it is healthy.
+pub fn spread(workload: &Workload) -> Markup {
+    let tones = || workload.shares().iter().map(Share::tone);
+    html! {
+        @if !workload.shares().is_empty() {
+            span.gauge.spread title="Healthy clusters" {
+                (parts::tone_bar(tones()))
+                span { (tones().filter(|it| *it == Tone::Good).count()) " of " (tones().count()) }
+            }
+        }
+    }
+}
+
+fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
+    let desired = &workload.template;
+    let mut images = BTreeSet::new();
+    for pod in pods.iter().filter(|it| it.cluster == share.cluster()) {
+        // A cluster may inject containers, so they are compared by name.
+        for (index, (container, wanted)) in
+            desired.containers.iter().zip(&desired.images).enumerate()
+        {
+            let running = pod.containers.iter().zip(&pod.images).find(|it| it.0 == container);
+            images
+                .extend(running.map(|it| (it.1 == wanted, it.1)).filter(|it| index == 0 || !it.0));
+        }
+    }
+    let link = link::to(workload.key()) + &link::query(&[("cluster", share.cluster())]);
+    html! {
+        a.(share.tone().class()) href=(link) title=(text::shorten(&share.report.text(), 160)) {
+            span.status { (share.counts()) }
+            @for (is_desired, image) in images.into_iter().take(3) {
+                @let image = short_image(image);
+                small.differs[!is_desired] { (image.split_once(':').map_or(image.as_str(), |it| it.1)) }
+            }
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! The fields of each kind that pages show, and the health that follows from them.
+
+mod binding;
+mod cluster;
+mod event;
+mod git;
+mod hold;
+mod node;
+mod pod;
+mod status;
+pub mod workload;
+
+pub use self::{
+    binding::{Binding, Share, omission},
+    cluster::{Cluster, Usage},
+    event::Event,
+    git::{Commit, GitObject, short_revision},
+    hold::Hold,
+    node::Node,
+    pod::Pod,
+    status::{Status, Tone},
+    workload::{Template, Workload},
+};

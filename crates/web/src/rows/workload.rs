@@ -1,0 +1,130 @@
+//! A template with pods, together with its binding.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use futures::future::try_join_all;
+use jiff::Timestamp;
+use kogge_client::{
+    ObjectKey,
+    object::{items, text},
+};
+use kogge_sync::health::{self, health};
+use kogge_why::State;
+use serde_json::Value;
+
+use super::{Binding, Share, Status};
+use crate::{
+    data::{Query, Row, Visit},
+    kinds,
+    problem::Result,
+};
+
+#[derive(Debug, PartialEq)]
+pub struct Template {
+    pub key: ObjectKey,
+    pub containers: Vec<String>,
+    pub images: Vec<String>,
+    /// The state by the template's own status, for users who may not read bindings.
+    pub state: State,
+}
+
+impl Row for Template {
+    fn of(template: &Value) -> Self {
+        // The time only decides when a pending Pod counts as failed.
+        let state = match health(template, Timestamp::UNIX_EPOCH).state {
+            health::State::Current => State::Healthy,
+            health::State::Pending => State::Pending,
+            health::State::InProgress => State::RollingOut,
+            health::State::Terminating => State::Deleting,
+            health::State::Failed => State::Unhealthy,
+            health::State::Unknown => State::Unknown,
+        };
+        Self {
+            key: ObjectKey::of(template),
+            containers: of_containers(template, "/name"),
+            images: images(template),
+            state,
+        }
+    }
+}
+
+pub struct Workload {
+    pub template: Arc<Template>,
+    pub binding: Option<Arc<Binding>>,
+    pub status: Status,
+}
+
+impl Workload {
+    /// Returns the workloads that the user may list, those with a problem first.
+    pub async fn all(visit: &Visit, namespace: &str) -> Result<Vec<Self>> {
+        let query = |it| Query::all(it).namespace(namespace);
+        let templates =
+            kinds::workloads().map(|it| visit.visible::<Template>(query(it).labels(kinds::ON_HUB)));
+        let bindings = visit.visible::<Binding>(query(kinds::bindings(true)));
+        let (templates, bindings) = tokio::try_join!(try_join_all(templates), bindings)?;
+        let readable = BTreeSet::from_iter(visit.namespaces(&kinds::bindings(true)).await?);
+        let bindings: BTreeMap<_, _> = bindings.iter().map(|it| (&it.template, it)).collect();
+        let workload = |template: Arc<Template>| {
+            let binding = bindings.get(&template.key).map(|it| Arc::clone(it));
+            let sees_bindings = readable.contains("") || readable.contains(&template.key.namespace);
+            let unbound = if sees_bindings { State::Nowhere } else { template.state };
+            let status = binding.as_ref().map_or_else(|| unbound.into(), |it| it.status());
+            Self { template, binding, status }
+        };
+        let mut all: Vec<Self> = templates.into_iter().flatten().map(workload).collect();
+        all.sort_by(|a, b| a.order().cmp(&b.order()));
+        Ok(all)
+    }
+
+    fn order(&self) -> (u8, &str, &str) {
+        (self.status.tone.rank(), &self.key().namespace, &self.key().name)
+    }
+
+    pub fn key(&self) -> &ObjectKey {
+        &self.template.key
+    }
+
+    pub fn shares(&self) -> &[Share] {
+        self.binding.as_ref().map_or(&[], |it| &it.shares)
+    }
+
+    pub fn on(&self, cluster: &str) -> Option<&Share> {
+        self.binding.as_ref()?.on(cluster)
+    }
+}
+
+/// Returns the pod template of a workload. A Pod is its own template.
+pub fn pod_template(workload: &Value) -> &Value {
+    let places = ["/spec/jobTemplate/spec/template", "/spec/template"];
+    places.iter().find_map(|it| workload.pointer(it)).unwrap_or(workload)
+}
+
+pub fn images(workload: &Value) -> Vec<String> {
+    of_containers(workload, "/image")
+}
+
+fn of_containers(workload: &Value, field: &str) -> Vec<String> {
+    let containers = items(pod_template(workload), "/spec/containers");
+    containers.iter().map(|it| text(it, field).to_owned()).collect()
+}
+
+/// Returns a label selector that the workload's pods match. Other pods may match it too.
+pub fn pod_selector(workload: &Value) -> String {
+    if workload["kind"] == "Job" && workload["spec"]["manualSelector"] != true {
+        return format!("job-name={}", text(workload, "/metadata/name"));
+    }
+    let labels = workload.pointer("/spec/selector/matchLabels");
+    let labels = kogge_model::labels_of(labels.unwrap_or(&Value::Null));
+    labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",")
+}
+
+/// Returns the Kustomization that has applied an object.
+pub fn source(object: &Value) -> Option<ObjectKey> {
+    let label =
+        |it| kogge_client::object::label(object, &format!("kustomize.toolkit.fluxcd.io/{it}"));
+    let name = label("name").filter(|it| !it.is_empty())?;
+    Some(kinds::key(&kinds::kustomizations(), label("namespace")?, name))
+}

@@ -1,0 +1,73 @@
+//! Renders the page of a URL for a session.
+
+use std::sync::Arc;
+
+use http::{Response, StatusCode};
+use jiff::Timestamp;
+
+use super::{
+    response::{self, Body},
+    sessions::{Method, Session},
+};
+use crate::{
+    actions::{self, Submitted},
+    data::Visit,
+    link::{self, Params},
+    pages,
+    problem::{Problem, Result},
+    ui::{Page, layout},
+};
+
+/// A URL, and the session that has requested it.
+pub(super) struct Target {
+    pub session: Arc<Session>,
+    pub segments: Vec<String>,
+    pub params: Params,
+    pub now: fn() -> Timestamp,
+}
+
+impl Target {
+    pub fn visit(&self) -> Visit {
+        let Session { viewer, form_token, .. } = &*self.session;
+        Visit::new(viewer.clone(), self.params.clone(), (self.now)(), form_token.clone())
+    }
+
+    /// Fails only if the hub does not answer or refuses the credentials. Other problems are pages.
+    pub async fn page(&self, visit: &Visit) -> Result<Page> {
+        visit.rights("").await?;
+        let segments: Vec<&str> = self.segments.iter().map(String::as_str).collect();
+        Ok(pages::render(visit, &segments).await.unwrap_or_else(|it| Page::of_problem(&it)))
+    }
+
+    pub async fn document(&self) -> Result<Response<Body>> {
+        let visit = self.visit();
+        let page = match self.page(&visit).await {
+            Err(it) if it.status == StatusCode::UNAUTHORIZED => return Err(it),
+            page => page.unwrap_or_else(|it| Page::of_problem(&it)),
+        };
+        Ok(self.respond(&visit, &page).await)
+    }
+
+    /// Performs a confirmed action.
+    pub async fn submit(&self, form: &Params) -> Result<Response<Body>> {
+        let segments: Vec<&str> = self.segments.iter().map(String::as_str).collect();
+        let ["actions", action, kind, namespace, name] = segments[..] else {
+            return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "this page has no form"));
+        };
+        let (visit, key) = (self.visit(), link::key(kind, namespace, name));
+        visit.rights("").await?;
+        match Box::pin(actions::submit(&visit, action, &key, form)).await {
+            Ok(Submitted::Done) => Ok(response::redirect(&link::to(&key), None)),
+            Ok(Submitted::Outdated(page)) => Ok(self.respond(&visit, &page).await),
+            Err(it) => Ok(self.respond(&visit, &Page::of_problem(&it).fixed()).await),
+        }
+    }
+
+    async fn respond(&self, visit: &Visit, page: &Page) -> Response<Body> {
+        let frame = layout::Frame {
+            sections: pages::sections(visit).await.unwrap_or_default(),
+            can_sign_out: matches!(self.session.method, Method::Token | Method::Oidc),
+        };
+        response::html(page.status, layout::document(visit, &frame, page))
+    }
+}

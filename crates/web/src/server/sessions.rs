@@ -1,0 +1,136 @@
+//! The browsers that have signed in. Sessions are in memory, and a cookie holds only a random id.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use http::request::Parts;
+use kogge_model::locks;
+use ring::rand::{SecureRandom as _, SystemRandom};
+use tokio::{sync::Semaphore, time::Instant};
+
+use super::guard;
+use crate::{
+    data::Viewer,
+    link::Params,
+    problem::{Problem, Result},
+    text::hash,
+};
+
+const LIFE: Duration = Duration::from_hours(12);
+const MAX_SESSIONS: usize = 2000;
+/// A further sign-in ends the user's oldest session.
+const MAX_OF_USER: usize = 10;
+/// The visible tabs of one session. Hidden tabs close their streams.
+const MAX_STREAMS: usize = 32;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Method {
+    /// The one-time key of `kogge console`. Its session lasts as long as the command.
+    Key,
+    Token,
+    /// The header Authorization, for example from a proxy.
+    Header,
+    Oidc,
+}
+
+pub(super) struct Session {
+    pub viewer: Arc<Viewer>,
+    pub method: Method,
+    pub form_token: String,
+    /// Closed when the session ends.
+    pub streams: Arc<Semaphore>,
+    /// Only hashes are compared, so the time of a comparison reveals nothing.
+    id_hash: String,
+    started: Instant,
+}
+
+impl Session {
+    pub fn has_ended(&self) -> bool {
+        self.streams.is_closed() || self.method != Method::Key && LIFE < self.started.elapsed()
+    }
+
+    pub fn check_form(&self, form: &Params) -> Result<()> {
+        if hash(form.get("form-token")) != hash(&self.form_token) {
+            return Err(Problem::forbidden(
+                "the form is not from this session; open its page again",
+            ));
+        }
+        Ok(())
+    }
+}
+
+pub(super) struct Sessions {
+    cookie_name: String,
+    cookie_flags: &'static str,
+    /// The oldest is the first.
+    open: Mutex<Vec<Arc<Session>>>,
+}
+
+impl Sessions {
+    /// Browsers share cookies between the ports of a host, so each port has its own name.
+    pub fn on_loopback(port: u16) -> Self {
+        Self { cookie_name: format!("kogge-{port}"), cookie_flags: "", open: Mutex::default() }
+    }
+
+    pub fn over_tls() -> Self {
+        Self {
+            cookie_name: "__Secure-kogge".into(),
+            cookie_flags: "; Secure",
+            open: Mutex::default(),
+        }
+    }
+
+    pub fn start(&self, id: &str, viewer: Arc<Viewer>, method: Method) -> Arc<Session> {
+        let mut open = locks::lock(&self.open);
+        open.retain(|it| !it.has_ended());
+        let own: Vec<_> = open.iter().filter(|it| it.viewer.name == viewer.name).collect();
+        if MAX_OF_USER <= own.len() {
+            own[0].streams.close();
+        } else if MAX_SESSIONS <= open.len() {
+            open[0].streams.close();
+        }
+        let session = Arc::new(Session {
+            viewer,
+            method,
+            form_token: secret(),
+            streams: Arc::new(Semaphore::new(MAX_STREAMS)),
+            id_hash: hash(id),
+            started: Instant::now(),
+        });
+        open.push(session.clone());
+        session
+    }
+
+    pub fn find(&self, id: &str) -> Option<Arc<Session>> {
+        let (id_hash, mut open) = (hash(id), locks::lock(&self.open));
+        open.retain(|it| !it.has_ended());
+        open.iter().find(|it| it.id_hash == id_hash).cloned()
+    }
+
+    pub fn of_cookie(&self, head: &Parts) -> Option<Arc<Session>> {
+        self.find(guard::cookie(head, &self.cookie_name)?)
+    }
+
+    pub fn end(&self, session: &Session) {
+        session.streams.close();
+        locks::lock(&self.open).retain(|it| !it.has_ended());
+    }
+
+    /// Returns the value of `Set-Cookie`. An empty id deletes the cookie. The path keeps it out of
+    /// requests that the hub forwards to clusters.
+    pub fn cookie(&self, id: &str) -> String {
+        let Self { cookie_name, cookie_flags, .. } = self;
+        let age = if id.is_empty() { "; Max-Age=0" } else { "" };
+        format!("{cookie_name}={id}; Path=/ui; HttpOnly; SameSite=Lax{cookie_flags}{age}")
+    }
+}
+
+/// Returns 256 random bits as text.
+pub(super) fn secret() -> String {
+    let mut bytes = [0; 32];
+    SystemRandom::new().fill(&mut bytes).expect("the system supplies random numbers");
+    URL_SAFE_NO_PAD.encode(bytes)
+}

@@ -1,0 +1,116 @@
+//! Small conversions of text: counts, patterns, hashes, and commands for a shell.
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use kogge_client::ObjectKey;
+use ring::digest::{SHA256, digest};
+
+/// Returns `1 cluster` or `3 clusters`.
+pub fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Returns `a, b and 7 more`.
+pub fn name_some(names: &[&str], most: usize) -> String {
+    match names.split_at_checked(most) {
+        Some((first, rest)) if !rest.is_empty() => {
+            format!("{} and {} more", first.join(", "), rest.len())
+        }
+        _ => names.join(", "),
+    }
+}
+
+pub fn shorten(text: &str, most: usize) -> String {
+    match text.char_indices().nth(most) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// A sort key that puts `member2` before `member10`.
+pub fn natural(name: &str) -> (&str, usize, &str) {
+    (name.trim_end_matches(|it: char| it.is_ascii_digit()), name.len(), name)
+}
+
+/// Whether a name matches one of the patterns in `eu-*,us-1`. An empty text matches all names.
+pub fn matches(patterns: &str, name: &str) -> bool {
+    let one = |pattern: &str| {
+        let mut parts = pattern.trim().split('*');
+        let rest = name.strip_prefix(parts.next()?)?;
+        let Some(last) = parts.next_back() else { return Some(rest.is_empty()) };
+        Some(parts.try_fold(rest, |rest, it| Some(rest.split_once(it)?.1))?.ends_with(last))
+    };
+    patterns.is_empty() || patterns.split(',').any(|it| one(it) == Some(true))
+}
+
+/// Whether each of the words is part of one of the fields, in upper or lower case.
+pub fn contains_all(words: &str, fields: &[&str]) -> bool {
+    words.split_whitespace().map(str::as_bytes).all(|word| {
+        let mut parts = fields.iter().flat_map(|it| it.as_bytes().windows(word.len()));
+        parts.any(|it| it.eq_ignore_ascii_case(word))
+    })
+}
+
+/// Returns the SHA-256 in the base64 of URLs.
+pub fn hash(text: &str) -> String {
+    URL_SAFE_NO_PAD.encode(digest(&SHA256, text.as_bytes()))
+}
+
+/// Quotes a word for a shell.
+pub fn quote(word: &str) -> String {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "/._-+=:,@".contains(it);
+    if word.chars().all(is_plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
+/// Returns the arguments of kubectl for an object: `deployment.apps/web -n shop`.
+pub fn arguments(key: &ObjectKey) -> String {
+    let object = quote(&ObjectKey { namespace: String::new(), ..key.clone() }.to_string());
+    if key.namespace.is_empty() { object } else { format!("{object} {}", scope(&key.namespace)) }
+}
+
+/// Returns the flag of kubectl for a namespace, or for all if it is empty.
+pub fn scope(namespace: &str) -> String {
+    if namespace.is_empty() { "-A".to_owned() } else { format!("-n {}", quote(namespace)) }
+}
+
+/// Removes the user and the password from an HTTP URL.
+pub fn without_credentials(url: &str) -> String {
+    let parts = url.split_once("://").and_then(|it| Some((it.0, it.1.rsplit_once('@')?)));
+    match parts {
+        Some((scheme, (user, rest))) if scheme.starts_with("http") || user.contains(':') => {
+            format!("{scheme}://{rest}")
+        }
+        _ => url.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_match_whole_names() {
+        for pattern in ["", "eu-1", "eu-*", "*1", "e*-*1", "us, eu-1"] {
+            assert!(matches(pattern, "eu-1"), "{pattern}");
+        }
+        for pattern in ["eu", "us-*", "eu-1*1", "*u"] {
+            assert!(!matches(pattern, "eu-1"), "{pattern}");
+        }
+    }
+
+    #[test]
+    fn names_stay_text_in_a_command() {
+        let key = ObjectKey::new("rbac", "Role", "shop", "it's $(x)");
+        assert_eq!(arguments(&key), r"'role.rbac/it'\''s $(x)' -n shop");
+    }
+
+    #[test]
+    fn urls_lose_their_credentials() {
+        assert_eq!(without_credentials("https://t0ken@host/a"), "https://host/a");
+        assert_eq!(without_credentials("ssh://git:p@ss@host/a"), "ssh://host/a");
+        assert_eq!(without_credentials("ssh://git@host/a"), "ssh://git@host/a");
+    }
+}

@@ -1,0 +1,114 @@
+//! The gossip as a graph: members on a circle, with a line between each member and its observers.
+
+use std::{collections::BTreeMap, f64::consts::TAU};
+
+use kogge_net::MemberReport;
+use maud::{Markup, html};
+
+use crate::{
+    link,
+    rows::{Status, Tone},
+    text::shorten,
+};
+
+/// More names than this would overlap. Then only members with a problem have one.
+const MAX_LABELS: usize = 24;
+/// A larger graph has only every second or third healthy member.
+pub const MAX_MEMBERS: usize = 300;
+
+type Point = (f64, f64);
+
+pub fn status(member: &MemberReport) -> Status {
+    match (member.state.as_str(), member.health.as_str()) {
+        ("Alive", "Serving") => Status::new(Tone::Good, "alive"),
+        ("Alive", health) => Status::new(Tone::Warn, format!("alive, {}", health.to_lowercase())),
+        ("Suspect", _) => Status::new(Tone::Warn, "suspect"),
+        ("Dead", _) => Status::new(Tone::Bad, "dead"),
+        (state, _) => Status::new(Tone::Idle, state.to_lowercase()),
+    }
+}
+
+pub fn vote(vote: &str) -> Status {
+    match vote {
+        "Down" => Status::new(Tone::Bad, "finds it down"),
+        "Cut" => Status::new(Tone::Warn, "reaches it only through others"),
+        "OneWay" => Status::new(Tone::Warn, "gets no replies"),
+        _ => Status::new(Tone::Good, "vouches"),
+    }
+}
+
+/// Returns the observers of a member, each with its opinion.
+pub fn observers(member: &MemberReport) -> BTreeMap<&str, Status> {
+    let vouchers = member.vouchers.iter().map(|it| (it.as_str(), vote("Reached")));
+    vouchers.chain(member.links.iter().map(|it| (it.from.as_str(), vote(&it.vote)))).collect()
+}
+
+/// Draws `around` on a circle about `centre`, with lines for the observers of `observed`.
+pub fn draw(centre: &MemberReport, around: &[&MemberReport], observed: &[&MemberReport]) -> Markup {
+    let step = around.len().div_ceil(MAX_MEMBERS).max(1);
+    let is_drawn =
+        |(index, it): &(usize, &&MemberReport)| index % step == 0 || status(it).tone.is_problem();
+    let around: Vec<_> = around.iter().enumerate().filter(is_drawn).map(|it| *it.1).collect();
+    let count = f64::from(u32::try_from(around.len()).unwrap_or(u32::MAX));
+    let radius = (count * 14.0).clamp(110.0, 250.0);
+    let mut points = BTreeMap::from([(centre.name.as_str(), (0.0, 0.0))]);
+    for (index, it) in (0_u32..).zip(&around) {
+        let angle = TAU * f64::from(index) / count;
+        points.insert(&it.name, ((radius * angle.sin()).round(), (-radius * angle.cos()).round()));
+    }
+    let (is_dense, size) = (MAX_LABELS < around.len(), (650.0 / count).clamp(2.0, 11.0).round());
+    let (width, height) = (radius + 130.0, radius + 40.0);
+    html! {
+        svg.graph.dense[is_dense] viewBox={ (-width) " " (-height) " " (2.0 * width) " " (2.0 * height) }
+            width=(2.0 * width) aria-hidden="true" {
+            @for (tone, path) in lines(observed, &points, is_dense) { path.(tone.class()) d=(path) {} }
+            @for it in around { (member(it, points[it.name.as_str()], size, !is_dense)) }
+            (member(centre, (0.0, 0.0), 15.0, true))
+        }
+    }
+}
+
+/// Returns one SVG path for each tone. Of two opinions between the same members, the worse counts.
+fn lines(
+    observed: &[&MemberReport],
+    points: &BTreeMap<&str, Point>,
+    is_dense: bool,
+) -> BTreeMap<Tone, String> {
+    let mut pairs = BTreeMap::new();
+    for member in observed {
+        for (observer, opinion) in observers(member) {
+            let pair = (observer.min(&member.name), observer.max(&member.name));
+            let tone = pairs.entry(pair).or_insert(opinion.tone);
+            *tone = opinion.tone.max(*tone);
+        }
+    }
+    let (mut paths, bend) = (BTreeMap::<Tone, String>::new(), if is_dense { 0.25 } else { 0.5 });
+    for ((from, to), tone) in pairs {
+        if let (Some(a), Some(b)) = (points.get(from), points.get(to)) {
+            let (x, y) = ((a.0 + b.0) * bend, (a.1 + b.1) * bend);
+            let curve = format!("M{} {}Q{x:.0} {y:.0} {} {}", a.0, a.1, b.0, b.1);
+            paths.entry(tone).or_default().push_str(&curve);
+        }
+    }
+    paths
+}
+
+/// The table beside the graph has the same links for the keyboard.
+fn member(it: &MemberReport, (x, y): Point, size: f64, has_label: bool) -> Markup {
+    let tone = status(it).tone;
+    let size = if tone.is_problem() { size.max(6.0) } else { size };
+    let (anchor, label) = match x {
+        20.0.. => ("start", (x + size + 6.0, y + 4.0)),
+        ..-20.0 => ("end", (x - size - 6.0, y + 4.0)),
+        _ => ("middle", (x, if y < 0.0 { y - size - 8.0 } else { y + size + 16.0 })),
+    };
+    html! {
+        a.(tone.class()).hub[it.hub] href=[(!it.hub).then(|| link::cluster(&it.name))] tabindex="-1" {
+            title { (it.name) }
+            circle cx=(x) cy=(y) r=(size) {}
+            @if has_label || tone.is_problem() {
+                text x=(label.0) y=(label.1) text-anchor=(anchor) { @if it.hub { "hub" } @else { (shorten(&it.name, 15)) } }
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The document around a page.
+
+use maud::{DOCTYPE, Markup, html};
+
+use super::{
+    Page, Section,
+    assets::{ICON, SCRIPT, STYLE},
+    form, parts,
+};
+use crate::{data::Visit, problem::Problem};
+
+const SEARCH_ICON: &str = "M14 9A5 5 0 1 1 4 9a5 5 0 0 1 10 0M13 13l4 4";
+
+/// The parts of the document that depend on the user.
+pub struct Frame {
+    pub sections: Vec<Section>,
+    pub can_sign_out: bool,
+}
+
+pub fn document(visit: &Visit, frame: &Frame, page: &Page) -> Markup {
+    let body = html! {
+        a.skip href="#main" { "Skip to the content" }
+        (rail(visit, frame, page.section))
+        div.sheet {
+            p #stale .notice.warn role="alert" hidden {}
+            main #main tabindex="-1" data-live[page.is_live] { (page.content()) }
+        }
+        dialog #palette aria-label="Search" {
+            form action="/ui/search" {
+                input type="search" name="q" aria-label="Search" autocomplete="off"
+                    placeholder="Search any object in any cluster";
+            }
+            div #found {}
+        }
+    };
+    shell(&page.title, &body)
+}
+
+fn rail(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
+    html! {
+        header.rail {
+            (brand())
+            a #search href="/ui/search" aria-keyshortcuts="Control+K" {
+                (icon(SEARCH_ICON)) "Search" kbd { "Ctrl K" }
+            }
+            nav aria-label="Sections" {
+                @for it in &frame.sections {
+                    a href=(it.path) aria-current=[(current == Some(*it)).then_some("page")] {
+                        (icon(it.icon)) (it.name)
+                    }
+                }
+            }
+            div.user {
+                span #live .status.idle hidden {}
+                span title=(visit.viewer.name) { (visit.viewer.name.trim_start_matches("system:serviceaccount:")) }
+                @if frame.can_sign_out {
+                    form method="post" action="/ui/sign-out" { (form::token(visit)) button { "Sign out" } }
+                }
+            }
+        }
+    }
+}
+
+/// A document for a browser without a session.
+pub fn entrance(title: &str, content: &Markup) -> Markup {
+    shell(title, &html! { main.entrance.card { (brand()) h1 { (title) } (content) } })
+}
+
+pub fn refusal(problem: &Problem) -> Markup {
+    entrance(problem.status.canonical_reason().unwrap_or("Error"), &parts::problem(problem))
+}
+
+fn shell(title: &str, body: &Markup) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (title) " · kogge" }
+                link rel="icon" href=(ICON.url());
+                link rel="stylesheet" href=(STYLE.url());
+                script type="module" src=(SCRIPT.url()) {}
+            }
+            body { (body) }
+        }
+    }
+}
+
+fn brand() -> Markup {
+    html! { a.brand href="/ui/" { img src=(ICON.url()) alt="" width="28" height="28"; "kogge" } }
+}
+
+fn icon(path: &str) -> Markup {
+    html! { svg.icon viewBox="0 0 20 20" aria-hidden="true" { path d=(path) {} } }
+}

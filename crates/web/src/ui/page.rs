@@ -1,0 +1,114 @@
+//! A page, and the sections of the navigation.
+
+use http::StatusCode;
+use maud::{Markup, html};
+
+use super::parts;
+use crate::problem::Problem;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Section {
+    pub name: &'static str,
+    pub path: &'static str,
+    /// An SVG path in a square of 20.
+    pub icon: &'static str,
+}
+
+impl Section {
+    pub const FLEET: Self = Self {
+        name: "Fleet",
+        path: "/ui/",
+        icon: "M3 3h5.5v5.5H3zM11.5 3H17v5.5h-5.5zM3 11.5h5.5V17H3zM11.5 11.5H17V17h-5.5z",
+    };
+    pub const WORKLOADS: Self = Self {
+        name: "Workloads",
+        path: "/ui/workloads",
+        icon: "M10 2l7 4v8l-7 4-7-4V6zM3 6l7 4 7-4M10 10v8",
+    };
+    pub const GIT: Self = Self {
+        name: "Git",
+        path: "/ui/git",
+        icon: "M1.5 10h5M13.5 10h5M13.5 10a3.5 3.5 0 1 1-7 0 3.5 3.5 0 0 1 7 0",
+    };
+    pub const NODES: Self = Self {
+        name: "Nodes",
+        path: "/ui/nodes",
+        icon: "M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h1M6 14h1",
+    };
+    pub const GOSSIP: Self = Self {
+        name: "Gossip",
+        path: "/ui/gossip",
+        icon: "M8 2h4v4H8zM2 13h4v4H2zM14 13h4v4h-4zM9 6l-4 7M11 6l4 7M6 15h8",
+    };
+}
+
+pub struct Page {
+    pub title: String,
+    pub section: Option<Section>,
+    /// The line above the title, after the section.
+    pub trail: Markup,
+    /// The line below the title.
+    pub lead: Markup,
+    pub buttons: Markup,
+    /// The command that shows or does the same.
+    pub command: String,
+    pub body: Markup,
+    pub status: StatusCode,
+    pub is_live: bool,
+}
+
+impl Page {
+    pub fn new(title: impl Into<String>, command: impl Into<String>, body: Markup) -> Self {
+        Self {
+            title: title.into(),
+            section: None,
+            trail: Markup::default(),
+            lead: Markup::default(),
+            buttons: Markup::default(),
+            command: command.into(),
+            body,
+            status: StatusCode::OK,
+            is_live: true,
+        }
+    }
+
+    /// The first page of a section.
+    pub fn of_section(section: Section, command: impl Into<String>, body: Markup) -> Self {
+        Self { section: Some(section), ..Self::new(section.name, command, body) }
+    }
+
+    pub fn of_problem(problem: &Problem) -> Self {
+        let command =
+            if problem.status == StatusCode::FORBIDDEN { "kubectl auth can-i --list" } else { "" };
+        let title = problem.status.canonical_reason().unwrap_or("Error");
+        Self { status: problem.status, ..Self::new(title, command, parts::problem(problem)) }
+    }
+
+    /// Turns live updates off.
+    pub fn fixed(self) -> Self {
+        Self { is_live: false, ..self }
+    }
+
+    /// The part of the document that live updates replace.
+    pub fn content(&self) -> Markup {
+        html! {
+            header.head {
+                div {
+                    @if !self.trail.0.is_empty() {
+                        p.trail {
+                            @if let Some(it) = self.section { a href=(it.path) { (it.name) } }
+                            (self.trail)
+                        }
+                    }
+                    h1 { (self.title) }
+                    p.lead { (self.lead) }
+                }
+                div.tools {
+                    div.buttons { (self.buttons) }
+                    @if !self.command.is_empty() { (parts::command(&self.command)) }
+                }
+            }
+            (self.body)
+        }
+    }
+}

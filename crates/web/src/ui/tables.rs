@@ -1,0 +1,104 @@
+//! Tables that several pages have.
+
+use std::sync::Arc;
+
+use kogge_client::object::{items, text};
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::{
+    Paged,
+    parts::{age, card, cores, empty, gibibytes, short_image, table},
+};
+use crate::{
+    data::{Rows, Visit},
+    link,
+    rows::{Event, Node, Pod},
+    text::{natural, shorten},
+};
+
+/// Pods with a problem come first.
+pub fn pods(visit: &Visit, mut pods: Rows<Pod>) -> Markup {
+    if pods.is_empty() {
+        return card("Pods", "", empty("No pod runs here.", ""));
+    }
+    let rank = |it: &Pod| it.status.tone.rank();
+    pods.sort_by(|a, b| (rank(a), natural(&a.cluster)).cmp(&(rank(b), natural(&b.cluster))));
+    let page = Paged::of(&visit.params, "pods", &pods, 25);
+    let rows = html! {
+        @for it in page.items {
+            tr {
+                td { a href=(link::to(&it.key)) { (it.name()) } }
+                td { (it.status) @if !it.message.is_empty() { small.message { (it.message) } } }
+                td { (it.key.namespace) }
+                td { (it.cluster) }
+                td { (it.node) }
+                td { @for image in &it.images { code { (short_image(image)) } " " } }
+                td { (it.restarts) }
+                td { (age(&it.created, visit.now)) }
+            }
+        }
+    };
+    let headings = ["Name", "Status", "Namespace", "Cluster", "Node", "Image", "Restarts", "Age"];
+    card("Pods", &page, table(headings, rows))
+}
+
+/// Nodes with a problem come first.
+pub fn nodes(visit: &Visit, mut nodes: Rows<Node>) -> Markup {
+    if nodes.is_empty() {
+        return card("Nodes", "", empty("No node is reported.", ""));
+    }
+    let rank = |it: &Node| it.status.tone.rank();
+    nodes.sort_by(|a, b| (rank(a), natural(&a.cluster)).cmp(&(rank(b), natural(&b.cluster))));
+    let page = Paged::of(&visit.params, "nodes", &nodes, 15);
+    let rows = html! {
+        @for it in page.items {
+            tr {
+                td { a href=(link::to(&it.key)) { (it.name()) } }
+                td { (it.status) }
+                td { (it.cluster) }
+                td { (it.version) }
+                td { (cores(it.milli_cpu)) }
+                td { (gibibytes(it.memory_bytes)) " GiB" }
+                td { (age(&it.created, visit.now)) }
+            }
+        }
+    };
+    let headings = ["Name", "Status", "Cluster", "Version", "Cores", "Memory", "Age"];
+    card("Nodes", &page, table(headings, rows))
+}
+
+pub fn events(visit: &Visit, events: &[Arc<Event>]) -> Markup {
+    if events.is_empty() {
+        return card("Events", "", empty("There is no recent event.", ""));
+    }
+    let page = Paged::of(&visit.params, "events", events, 40);
+    let rows = html! {
+        @for it in page.items {
+            tr {
+                td { (age(&it.time.to_string(), visit.now)) }
+                td { (it.reason) }
+                td { @if it.cluster.is_empty() { span.muted { "hub" } } @else { (it.cluster) } }
+                td { (it.subject.kind.to_lowercase()) "/" (it.subject_name()) }
+                td.message { (it.message) }
+            }
+        }
+    };
+    card("Events", &page, table(["Age", "Reason", "Cluster", "Object", "Message"], rows))
+}
+
+/// Empty for an object without conditions.
+pub fn conditions(visit: &Visit, object: &Value) -> Markup {
+    let conditions = items(object, "/status/conditions");
+    let rows = html! {
+        @for it in conditions.iter().take(30) {
+            tr {
+                @for field in ["/type", "/status", "/reason"] { td { (text(it, field)) } }
+                td { (age(text(it, "/lastTransitionTime"), visit.now)) }
+                td.message { (shorten(text(it, "/message"), 600)) }
+            }
+        }
+    };
+    let headings = ["Type", "Status", "Reason", "Since", "Message"];
+    html! { @if !conditions.is_empty() { (card("Conditions", "", table(headings, rows))) } }
+}

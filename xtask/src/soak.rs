@@ -1,4 +1,4 @@
-//! `cargo xtask soak`: watches an idle fleet on real Kubernetes for longer than a test does.
+//! `cargo xtask soak`: runs two tests for longer than CI does.
 
 use std::process::ExitCode;
 
@@ -7,25 +7,42 @@ use kogge_testkit::{kube, skip};
 
 use crate::{run, test, tools};
 
-/// Check that a cluster at rest gets no write, on real Kubernetes
-///
-/// Repeats the test `idle_cluster_gets_no_writes` for the given time. It fails if one of kogge's objects on
-/// the cluster is written meanwhile.
+/// Check for a long time that an idle cluster gets no write, and that the console does not grow
 #[derive(clap::Args)]
 pub struct Args {
-    /// Duration in minutes
+    /// Run only this check
+    #[arg(value_enum)]
+    check: Option<Check>,
+    /// Duration of each check in minutes
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     minutes: u64,
 }
 
+#[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
+enum Check {
+    /// kogge writes none of its objects on a real cluster where nothing changes
+    Idle,
+    /// The memory of a browser and of the console stays the same while pods come and go
+    Console,
+}
+
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     tools::fetch();
-    let binary = crate::kube::build()?
-        .context("Go is not installed: there is no real Kubernetes to test on")?;
-    let words = ["test", "--package", "kogge", "--test", "kube_rest", "idle_cluster"];
-    let mut test = run::cargo(&words);
-    test.env(skip::REQUIRE, "1").env(kube::BINARY, binary);
-    test.env("KOGGE_REST_SECONDS", (args.minutes * 60).to_string());
-    test::run_tests(&mut test)?;
+    let seconds = (args.minutes * 60).to_string();
+    let test = |target, name| {
+        let mut test =
+            run::cargo(&["test", "--workspace", "--test", target, name, "--", "--nocapture"]);
+        test.env(skip::REQUIRE, "1");
+        test
+    };
+    if args.check != Some(Check::Console) {
+        let binary = crate::kube::build()?
+            .context("Go is not installed: there is no real Kubernetes to test on")?;
+        let mut idle = test("kube_rest", "idle_cluster");
+        test::run_tests(idle.env(kube::BINARY, binary).env("KOGGE_REST_SECONDS", &seconds))?;
+    }
+    if args.check != Some(Check::Idle) {
+        test::run_tests(test("console", "open_pages").env("KOGGE_CHURN_SECONDS", &seconds))?;
+    }
     Ok(ExitCode::SUCCESS)
 }

@@ -5,6 +5,7 @@
 //! then [`kube`].
 
 pub mod apps;
+pub mod browser;
 pub mod cache;
 pub mod kube;
 pub mod kubectl;

@@ -178,7 +178,8 @@ fn lateness(observed: &Observed, now: Timestamp) -> (bool, String) {
     (APPLY_TIME <= seconds, duration(seconds))
 }
 
-fn duration(seconds: i64) -> String {
+/// Returns a time in its largest unit: `5 min`.
+pub fn duration(seconds: i64) -> String {
     match seconds {
         it if it < 120 => format!("{it} s"),
         it if it < 2 * 3600 => format!("{} min", it / 60),

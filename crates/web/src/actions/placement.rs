@@ -93,10 +93,15 @@ pub(super) async fn relocate(request: &Request<'_>) -> Result<Plan> {
         return Ok(Plan::nothing(fields, reason));
     }
     let mut warnings = move_warnings(&request.object);
-    let refused = text(&decision, "/message")
-        .lines()
-        .filter(|it| omission(it).is_some_and(|it| chosen.contains(it.0)));
-    warnings.extend(refused.take(5).map(str::to_owned));
+    let omitted = |message| {
+        str::lines(message).filter_map(omission).filter(|it| chosen.contains(it.0)).take(3)
+    };
+    for (cluster, reason) in omitted(reasons(&binding)) {
+        warnings.push(format!("The present policy leaves out {cluster}: {reason}."));
+    }
+    for (cluster, reason) in omitted(text(&decision, "/message")) {
+        warnings.push(format!("It will not run on {cluster}: {reason}."));
+    }
     Ok(Plan {
         fields,
         warnings,
@@ -113,8 +118,7 @@ async fn choices(
     chosen: &BTreeSet<&str>,
 ) -> Result<Markup> {
     let clusters = Cluster::all(request.visit).await.optional()?.unwrap_or_default();
-    let message = condition(binding, "Scheduled").map_or("", |it| text(it, "/message"));
-    let omitted = message.lines().filter_map(omission).map(|it| it.0);
+    let omitted = reasons(binding).lines().filter_map(omission).map(|it| it.0);
     let names =
         clusters.iter().map(|it| it.name.as_str()).chain(omitted).chain(present.iter().copied());
     Ok(html! {
@@ -126,6 +130,10 @@ async fn choices(
             }
         }
     })
+}
+
+fn reasons(binding: &Value) -> &str {
+    condition(binding, "Scheduled").map_or("", |it| text(it, "/message"))
 }
 
 /// Whether a change of the policy affects only this workload, and Git does not revert it.

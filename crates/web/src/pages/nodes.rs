@@ -27,7 +27,7 @@ const HOURS: [(&str, &str); 3] =
     [("1", "Last hour"), ("6", "Last 6 hours"), ("24", "Last 24 hours")];
 
 /// A chart starts where the hub's record starts, but covers at least this many seconds.
-const MIN_SPAN: i64 = 120;
+const MIN_SPAN: i64 = 10;
 
 const COUNTS: [(&str, &str); 4] = [
     ("current", "/currentNodeCount"),
@@ -125,7 +125,6 @@ fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
     let samples =
         &samples[samples.partition_point(|it| it.second <= seconds.start).saturating_sub(1)..];
     let most = samples.iter().map(|it| it.current.max(it.new)).max().unwrap_or(0);
-    let minutes = (seconds.end - seconds.start) / 60;
     html! {
         div {
             div.counts {
@@ -134,7 +133,7 @@ fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
             }
             (chart::nodes(samples, seconds, most + most / 5 + 1, &format!("Nodes of {name}, at most {most}")))
             p.axis {
-                span { @if minutes < 120 { (minutes) " min ago" } @else { (minutes / 60) " h ago" } }
+                span { (kogge_why::duration(seconds.end - seconds.start)) " ago" }
                 span { "peak " (most) }
                 span { "now" }
             }

@@ -25,6 +25,7 @@ use super::{
 use crate::{
     data::Visit,
     problem::{Problem, Result},
+    ui::Page,
 };
 
 const EVENT_STREAM: &str = "text/event-stream";
@@ -105,6 +106,8 @@ impl Updates {
             return event("reload", "");
         }
         match page {
+            // The last content is more useful than an error that will pass.
+            Ok(Page { outage: Some(reason), .. }) => event("stale", &reason),
             Ok(page) if page.is_live => event("page", &page.content().0),
             Ok(page) => {
                 self.has_ended = true;

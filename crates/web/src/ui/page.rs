@@ -55,6 +55,8 @@ pub struct Page {
     pub body: Markup,
     pub status: StatusCode,
     pub is_live: bool,
+    /// The error, if the hub or a cluster has failed to answer.
+    pub outage: Option<String>,
 }
 
 impl Page {
@@ -69,6 +71,7 @@ impl Page {
             body,
             status: StatusCode::OK,
             is_live: true,
+            outage: None,
         }
     }
 
@@ -81,12 +84,17 @@ impl Page {
         let command =
             if problem.status == StatusCode::FORBIDDEN { "kubectl auth can-i --list" } else { "" };
         let title = problem.status.canonical_reason().unwrap_or("Error");
-        Self { status: problem.status, ..Self::new(title, command, parts::problem(problem)) }
+        let outage = problem.status.is_server_error().then(|| problem.message.clone());
+        Self {
+            status: problem.status,
+            outage,
+            ..Self::new(title, command, parts::problem(problem))
+        }
     }
 
     /// Turns live updates off.
     pub fn fixed(self) -> Self {
-        Self { is_live: false, ..self }
+        Self { is_live: false, outage: None, ..self }
     }
 
     /// The part of the document that live updates replace.

@@ -3,7 +3,7 @@
 mod grid;
 mod table;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use maud::{Markup, html};
 
@@ -92,6 +92,8 @@ fn strip(clusters: &[Arc<Cluster>], workloads: &[Workload], holds: &[Hold]) -> M
 }
 
 fn first_workloads(workloads: &[Workload]) -> Markup {
+    let mut workloads = Vec::from_iter(workloads);
+    workloads.sort_by_key(|it| Reverse(it.status.tone));
     let list = html! {
         ul.rows {
             @for it in workloads.iter().take(GLIMPSE) {
@@ -100,11 +102,7 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
         }
         @if workloads.is_empty() { (parts::empty("No workload is visible yet.", "kogge init my-project")) }
     };
-    card(
-        "Workloads",
-        html! { a href=(Section::WORKLOADS.path) { "Show all " (workloads.len()) } },
-        list,
-    )
+    card("Workloads", html! { a href=(Section::WORKLOADS.path) { "Show all" } }, list)
 }
 
 fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
@@ -114,7 +112,7 @@ fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
                 li {
                     div {
                         (parts::object_link(&it.subject)) " " (it.reason)
-                        small title=(it.message) { (shorten(&it.message, 120)) }
+                        small title=(it.message) { (shorten(it.message.lines().next().unwrap_or_default(), 120)) }
                     }
                     (parts::age(&it.time.to_string(), visit.now))
                 }

@@ -66,8 +66,10 @@ async fn desired(visit: &Visit, it: &Subject, share: &Share) -> Result<Value> {
     if visit.rights("").await?.allow("list", &kinds::works(), "") {
         let path = api::path(&kinds::works(), &format!("karmada-es-{}", share.cluster()), "");
         let works: Value = api::get(visit.client(), &path).await?;
-        let mut manifests =
-            items(&works, "/items").iter().flat_map(|it| items(it, "/spec/workload/manifests"));
+        // A suspended work has the version that the cluster keeps, and not the newest one.
+        let works =
+            items(&works, "/items").iter().filter(|it| it["spec"]["suspendDispatching"] != true);
+        let mut manifests = works.flat_map(|it| items(it, "/spec/workload/manifests"));
         if let Some(manifest) = manifests.find(|manifest| ObjectKey::of(manifest) == it.key) {
             return Ok(manifest.clone());
         }

@@ -83,6 +83,7 @@ fn leaves(mut pods: Vec<&Pod>) -> Markup {
     html! {
         li {
             div.leaves {
+                small { (count(pods.len(), "pod")) }
                 @for pod in pods.iter().take(MAX_PODS) {
                     // The start of a long name is that of the box on its left.
                     @let suffix = pod.name().strip_prefix(&format!("{}-", pod.owner.1)).filter(|it| 5 <= it.len());

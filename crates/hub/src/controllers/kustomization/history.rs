@@ -52,13 +52,16 @@ pub(super) fn record(
 ) {
     let held: Vec<String> = details.held.iter().take(MAX_HELD).map(|it| escaped(it)).collect();
     let held = held.join("\n");
-    let was_held = status.history.first().and_then(|it| it.metadata.get("held"));
-    let holds_same = was_held.map_or("", String::as_str) == held;
+    let approval =
+        if held.is_empty() { String::new() } else { super::prune::approval_of(&details.held) };
+    let was_held = status.history.first().and_then(|it| it.metadata.get("approval"));
+    let holds_same = was_held.map_or("", String::as_str) == approval;
     if *status == before.status && details.changes.is_empty() && holds_same {
         return;
     }
     for entry in &mut status.history {
         entry.metadata.remove("held");
+        entry.metadata.remove("approval");
     }
     if revision.is_empty() {
         return;
@@ -77,6 +80,7 @@ pub(super) fn record(
     entry.total_reconciliations = entry.total_reconciliations.saturating_add(1);
     set(&mut entry.metadata, "revision", revision.to_owned());
     set(&mut entry.metadata, "held", held);
+    set(&mut entry.metadata, "approval", approval);
     if let Some(commit) = &details.commit {
         set(&mut entry.metadata, "subject", commit.subject.chars().take(LONGEST_TEXT).collect());
         set(&mut entry.metadata, "author", commit.author.chars().take(LONGEST_TEXT).collect());

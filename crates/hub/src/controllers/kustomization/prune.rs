@@ -81,8 +81,7 @@ pub(super) fn plan(
     rendered: &[InventoryEntry],
     departed: Vec<(InventoryEntry, Fate)>,
 ) -> Pruned {
-    let approval = it.metadata.annotations.get(APPROVE_DELETIONS);
-    let used_approval = approval.is_some();
+    let used_approval = it.metadata.annotations.contains_key(APPROVE_DELETIONS);
     let mut plan = Pruned { keep: rendered.to_vec(), used_approval, ..Pruned::default() };
     for (entry, fate) in departed {
         match fate {
@@ -98,15 +97,23 @@ pub(super) fn plan(
     let wanted = ids(rendered);
     let owned = wanted.iter().cloned().chain(plan.delete.iter().map(|it| it.id.clone())).collect();
     let whole = Desired { ids: &wanted, complete: true };
-    if let Prune::Hold { why, waiting } =
-        prune(&owned, &whole, approval.is_some_and(|it| it == "true"))
-    {
+    if let Prune::Hold { why, waiting } = prune(&owned, &whole, is_approved(it, &plan)) {
         plan.held = Some(held(it, why, waiting.len()));
         plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
     }
     plan.keep.sort();
     plan
+}
+
+fn is_approved(it: &Kustomization, plan: &Pruned) -> bool {
+    let exact = || approval_of(&Vec::from_iter(ids(&plan.delete)));
+    it.metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true" || *it == exact())
+}
+
+/// The value of the annotation that approves the deletion of exactly these sorted ids.
+pub(super) fn approval_of(ids: &[String]) -> String {
+    format!("only-{}", &kogge_sync::canonical::hash(ids.join("\n").as_bytes())[..16])
 }
 
 /// Keeps everything, since the ServiceAccount lacks a right.
@@ -131,8 +138,7 @@ pub(super) fn is_unchanged(it: &Kustomization, revision: &str, is_first: bool) -
 /// Holds all deletions. Git has not changed, so the objects are missing because a new release of
 /// kogge renders it differently.
 pub(super) fn hold_unchanged(it: &Kustomization, mut plan: Pruned) -> Pruned {
-    let is_approved = it.metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
-    if !is_approved && plan.held.is_none() && !plan.delete.is_empty() {
+    if !is_approved(it, &plan) && plan.held.is_none() && !plan.delete.is_empty() {
         plan.held = Some(held(it, Hold::TooMany, plan.delete.len()));
         plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
@@ -220,6 +226,15 @@ mod tests {
         let mut keeping = owning(3);
         keeping.spec.prune = false;
         assert!(left_git(&keeping, &[]).is_empty());
+    }
+
+    #[test]
+    fn exact_approval_covers_no_other_deletions() {
+        let mut it = owning(20);
+        let held = planned(&it, &entries_of(0..5), &Fate::Deleted).held_ids;
+        it.metadata.annotations.insert(APPROVE_DELETIONS.into(), approval_of(&held));
+        assert_eq!(planned(&it, &entries_of(0..5), &Fate::Deleted).delete.len(), 15);
+        assert_eq!(planned(&it, &entries_of(0..4), &Fate::Deleted).delete.len(), 0);
     }
 
     #[test]

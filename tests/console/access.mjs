@@ -44,12 +44,13 @@ test("forged requests change nothing", async () => {
   assert.equal(await post({ headers: { origin: "http://other.example" } }), 403);
   assert.equal(await post({ headers: { host: "other.example" } }), 403);
   assert.equal(await fleet.kubectl("get deploy/checkout -n shop -ojsonpath={.spec.replicas}"), "3");
-  assert.equal(await post({}), 303);
+  // A double click sends the form twice.
+  assert.deepEqual([await post({}), await post({})], [303, 303]);
 });
 
 test("a reader of one namespace sees only that, and no action", async () => {
   const page = await signIn("rob", "view", "/ui");
-  assert.deepEqual(await texts(page, ".rail nav a"), ["Workloads"]);
+  assert.deepEqual(await texts(page, ".sidebar nav a"), ["Workloads"]);
   await page.fill("[name=namespace]", "shop");
   await page.getByRole("link", { name: "checkout" }).click();
   await shows(page, ".tree", "ReplicaSet");
@@ -109,7 +110,9 @@ test("no page shows the value of a Secret", async () => {
   await fleet.kubectl("create secret generic db -n shop --from-literal=password=hunter2 --save-config");
   await until("member1 has it", () => fleet.kubectl("--context member1 get secret db -n shop"));
   for (const query of ["tab=yaml", "tab=yaml&on=member1", "tab=overview", "tab=difference"]) {
-    const html = await (await admin.request.get(`/ui/objects/Secret/shop/db?${query}`)).text();
+    const response = await admin.request.get(`/ui/objects/Secret/shop/db?${query}`);
+    assert.equal(response.status(), query === "tab=difference" ? 404 : 200);
+    const html = await response.text();
     assert.equal(html.includes("password:"), query.includes("yaml"), query);
     assert.ok(!html.includes("hunter2") && !html.includes(btoa("hunter2")), query);
   }
@@ -128,10 +131,10 @@ test("OpenID Connect signs in, and renews an expired token", async (context) => 
     await shows(page, ".notice", error);
   }
   await page.goto("/ui/workloads?q=web");
-  issuer.claims = { exp: Math.floor(Date.now() / 1000) + 10 };
+  Object.assign(issuer, { claims: {}, lifeSeconds: 10 });
   await page.click("text=Sign in with OpenID Connect");
   await shows(page, ".user", "ada");
-  issuer.claims = { sub: "renewed" };
+  Object.assign(issuer, { claims: { sub: "renewed" }, lifeSeconds: 600 });
   await shows(page, ".user", "renewed");
   assert.equal(page.url(), `${team.url}/workloads?q=web`);
 });

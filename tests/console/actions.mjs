@@ -1,9 +1,12 @@
 // Each action: its confirmation, and its effect as kubectl sees it.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { after, test } from "node:test";
+import { audit } from "./support/audit.mjs";
 import { launch, open, shows, workload } from "./support/browser.mjs";
-import { Fleet, until } from "./support/fleet.mjs";
+import { Fleet, deployment, until } from "./support/fleet.mjs";
 
 const [fleet, browser] = await Promise.all([Fleet.up("--demo"), launch()]);
 after(() => Promise.all([fleet.stop(), browser.close()]));
@@ -73,6 +76,24 @@ test("move takes one workload out of a shared policy, and can be undone", async 
   await placed("web-deployment -n my-project", "name", "member1 member2 member3");
 });
 
+test("a moved workload takes its ConfigMap along", async () => {
+  await fleet.kubectl("create namespace lone");
+  const resourceSelectors = [{ apiVersion: "*", kind: "*" }];
+  const spec = { resourceSelectors, placement: { clusterAffinity: { clusterNames: ["member1"] } } };
+  const metadata = { namespace: "lone", name: "all" };
+  await fleet.apply({ apiVersion: "policy.karmada.io/v1alpha1", kind: "PropagationPolicy", metadata, spec });
+  await fleet.kubectl("create configmap settings -n lone");
+  const app = deployment("lone", "app", 1);
+  app.spec.template.spec.containers[0].envFrom = [{ configMapRef: { name: "settings" } }];
+  await fleet.apply(app);
+  await placed("app-deployment -n lone", "name", "member1");
+  await begin(workload("lone", "app"), "Move");
+  await page.check("[value=member2]");
+  await shows(page, "main .notice", "The present policy leaves out member2");
+  await confirm();
+  await until("member2 has both", () => fleet.kubectl("--context member2 get deploy/app cm/settings -n lone"));
+});
+
 test("a cluster that is behind has a difference and another image", async () => {
   const suspension = { dispatchingOnClusters: { clusterNames: ["member2"] } };
   await fleet.kubectl(`patch pp eu-only -n shop --type=merge -p ${JSON.stringify({ spec: { suspension } })}`);
@@ -84,6 +105,8 @@ test("a cluster that is behind has a difference and another image", async () => 
   await shows(page, "ins", "checkout:2.0");
   await page.goto("/ui/workloads?cluster=member2");
   await shows(page, ".differs", "1.8.3");
+  await begin(workload("shop", "checkout"), "Move");
+  await shows(page, ".summary", "End the suspension first");
 });
 
 test("sync now fetches and applies a commit", async () => {
@@ -117,8 +140,30 @@ test("an approval covers only the deletions that it showed", async () => {
   await fleet.deliver("Remove the Service", "service.yaml", () => "");
   await page.click("main button.primary");
   await shows(page, "main .notice", "Nothing was changed");
+  assert.match(page.faults.pop(), /status of 409/);
   await shows(page, "tr", "deletedService");
+  await shows(page, "ins", "approve-deletions: only-");
   await fleet.kubectl("get configmap flag-11 -n my-project");
   await confirm();
   await fleet.prints("get configmap/flag-11 service/web -n my-project --ignore-not-found", "");
+});
+
+test("a held failover is approved", async () => {
+  // This server closes each connection, so both clusters are unreachable.
+  const dead = createServer((it) => it.destroy()).listen(0, "127.0.0.1").unref();
+  await once(dead, "listening");
+  const patch = JSON.stringify({ spec: { apiEndpoint: `https://127.0.0.1:${dead.address().port}` } });
+  for (const name of ["member2", "member3"]) {
+    await fleet.kubectl(`annotate cluster ${name} kogge.dev/dead-after=2s`);
+    await fleet.kubectl(`patch cluster ${name} --type=merge -p ${patch}`);
+    await fleet.kubectl(`annotate secret cluster-${name} -n kogge-system kogge.dev/endpoint-`);
+  }
+  await page.goto("/ui/");
+  await shows(page, ".strip", "approval2 changes");
+  await audit(page, "failover");
+  for (const name of ["member2", "member3"]) {
+    await begin(`/ui/clusters/${name}`, "Review");
+    await confirm();
+  }
+  await placed("storefront-deployment -n shop", "name", "member1");
 });

@@ -46,7 +46,7 @@ test("a page reports a hub that is down, and recovers with it", async (context) 
 /** Adds and removes pods. Ends with the same number of them. */
 async function churn(seconds) {
   let rounds = 0;
-  for (const end = Date.now() + seconds * 1000; Date.now() < end; rounds += 1) {
+  for (const end = Date.now() + seconds * 1000; Date.now() < end || rounds < 5; rounds += 1) {
     for (const replicas of [6, 1]) {
       await fleet.kubectl(`scale deploy/web -n my-project --replicas=${replicas}`);
       await until("the page follows", async () => (await page.locator(".leaves a").count()) === 2 * replicas);

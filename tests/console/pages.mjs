@@ -46,7 +46,8 @@ test("the checks find faults", async () => {
 test("the picture has the text of kogge why", async () => {
   await page.goto(workload("shop", "checkout"));
   const why = ["why", "deploy/checkout", "-n", "shop", "--kubeconfig", fleet.kubeconfig];
-  assert.equal((await page.textContent("details pre")).trim(), await run(process.env.KOGGE_BINARY, why));
+  const shown = async () => (await page.textContent("details pre")).trim();
+  await until("the texts are equal", async () => (await shown()) === (await run(process.env.KOGGE_BINARY, why)));
   await shows(page, ".omitted", "member3");
 });
 
@@ -109,6 +110,8 @@ test("problems are readable", async () => {
   await fleet.kubectl('patch cluster member3 --type=merge -p {"spec":{"secretRef":{"name":"missing"}}}');
   for (const [name, path, text] of [
     ["not-ready", "/ui/clusters/member3", "not ready"],
+    ["unknown", "/ui/workloads?health=bad", "?/1"],
+    ["not-compared", `${workload("my-project", "web")}?tab=difference`, "member3not compared"],
     ["held", "/ui/", "Review"],
     ["approve", "/ui/actions/approve/Kustomization.kustomize.toolkit.fluxcd.io/kogge-system/my-project", "flag-11"],
     ["pending", workload("shop", "too-large"), "Unschedulable"],
@@ -122,7 +125,7 @@ test("problems are readable", async () => {
 test("a wrong address names its fault", async () => {
   for (const [path, status, text] of [
     ["/ui/nodes?hours=x", 400, "hours: it must be"],
-    ["/ui/workloads?namespace=..", 400, "namespace: "],
+    ["/ui/workloads?health=x", 400, "health: it must be"],
     [workload("shop", "none"), 404, "not found"],
     ["/ui/objects/Nothing/-/a", 404, "no kind Nothing"],
   ]) {

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use kogge_testkit::{kube, skip};
+use kogge_testkit::{browser, kube, skip};
 
 use crate::{run, test, tools};
 
@@ -42,6 +42,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         test::run_tests(idle.env(kube::BINARY, binary).env("KOGGE_REST_SECONDS", &seconds))?;
     }
     if args.check != Some(Check::Idle) {
+        browser::script("live.mjs", "kogge".as_ref()).context(browser::MISSING)?;
         test::run_tests(test("console", "open_pages").env("KOGGE_CHURN_SECONDS", &seconds))?;
     }
     Ok(ExitCode::SUCCESS)

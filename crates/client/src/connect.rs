@@ -75,6 +75,17 @@ pub async fn from_token(
     credentials: &Credentials,
     dial: Option<Dial>,
 ) -> Result<Client, ConnectError> {
+    from_config(with_token(credentials).await?, dial)
+}
+
+/// Like [`from_token`], for a server on this machine. It ignores `HTTPS_PROXY`.
+pub async fn from_token_without_proxy(credentials: &Credentials) -> Result<Client, ConnectError> {
+    let mut config = with_token(credentials).await?;
+    config.proxy_url = None;
+    from_config(config, None)
+}
+
+async fn with_token(credentials: &Credentials) -> Result<Config, ConnectError> {
     credentials.server.parse::<Address>()?;
     let mut cluster = json!({ "server": credentials.server });
     if let Some(pem) = &credentials.ca {
@@ -90,7 +101,7 @@ pub async fn from_token(
         "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
     });
     // JSON is YAML too.
-    from_kubeconfig_with_dial(&kubeconfig.to_string(), dial).await
+    read(&kubeconfig.to_string(), None).await
 }
 
 /// Creates a client for an API server in this process.

@@ -23,7 +23,7 @@ pub use address::Address;
 pub use client::{Apply, Client, DeleteOptions, encode};
 pub use connect::{
     Credentials, from_kubeconfig, from_kubeconfig_with_dial, from_service, from_token,
-    kubeconfig_fault, through_hub,
+    from_token_without_proxy, kubeconfig_fault, through_hub,
 };
 pub use dial::{Dial, Stream};
 pub use error::{ConnectError, Error, Fault, chain};

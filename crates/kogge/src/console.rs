@@ -75,7 +75,8 @@ fn connect(own: Arc<OnceLock<Credentials>>) -> Connect {
     Box::new(move |token| {
         let own =
             own.get().cloned().ok_or_else(|| ConnectError::Client("the hub is starting".into()));
-        async move { kogge_client::from_token(&Credentials { token, ..own? }, None).await }.boxed()
+        async move { kogge_client::from_token_without_proxy(&Credentials { token, ..own? }).await }
+            .boxed()
     })
 }
 

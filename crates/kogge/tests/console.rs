@@ -2,34 +2,24 @@
 
 mod common;
 
-use std::path::Path;
-
-use kogge_testkit::{browser, skip};
-
-fn run(script: &str) {
-    let command = browser::script(script, Path::new(common::kogge().get_program()));
-    let Some(mut command) = skip::unless(command, browser::MISSING) else { return };
-    let output = command.output().expect("node was found");
-    eprintln!("{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
-    assert!(output.status.success(), "{script} failed");
-}
+use common::in_browser;
 
 #[test]
 fn pages_are_readable_for_everyone() {
-    run("pages.mjs");
+    in_browser("pages.mjs", None);
 }
 
 #[test]
 fn actions_do_what_their_confirmation_shows() {
-    run("actions.mjs");
+    in_browser("actions.mjs", None);
 }
 
 #[test]
 fn users_see_and_do_only_what_their_roles_allow() {
-    run("access.mjs");
+    in_browser("access.mjs", None);
 }
 
 #[test]
 fn open_pages_follow_the_fleet_without_growing() {
-    run("live.mjs");
+    in_browser("live.mjs", None);
 }

@@ -97,6 +97,7 @@ fn fleet_of_real_clusters_acts_as_one() {
         vanished_client_ends_its_exec(&fleet, name, cluster);
         thousand_watches_pass_the_proxy(&fleet, name, cluster);
     }
+    common::in_browser("real.mjs", Some(&kubeconfig));
     fleet.read_job();
     large_log_arrives_whole(&fleet);
     informer_survives_a_restart_of_the_hub(&binary, &fleet, &mut hub);

@@ -97,7 +97,12 @@ function urlOf(form) {
 
 function followPage(main) {
   const stream = new Stream((page, url) => {
+    const focused = document.activeElement.href;
     morph(main, page);
+    // The focus follows its link when rows move.
+    if (focused && document.activeElement.href !== focused) {
+      ([...main.querySelectorAll("a")].find((it) => it.href === focused) ?? main).focus({ preventScroll: true });
+    }
     if (url !== location.href.split("#")[0]) history.replaceState(null, "", url);
   }, showState);
   // Browsers allow six connections to a host without HTTP/2, so hidden tabs give theirs back.

@@ -29,6 +29,7 @@ export const PAGES = [
 
 const LOOKS = [
   ["narrow", "light", 390],
+  ["medium", "light", 1210],
   ["dark", "dark", 1440],
   ["light", "light", 1440],
 ];

@@ -45,17 +45,21 @@ async function start(args, ready, env = {}) {
   let output = "";
   for (const it of [child.stdout, child.stderr]) it.on("data", (text) => (output += text));
   await until(`kogge ${args[0]} is ready`, () => ready.test(output) || child.exitCode !== null, 400);
-  if (!ready.test(output)) throw new Error(output);
+  if (!ready.test(output)) throw new Error(output.slice(-2000));
   const stop = () => (child.kill(), exited);
   return { url: output.match(ready)[1], pid: child.pid, output: () => output, stop };
 }
+
+const LINK = /^console {2}(\S+)\n/m;
+
+export const consoleOf = (kubeconfig) => start(["console", "--port=0", "--kubeconfig", kubeconfig], LINK);
 
 export class Fleet {
   /** `url` is the console's link with its one-time key. */
   static async up(...flags) {
     const dir = newDirectory();
     const args = ["up", "--port=0", "--data-dir", dir, ...flags];
-    return Object.assign(new Fleet(), { dir }, await start(args, /^console {2}(\S+)\n/m));
+    return Object.assign(new Fleet(), { dir }, await start(args, LINK));
   }
 
   /** A hub without clusters. `url` is that of `/ui`. */
@@ -70,7 +74,7 @@ export class Fleet {
   }
 
   console() {
-    return start(["console", "--port=0", "--kubeconfig", this.kubeconfig], /^console {2}(\S+)\n/m);
+    return consoleOf(this.kubeconfig);
   }
 
   /** `words` are separated by spaces. */

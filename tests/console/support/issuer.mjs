@@ -1,4 +1,4 @@
-// An OpenID Connect issuer on loopback. It signs in the user "ada" without a question.
+// An OpenID Connect issuer on loopback. It signs in the user "ada" without a prompt.
 
 import { createHash, generateKeyPairSync, randomUUID, sign } from "node:crypto";
 import { once } from "node:events";
@@ -11,6 +11,7 @@ import { newDirectory, run } from "./fleet.mjs";
 export class Issuer {
   /** Claims that replace those of the next tokens. */
   claims = {};
+  lifeSeconds = 600;
   #requests = new Map();
   #keys = generateKeyPairSync("rsa", { modulusLength: 2048 });
 
@@ -57,7 +58,7 @@ export class Issuer {
       asked.redirect_uri === form.get("redirect_uri") &&
       asked.code_challenge === createHash("sha256").update(form.get("code_verifier")).digest("base64url");
     if (!isValid) return { error: "invalid_grant" };
-    const exp = Math.floor(Date.now() / 1000) + 600;
+    const exp = Math.floor(Date.now() / 1000) + this.lifeSeconds;
     const claims = { iss: this.url, aud: "fleet", sub: "ada", nonce: asked.nonce, exp, ...this.claims };
     const signed = [{ alg: "RS256" }, claims].map((it) => Buffer.from(JSON.stringify(it)).toString("base64url")).join(".");
     return { id_token: `${signed}.${sign("sha256", signed, this.#keys.privateKey).toString("base64url")}` };

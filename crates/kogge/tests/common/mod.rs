@@ -10,10 +10,10 @@ use std::{
 };
 
 use kogge_testkit::{
-    Process,
+    Process, browser,
     kubectl::{self, Version},
     process::Leash,
-    wait_until,
+    skip, wait_until,
 };
 
 /// A time limit that also suffices on a machine that is busy with other tests.
@@ -40,6 +40,15 @@ pub fn up_with(dir: &Path, args: &[&str], environment: &[(&str, &OsStr)]) -> Pro
         Process::spawn("kogge up", command, &log, Leash::Watchdog).expect("kogge starts");
     process.wait_log("The fleet is ready", SOON);
     process
+}
+
+/// Runs a script of `tests/console`. Without Chromium it counts as skipped.
+pub fn in_browser(script: &str, kubeconfig: Option<&Path>) {
+    let command = browser::script(script, Path::new(kogge().get_program()));
+    let Some(mut command) = skip::unless_given(command, browser::MISSING) else { return };
+    let output = command.envs(kubeconfig.map(|it| ("KUBECONFIG", it))).output().expect("node runs");
+    eprintln!("{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+    assert!(output.status.success(), "{script} failed");
 }
 
 /// kubectl with a kubeconfig.

@@ -17,9 +17,12 @@ use crate::{
     link::{self, Params},
     problem::{Problem, Result},
     rows::Tone,
-    text::hash,
+    text::{arguments, hash},
     ui::{Page, form, parts},
 };
+
+const OUTDATED: &str =
+    "Nothing was changed, since the effect differs from your preview. Check it again.";
 
 pub enum Submitted {
     Done,
@@ -36,7 +39,7 @@ struct Confirmation {
 
 pub async fn page(visit: &Visit, action: &str, key: ObjectKey) -> Result<Page> {
     let prepared = Confirmation::prepare(visit, action, &key, visit.now).await;
-    Ok(prepared.map_or_else(|it| Page::of_problem(&it).fixed(), |it| it.page(visit, &key)))
+    Ok(prepared.map_or_else(|it| Page::of_problem(&it).fixed(), |it| it.page(visit, &key, None)))
 }
 
 pub async fn submit(
@@ -49,15 +52,8 @@ pub async fn submit(
         form.get("time").parse().map_err(|_| Problem::invalid("time: it is not a timestamp"))?;
     let it = Confirmation::prepare(visit, action, key, time).await?;
     if it.plan.writes.is_empty() || hash(&it.preview.0) != form.get("preview") {
-        let page = it.page(visit, key);
-        let note =
-            "Nothing was changed, since the effect differs from your preview. Check it again.";
-        let body = html! { (parts::notice(Tone::Warn, note)) (page.body) };
-        return Ok(Submitted::Outdated(Box::new(Page {
-            status: StatusCode::CONFLICT,
-            body,
-            ..page
-        })));
+        let page = Page { status: StatusCode::CONFLICT, ..it.page(visit, key, Some(OUTDATED)) };
+        return Ok(Submitted::Outdated(Box::new(page)));
     }
     for write in &it.plan.writes {
         write.apply(visit).await?;
@@ -77,6 +73,9 @@ impl Confirmation {
         }
         let mut plan =
             action.plan(&Request { visit, key, object: visit.get(key).await?, time }).await?;
+        if plan.command.is_empty() {
+            plan.command = format!("kubectl get {}", arguments(key));
+        }
         let differences = dry_run(visit, &mut plan).await.unwrap_or_else(|refusal| {
             plan.writes.clear();
             parts::problem(&refusal)
@@ -90,7 +89,7 @@ impl Confirmation {
         Ok(Self { action, plan, preview, time })
     }
 
-    fn page(self, visit: &Visit, key: &ObjectKey) -> Page {
+    fn page(self, visit: &Visit, key: &ObjectKey, notice: Option<&str>) -> Page {
         let label = self.action.label();
         let buttons = html! {
             form.buttons method="post" action=(visit.params.with(&[])) {
@@ -102,15 +101,16 @@ impl Confirmation {
             }
         };
         let body = html! {
+            div { @if let Some(it) = notice { (parts::notice(Tone::Warn, it)) } }
             div.confirm {
                 @if !self.plan.fields.0.is_empty() { (form::filter(visit, &[], &self.plan.fields)) }
                 (parts::card("What will change", "", html! { (self.preview) footer { (buttons) } }))
             }
         };
-        let trail =
+        let breadcrumbs =
             html! { span { (key.namespace) } span { (key.kind) } (parts::object_link(key)) };
         Page {
-            trail,
+            breadcrumbs,
             ..Page::new(format!("{label}: {}", key.name), self.plan.command, body).fixed()
         }
     }

@@ -16,13 +16,17 @@ use crate::{
     ui::parts,
 };
 
+const SUSPENDED: &str = "It is suspended. Resume it first.";
 const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
+
+/// The hub lists this many held objects at most.
+const MAX_HELD: usize = 50;
 
 /// A Kustomization also fetches its repository, if the user may request that.
 pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, object, time } = request;
     if object["spec"]["suspend"] == true {
-        return Ok(Plan::nothing(Markup::default(), "It is suspended. Resume it first."));
+        return Ok(Plan::nothing(Markup::default(), SUSPENDED));
     }
     let mut keys = vec![(*key).clone()];
     if let Some(source) = GitObject::of(object).source
@@ -72,6 +76,9 @@ pub(super) fn approve(request: &Request<'_>) -> Plan {
     let Some(hold) = Hold::all_of(object).into_iter().find(is_chosen) else {
         return Plan::nothing(Markup::default(), "Nothing waits for an approval.");
     };
+    if object["spec"]["suspend"] == true {
+        return Plan::nothing(Markup::default(), SUSPENDED);
+    }
     let summary = match (hold.subject, key.kind.as_str()) {
         ("failover", _) => {
             "The cluster's workloads start on other clusters. If it returns, its old copies are deleted."
@@ -85,14 +92,15 @@ pub(super) fn approve(request: &Request<'_>) -> Plan {
         _ => "The hub deletes the objects that have left Git, also from all clusters.",
     };
     let annotation = format!("kogge.dev/approve-{}", hold.subject);
-    // The version keeps the approval from applying to a later hold.
-    let metadata = json!({"resourceVersion": object::resource_version(object), "annotations": {&annotation: "true"}});
+    // This value and the version keep the approval from applying to a later hold.
+    let value = object["status"]["history"][0]["metadata"]["approval"].as_str().unwrap_or("true");
+    let metadata = json!({"resourceVersion": object::resource_version(object), "annotations": {&annotation: value}});
     Plan {
         summary: summary.to_owned(),
         warnings: vec![hold.message],
         effects: held_objects(&GitObject::of(object)),
         writes: vec![Write::merge(key, json!({"metadata": metadata}))],
-        command: format!("kubectl annotate {} {annotation}=true", arguments(key)),
+        command: format!("kubectl annotate {} {annotation}={}", arguments(key), quote(value)),
         ..Plan::default()
     }
 }
@@ -107,5 +115,6 @@ fn held_objects(kustomization: &GitObject) -> Markup {
     html! {
         div.part { h3 { (commit.subject) } code { (short_revision(&commit.revision)) } }
         (parts::table(["Change", "Kind", "Namespace", "Name"], rows))
+        @if MAX_HELD <= commit.held().count() { div.part { "These are the first " (MAX_HELD) " objects." } }
     }
 }

@@ -1,13 +1,16 @@
 //! The writes that the console offers. Each has a page that shows its effect and asks to confirm.
 //!
 //! Reading order: this file (actions and their rights), `plan` (an action as data), `confirm` (its
-//! page and its execution). `rollout`, `placement` and `git` create the plans.
+//! page and its execution). `scale`, `relocate`, `rollout` and `git` create the plans, the first two
+//! with `placement`.
 
 mod confirm;
 mod git;
 mod placement;
 mod plan;
+mod relocate;
 mod rollout;
+mod scale;
 
 use kogge_client::ObjectKey;
 use maud::{Markup, html};
@@ -63,7 +66,8 @@ impl Action {
             Self::Restart | Self::RollBack => {
                 ["Deployment", "StatefulSet", "DaemonSet"].map(kinds::apps).into()
             }
-            Self::Move => kinds::workloads().into(),
+            // A Job or a Pod would run again on its new cluster.
+            Self::Move => return kinds::is_workload(key) && !matches!(&*key.kind, "Job" | "Pod"),
             Self::Sync | Self::Suspend | Self::Resume => {
                 vec![kinds::kustomizations(), kinds::repositories()]
             }
@@ -100,10 +104,10 @@ impl Action {
 
     async fn plan(self, request: &Request<'_>) -> Result<Plan> {
         match self {
-            Self::Scale => placement::scale(request).await,
+            Self::Scale => scale::plan(request).await,
             Self::Restart => rollout::restart(request).await,
             Self::RollBack => rollout::roll_back(request).await,
-            Self::Move => placement::relocate(request).await,
+            Self::Move => relocate::plan(request).await,
             Self::Sync => git::sync(request).await,
             Self::Suspend => Ok(git::suspend(request, true)),
             Self::Resume => Ok(git::suspend(request, false)),

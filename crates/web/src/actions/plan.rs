@@ -102,13 +102,9 @@ impl Write {
             api::get(visit.client(), &self.path(visit).await?).await?
         };
         let (head, after) = self.send(visit, "&dryRun=All").await?.into_parts();
-        // The format is `299 - "TEXT"`.
-        let warnings = head.headers.get_all(header::WARNING).into_iter();
-        let warnings = warnings
-            .filter_map(|it| serde_json::from_slice(it.as_bytes().strip_prefix(b"299 - ")?).ok());
         Ok(Preview {
             difference: yaml::difference(&strip(before), &strip(after)),
-            warnings: warnings.collect(),
+            warnings: api::warnings(&head.headers),
         })
     }
 

@@ -111,6 +111,7 @@ fn undo(workload: &Value, revision: &Revision) -> Value {
     annotations.remove(CHANGE_CAUSE);
     annotations.extend(revision.cause.clone().map(|it| (CHANGE_CAUSE.to_owned(), it)));
     json!([
+        {"op": "test", "path": "/metadata/generation", "value": workload["metadata"]["generation"]},
         {"op": "replace", "path": "/spec/template", "value": revision.template},
         {"op": "add", "path": "/metadata/annotations", "value": annotations},
     ])

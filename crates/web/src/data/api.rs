@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Request, Response, header, request::Builder};
+use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header, request::Builder};
 use http_body_util::{BodyExt as _, Limited};
 use kogge_client::{Client, Resource, encode, forward::ResponseBody};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -50,7 +50,7 @@ pub async fn send<T: DeserializeOwned>(
     request: Builder,
     body: &Value,
 ) -> Result<Response<T>> {
-    in_time(async {
+    with_timeout(async {
         let (head, body) = open(client, request, body).await?.into_parts();
         Ok(Response::from_parts(head, json(body).await?))
     })
@@ -70,12 +70,23 @@ pub async fn open(
     if status.is_success() {
         return Ok(response);
     }
+    // A cluster has not answered a get on the fleet view, so the object may still exist.
+    if let (StatusCode::NOT_FOUND, Some(warning)) = (status, warnings(response.headers()).pop()) {
+        return Err(Problem::unavailable(warning));
+    }
     let failure: Value = json(response.into_body()).await.unwrap_or_default();
     let message = failure["message"].as_str().map_or_else(|| status.to_string(), str::to_owned);
     Err(Problem::new(status, message))
 }
 
-pub async fn in_time<T>(request: impl Future<Output = Result<T>>) -> Result<T> {
+/// Reads the headers of the form `Warning: 299 - "TEXT"`.
+pub fn warnings(headers: &HeaderMap) -> Vec<String> {
+    let text =
+        |it: &HeaderValue| serde_json::from_slice(it.as_bytes().strip_prefix(b"299 - ")?).ok();
+    headers.get_all(header::WARNING).into_iter().filter_map(text).collect()
+}
+
+pub async fn with_timeout<T>(request: impl Future<Output = Result<T>>) -> Result<T> {
     let late = |_| Problem::unavailable(format!("no answer within {} s", TIMEOUT.as_secs()));
     timeout(TIMEOUT, request).await.map_err(late)?
 }

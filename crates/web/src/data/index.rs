@@ -63,12 +63,14 @@ pub struct Name {
 /// Returns the objects of the hub and of the fleet view that the user may list.
 pub async fn of_hub(visit: &Visit) -> Result<Index> {
     let mut lists = Vec::new();
-    for resource in searched(api::in_time(async { Ok(visit.client().discover().await?) }).await?) {
+    for resource in
+        searched(api::with_timeout(async { Ok(visit.client().discover().await?) }).await?)
+    {
         lists.extend(
             visit.namespaces(&resource).await?.into_iter().map(|it| (resource.clone(), it)),
         );
     }
-    // Other rights lead to another index.
+    // The cache key includes the user's rights.
     let (name, client) = (text::hash(&format!("{lists:?}")), visit.client().clone());
     let list = move |_| list_all(client.clone(), lists.clone());
     let fill = |it| refresh(vec![String::new()], list, HUB_REFRESH, it);
@@ -113,7 +115,7 @@ async fn refresh<F: Future<Output = Result<Vec<Names>>>>(
         let started = Instant::now();
         index.send_modify(|it| it.started = Some(started));
         let update = |place: String| async {
-            let names = api::in_time(list(place.clone())).await.map(Arc::new);
+            let names = api::with_timeout(list(place.clone())).await.map(Arc::new);
             index.send_modify(|it| drop(it.places.insert(place, names)));
         };
         stream::iter(places.clone()).for_each_concurrent(CLUSTERS_AT_ONCE, update).await;

@@ -37,13 +37,13 @@ pub struct Line {
     pub text: String,
 }
 
-pub async fn read(visit: &Visit, pod: &ObjectKey, container: &str) -> Result<Log> {
+pub async fn read(visit: &Visit, pod: &ObjectKey, container: &str, previous: bool) -> Result<Log> {
     let (pods, rights) = (Resource::pods(), visit.rights(&pod.namespace).await?);
     if !rights.allow("get", &pods, &format!("{}/log", pod.name)) {
         return Err(Problem::forbidden("your roles do not allow you to get pods/log"));
     }
     let path = format!(
-        "{}/log?container={}&follow=true&timestamps=true&tailLines={MAX_LINES}",
+        "{}/log?container={}&previous={previous}&follow=true&timestamps=true&tailLines={MAX_LINES}",
         api::path(&pods, &pod.namespace, &pod.name),
         encode(container)
     );

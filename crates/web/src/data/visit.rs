@@ -3,7 +3,10 @@
 use std::{
     collections::BTreeSet,
     future::pending,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -24,7 +27,7 @@ use super::{
     viewer::{MAX_NAMESPACES, Viewer},
 };
 use crate::{
-    link::Params,
+    link::{self, Params},
     problem::{Optional as _, Problem, Result},
 };
 
@@ -44,6 +47,7 @@ pub struct Visit {
     changes: Mutex<Vec<BoxFuture<'static, ()>>>,
     /// The objects that the page has read with [`Visit::get`].
     objects: Mutex<Vec<Query>>,
+    omits_namespaces: AtomicBool,
 }
 
 impl Visit {
@@ -55,6 +59,7 @@ impl Visit {
             form_token,
             changes: Mutex::default(),
             objects: Mutex::default(),
+            omits_namespaces: AtomicBool::default(),
         }
     }
 
@@ -71,8 +76,21 @@ impl Visit {
     }
 
     pub async fn resource(&self, key: &ObjectKey) -> Result<Resource> {
-        api::in_time(async { Ok(self.client().resource_of_kind(&key.group, &key.kind).await?) })
-            .await
+        api::with_timeout(async {
+            Ok(self.client().resource_of_kind(&key.group, &key.kind).await?)
+        })
+        .await
+    }
+
+    /// Returns the link to an object, if the user may open it.
+    pub async fn link_to(&self, key: &ObjectKey) -> Option<String> {
+        let resource = self.resource(key).await.ok()?;
+        for namespace in ["", &key.namespace] {
+            if self.rights(namespace).await.ok()?.allow("get", &resource, &key.name) {
+                return Some(link::to(key));
+            }
+        }
+        None
     }
 
     /// Reads an object from the hub itself, so a page shows the user's last write.
@@ -90,7 +108,7 @@ impl Visit {
         let own = async { Ok(client.resource_of_kind(&key.group, &key.kind).await?) };
         let resource = match self.resource(key).await.optional()? {
             Some(resource) => resource,
-            None => api::in_time(own).await?,
+            None => api::with_timeout(own).await?,
         };
         api::get(&client, &api::path(&resource, &key.namespace, &key.name)).await
     }
@@ -126,16 +144,23 @@ impl Visit {
         let listed =
             self.list_in_scope::<Value>(Query::all(Resource::namespaces())).await.optional()?;
         let listed = listed.iter().flatten().map(|it| object::name(it).to_owned());
-        let names: Vec<_> =
-            self.viewer.remembered().into_iter().chain(listed).take(MAX_REVIEWS).collect();
-        let rights = try_join_all(names.iter().map(|it| self.rights(it))).await?;
-        let mut allowed = BTreeSet::new();
-        for (name, rights) in names.into_iter().zip(rights) {
-            if allowed.len() < MAX_NAMESPACES && rights.allow("list", resource, "") {
+        let (mut allowed, names) = (BTreeSet::new(), listed.collect::<Vec<_>>());
+        for (index, name) in self.viewer.remembered().into_iter().chain(names).enumerate() {
+            if !allowed.contains(&name) && (MAX_REVIEWS <= index || MAX_NAMESPACES <= allowed.len())
+            {
+                self.omits_namespaces.store(true, Ordering::Relaxed);
+                break;
+            }
+            if self.rights(&name).await?.allow("list", resource, "") {
                 allowed.insert(name);
             }
         }
         Ok(allowed.into_iter().collect())
+    }
+
+    /// Whether a list has reached a limit of [`Self::namespaces`].
+    pub fn omits_namespaces(&self) -> bool {
+        self.omits_namespaces.load(Ordering::Relaxed)
     }
 
     async fn list_in_scope<R: Row>(&self, query: Query) -> Result<Rows<R>> {
@@ -151,7 +176,7 @@ impl Visit {
         }
         let mut list = self.watch::<R>(query, LIST_IDLE);
         self.follow(&list);
-        api::in_time(async {
+        api::with_timeout(async {
             match list.wait_for(Option::is_some).await.as_deref() {
                 Ok(Some(Ok(rows))) => Ok(rows.values().cloned().collect()),
                 Ok(Some(Err(problem))) => Err(problem.clone()),

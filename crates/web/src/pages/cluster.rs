@@ -42,6 +42,7 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         @for it in problems.filter(|it| !text(it, "/type").ends_with("Held")) {
             (parts::notice(cluster.status.tone, text(it, "/message")))
         }
+        @if !cluster.is_ready { p.muted { "The figures below are those of its last report." } }
         (strip(&cluster))
         div.columns { (details(&object, nodes.as_deref().unwrap_or_default())) (observers?) }
         @if let Some(nodes) = nodes { (tables::nodes(visit, nodes)) }
@@ -54,7 +55,7 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
     };
     Ok(Page {
         section: Some(Section::FLEET),
-        trail: html! { span { "Cluster" } },
+        breadcrumbs: html! { span { "Cluster" } },
         lead: html! { (cluster.status) },
         buttons,
         ..Page::new(

@@ -11,7 +11,7 @@ use crate::{
     data::{Query, Row as _, Rows, Visit},
     kinds, link,
     problem::{Optional as _, Result},
-    rows::{Commit, GitObject, Hold, Tone, short_revision},
+    rows::{Binding, Commit, GitObject, Hold, Tone, short_revision},
     text::{self, contains_all},
     ui::{
         Page, Paged, Section, form,
@@ -68,7 +68,7 @@ async fn table(
     all: &[Arc<GitObject>],
 ) -> Result<Markup> {
     if all.is_empty() {
-        return Ok(card(title, "", parts::empty("None is visible.", "")));
+        return Ok(card(title, "", parts::empty(&format!("No {title} are visible."), "")));
     }
     let name = title.to_lowercase();
     let (page, mut rows) = (Paged::of(&visit.params, &name, all, 15), Vec::new());
@@ -79,7 +79,7 @@ async fn table(
                 td { (parts::object_link(&it.key)) small { (it.key.namespace) } }
                 td { (it.status) @if it.status.tone == Tone::Bad { small.message { (text::shorten(&it.message, 200)) } } }
                 td.message { code { (it.location) } @if let Some(source) = &it.source { small { "in " (source.name) } } }
-                td { code { (short_revision(&it.revision)) } }
+                td.wrap { code { (it.revisions()) } }
                 td { div.buttons { (buttons) } }
             }
         });
@@ -103,22 +103,24 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
         None => None,
     };
     let (held, buttons) = (holds::card(visit, &it.holds).await?, buttons(visit, &it).await?);
-    let inventory = GitObject::inventory(&object);
+    let mut inventory = GitObject::inventory(&object);
+    inventory.sort_by_key(|it| !kinds::is_workload(it));
     let objects = Paged::of(&visit.params, "objects", &inventory, 30);
+    let leaves = leaves(visit, objects.items).await?;
     let history: Vec<_> = it.commits.iter().map(|commit| (&it.key, commit)).collect();
     let body = html! {
         (held)
         @for failed in source.iter().chain([&it]).filter(|it| it.status.tone == Tone::Bad) {
             (parts::notice(Tone::Bad, &failed.message))
         }
-        (card("From Git to the hub", &objects, flow(source.as_ref(), &it, objects.items)))
+        (card("From Git to the hub", &objects, flow(source.as_ref(), &it, &leaves)))
         (card("Commits", "", commits(visit, &history)))
         (tables::conditions(visit, &object))
     };
     Ok(Page {
         section: Some(Section::GIT),
-        trail: html! { span { (namespace) } span { "Kustomization" } },
-        lead: html! { (it.status) " " code { (short_revision(&it.revision)) } },
+        breadcrumbs: html! { span { (namespace) } span { "Kustomization" } },
+        lead: html! { (it.status) " " code { (it.revisions()) } },
         buttons: html! { (buttons) a.button href=(link::tab(&it.key, "yaml")) { "YAML" } },
         ..Page::new(
             name,
@@ -132,15 +134,26 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     })
 }
 
-fn flow(source: Option<&GitObject>, it: &GitObject, objects: &[ObjectKey]) -> Markup {
-    let leaves = html! {
-        @if !objects.is_empty() {
-            li { div.leaves { @for key in objects { a.chip href=(link::to(key)) { small { (key.kind) } (key.name) } } } }
-        }
-    };
+/// The objects of a Kustomization, each with its health on the clusters.
+async fn leaves(visit: &Visit, objects: &[ObjectKey]) -> Result<Markup> {
+    let mut chips = Vec::new();
+    for key in objects {
+        let status = Binding::find(visit, key).await.optional()?.flatten().map(|it| it.status());
+        let link = visit.link_to(key).await;
+        chips.push(html! {
+            a.chip.status.(status.as_ref().map_or(Tone::Idle, |it| it.tone).class()) href=[link] {
+                small { (key.kind) }
+                (key.name)
+                @if let Some(it) = status.filter(|it| it.tone != Tone::Good) { ": " (it.text) }
+            }
+        });
+    }
+    Ok(html! { @if !chips.is_empty() { li { div.leaves { @for it in chips { (it) } } } } })
+}
+
+fn flow(source: Option<&GitObject>, it: &GitObject, leaves: &Markup) -> Markup {
     let branch = |it: &GitObject| {
-        let detail =
-            format!("{} {}\n{}", it.status.text, short_revision(&it.revision), it.location);
+        let detail = format!("{} {}\n{}", it.status.text, it.revisions(), it.location);
         Branch::of(&it.key).described(it.status.tone, detail)
     };
     let applied = Branch { link: None, ..branch(it) }.with(leaves);

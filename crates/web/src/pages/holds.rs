@@ -21,7 +21,7 @@ pub async fn card(visit: &Visit, holds: &[Hold]) -> Result<Markup> {
         rows.push(html! {
             li {
                 div { (parts::object_cell(&it.key)) }
-                p { (parts::status(Tone::Warn, it.subject)) " " (it.message) }
+                p { (parts::status(Tone::Warn, it.message.split("; to ").next().unwrap_or_default())) }
                 @if may_approve { a.button.primary href=(link) { "Review" } }
             }
         });

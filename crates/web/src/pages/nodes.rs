@@ -60,7 +60,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         cards.push(autoscaler(visit, it, hours).await?);
     }
     let fields = html! {
-        (form::text(visit, "cluster", "Clusters, such as eu-*")) (form::select("hours", "Time", chosen, &HOURS))
+        (form::text(visit, "cluster", "Clusters, such as eu-*")) @if autoscalers.is_some() { (form::select("hours", "Time", chosen, &HOURS)) }
     };
     let body = html! {
         (form::filter(visit, &[], fields))
@@ -73,6 +73,9 @@ pub async fn page(visit: &Visit) -> Result<Page> {
             (tables::nodes(visit, nodes.into_iter().filter(|it| matches(visit.param("cluster"), &it.cluster)).collect()))
         }
     };
+    if autoscalers.is_none() {
+        return Ok(Page::of_section(Section::NODES, "kubectl get nodes -o wide", body));
+    }
     let lead = html! { "On each cluster, new = current + up − down" };
     Ok(Page {
         lead,

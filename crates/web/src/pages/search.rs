@@ -92,7 +92,7 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
     clusters.retain(|it| matches(terms.clusters, it));
     let kind = match terms.kind {
         "" => None,
-        name => api::in_time(async { Ok(visit.client().resource_named(name).await?) }).await?,
+        name => api::with_timeout(async { Ok(visit.client().resource_named(name).await?) }).await?,
     };
     let is_too_wide = terms.kind.is_empty() && MAX_CLUSTERS_FOR_ALL_KINDS < clusters.len();
     if is_too_wide || kind.as_ref().is_some_and(index::is_in_fleet_view) {
@@ -101,6 +101,13 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
     let (hub, clusters) =
         tokio::try_join!(index::of_hub(visit), index::of_clusters(visit, clusters, terms.kind))?;
     let (results, has_more) = best(terms, kind.as_ref(), [&hub, &clusters]);
+    let nothing = match kind {
+        None if !terms.kind.is_empty() => {
+            "No object matches. The word before a slash must be a kind."
+        }
+        _ if known.is_empty() => "No object matches. To add a namespace, enter it under Workloads.",
+        _ => "No object matches.",
+    };
     let failed: Vec<_> = hub
         .places
         .iter()
@@ -109,8 +116,8 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
         .collect();
     Ok(html! {
         ul.results { @for (rank, places) in &results { (result(rank, places)) } }
-        @if !hub.is_complete || !clusters.is_complete { footer { (parts::status(Tone::Busy, "The search goes on")) } }
-        @else if results.is_empty() { (parts::empty("No object matches.", "")) }
+        @if !hub.is_complete || !clusters.is_complete { footer { (parts::status(Tone::Busy, "Searching…")) } }
+        @else if results.is_empty() { (parts::empty(nothing, "")) }
         @if has_more { footer { "These are the first " (MAX_RESULTS) " results." } }
         @if is_too_wide {
             footer { p { "This covers the hub, pods and nodes. For other objects of clusters, add a kind or a cluster: " code { "cm/name" } " or " code { "@cluster" } } }

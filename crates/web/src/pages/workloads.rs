@@ -32,7 +32,8 @@ const HEALTHS: [(&str, &str); 4] =
     [("", "Any health"), ("bad", "With problems"), ("busy", "In progress"), ("good", "Healthy")];
 
 pub async fn page(visit: &Visit) -> Result<Page> {
-    let namespace = link::checked_name("namespace", visit.param("namespace"))?;
+    // An invalid name matches no workload.
+    let namespace = link::checked_name("namespace", visit.param("namespace")).unwrap_or_default();
     if !HEALTHS.iter().any(|it| it.0 == visit.param("health")) {
         return Err(Problem::invalid("health: it must be bad, busy or good"));
     }
@@ -59,7 +60,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     };
     let command = format!(
         "kubectl get deploy,sts,ds,job,cronjob,resourcebinding {} -o wide",
-        text::scope(namespace)
+        text::scope(namespaces.first().filter(|_| !sees_all).map_or(namespace, String::as_str))
     );
     let lead = html! { (count(workloads.len(), "workload")) ", with ready and desired replicas and the running image" };
     Ok(Page { lead, ..Page::of_section(Section::WORKLOADS, command, body) })
@@ -123,12 +124,12 @@ fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Marku
             tr {
                 td { (parts::object_cell(it.key())) }
                 td { (it.status) (spread(it)) }
-                td { @for image in &it.template.images { div { code title=(image) { (short_image(image)) } } } }
+                td.image { @for image in &it.template.images { div { code title=(image) { (short_image(image)) } } } }
                 @for cluster in clusters { td.share { @if let Some(share) = it.on(cluster) { (cell(it, share, &pods)) } } }
             }
         }
     };
-    parts::table(["Workload", "Status", "Desired image"].iter().chain(clusters), rows)
+    html! { div.matrix { (parts::table(["Workload", "Status", "Desired image"].iter().chain(clusters), rows)) } }
 }
 
 /// The number of a workload's clusters on which it is healthy.
@@ -138,7 +139,7 @@ pub fn spread(workload: &Workload) -> Markup {
         @if !workload.shares().is_empty() {
             span.gauge.spread title="Healthy clusters" {
                 (parts::tone_bar(tones()))
-                span { (tones().filter(|it| *it == Tone::Good).count()) " of " (tones().count()) }
+                span { (tones().filter(|it| *it == Tone::Good).count()) " of " (tones().count()) " healthy" }
             }
         }
     }
@@ -147,7 +148,7 @@ pub fn spread(workload: &Workload) -> Markup {
 fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
     let desired = &workload.template;
     let mut images = BTreeSet::new();
-    for pod in pods.iter().filter(|it| it.cluster == share.cluster()) {
+    for pod in pods.iter().filter(|it| it.cluster == share.cluster() && !it.has_ended) {
         // A cluster may inject containers, so they are compared by name.
         for (index, (container, wanted)) in
             desired.containers.iter().zip(&desired.images).enumerate()

@@ -36,6 +36,9 @@ pub struct Share {
     pub report: OnCluster,
     /// `None` for kinds without replicas.
     pub desired: Option<i64>,
+    /// The hub has no current report, for example because the cluster is unreachable.
+    pub is_unknown: bool,
+    pub is_suspended: bool,
 }
 
 impl Share {
@@ -46,17 +49,29 @@ impl Share {
     pub fn tone(&self) -> Tone {
         match self.report.state {
             _ if self.report.is_refused => Tone::Bad,
+            _ if self.is_unknown => Tone::Warn,
+            State::Unhealthy => Tone::Bad,
+            _ if self.is_suspended => Tone::Idle,
             // Every change passes through this state.
             State::NotApplied => Tone::Busy,
             state => state.into(),
         }
     }
 
+    pub fn state(&self) -> &'static str {
+        match self.tone() {
+            _ if self.is_unknown => State::Unknown.text(),
+            Tone::Idle => "suspended",
+            _ => self.report.state.text(),
+        }
+    }
+
     /// Returns `2/3`, or the state for kinds without replicas.
     pub fn counts(&self) -> String {
         match self.desired {
+            Some(desired) if self.is_unknown => format!("?/{desired}"),
             Some(desired) => format!("{}/{desired}", self.report.ready.unwrap_or(0)),
-            None => self.report.state.text().to_owned(),
+            None => self.state().to_owned(),
         }
     }
 }
@@ -89,7 +104,7 @@ impl Binding {
             Some(it) if !self.is_scheduled && !it.tone().is_problem() => {
                 Status::new(Tone::Warn, "not scheduled")
             }
-            Some(it) => Status::new(it.tone(), it.report.state.text()),
+            Some(it) => Status::new(it.tone(), it.state()),
         }
     }
 }
@@ -109,17 +124,23 @@ impl Row for Binding {
 }
 
 fn shares(kind: &str, binding: &Value) -> Vec<Share> {
+    let suspension = &binding["spec"]["suspension"];
+    let suspended = items(suspension, "/dispatchingOnClusters/clusterNames");
+    let new = |report: OnCluster, is_unknown| {
+        let is_suspended =
+            suspension["dispatching"] == true || suspended.iter().any(|it| *it == report.name);
+        Share { desired: report.replicas, report, is_unknown, is_suspended }
+    };
     let mut shares = BTreeMap::new();
     for it in items(binding, "/status/aggregatedStatus") {
-        let report = OnCluster::of(kind, it);
-        shares
-            .insert(natural(text(it, "/clusterName")), Share { desired: report.replicas, report });
+        let share = new(OnCluster::of(kind, it), it["state"] == "Unknown");
+        shares.insert(natural(text(it, "/clusterName")), share);
     }
     // The replicas of a Job or a Pod only reserve room.
     let has_replicas = !matches!(kind, "Job" | "CronJob" | "Pod");
     for it in items(binding, "/spec/clusters") {
         let name = text(it, "/name");
-        let unreported = || Share { report: OnCluster::unreported(name), desired: None };
+        let unreported = || new(OnCluster::unreported(name), false);
         let share = shares.entry(natural(name)).or_insert_with(unreported);
         // A healthy copy has the replicas that it should have, also if an autoscaler has set them.
         if has_replicas && (share.desired.is_none() || share.report.state != State::Healthy) {
@@ -147,7 +168,7 @@ pub fn omission(line: &str) -> Option<(&str, &str)> {
 }
 
 /// Reads an ObjectReference.
-pub(super) fn reference(it: &Value) -> ObjectKey {
+pub fn reference(it: &Value) -> ObjectKey {
     let group = text(it, "/apiVersion").split_once('/').map_or("", |it| it.0);
     ObjectKey::new(group, text(it, "/kind"), text(it, "/namespace"), text(it, "/name"))
 }
@@ -183,6 +204,7 @@ mod tests {
     fn share_has_ready_and_desired_replicas() {
         let report = |state, ready| json!({"applied": true, "state": state, "status": {"replicas": 5, "readyReplicas": ready}});
         check(report("InProgress", 2), Tone::Busy, "2/3");
+        check(report("Unknown", 5), Tone::Warn, "?/3");
         check(report("Current", 5), Tone::Good, "5/5");
         check(json!({"applied": false, "health": "Unhealthy"}), Tone::Bad, "0/3");
     }

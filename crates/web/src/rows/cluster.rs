@@ -39,8 +39,12 @@ pub struct Usage {
 }
 
 impl Usage {
+    /// Any use counts as at least one percent.
     pub fn percent(self) -> i64 {
-        self.used.saturating_mul(100).checked_div(self.total).unwrap_or(0)
+        self.used
+            .saturating_mul(100)
+            .checked_div(self.total)
+            .map_or(0, |it| it.max(self.used.signum()))
     }
 }
 

@@ -82,6 +82,16 @@ impl Commit {
 }
 
 impl GitObject {
+    /// Names the applied revision, and a newer one that has failed or waits.
+    pub fn revisions(&self) -> String {
+        let applied = short_revision(&self.revision);
+        match self.commits.first().map(|it| short_revision(&it.revision)) {
+            Some(newest) if applied.is_empty() => newest,
+            Some(newest) if newest != applied => format!("{newest} (applied: {applied})"),
+            _ => applied,
+        }
+    }
+
     /// Returns the objects that a Kustomization has applied.
     pub fn inventory(kustomization: &Value) -> Vec<ObjectKey> {
         let entries = items(kustomization, "/status/inventory/entries");

@@ -11,7 +11,7 @@ mod status;
 pub mod workload;
 
 pub use self::{
-    binding::{Binding, Share, omission},
+    binding::{Binding, Share, omission, reference},
     cluster::{Cluster, Usage},
     event::Event,
     git::{Commit, GitObject, short_revision},

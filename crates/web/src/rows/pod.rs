@@ -22,6 +22,7 @@ pub struct Pod {
     pub status: Status,
     /// The cause of a status that is not good, if the pod reports one.
     pub message: String,
+    pub has_ended: bool,
     pub restarts: i64,
     pub created: String,
 }
@@ -70,6 +71,7 @@ impl Row for Pod {
             images: images(pod),
             status: Status::new(tone, reason),
             message: crate::text::shorten(message, 200),
+            has_ended: matches!(text(pod, "/status/phase"), "Succeeded" | "Failed"),
             restarts: statuses(pod).filter_map(|it| it["restartCount"].as_i64()).sum(),
             created: text(pod, "/metadata/creationTimestamp").to_owned(),
         }

@@ -67,6 +67,6 @@ impl From<State> for Tone {
 
 impl From<State> for Status {
     fn from(state: State) -> Self {
-        Self::new(state.into(), state.text())
+        Self::new(state.into(), if state == State::Nowhere { "not placed" } else { state.text() })
     }
 }

@@ -100,6 +100,14 @@ impl Oidc {
     }
 }
 
+/// Deletes the cookie of a finished sign-in.
+pub(super) fn forget(params: &Params, response: &mut Response<Body>) {
+    let name = cookie_name(params.get("state"));
+    if let Ok(cookie) = format!("{name}=; Path={CALLBACK}; Max-Age=0; Secure").try_into() {
+        response.headers_mut().append(http::header::SET_COOKIE, cookie);
+    }
+}
+
 /// Each sign-in has its own cookie, since several tabs may renew their token at once.
 fn cookie_name(state: &str) -> String {
     format!("{COOKIE}-{}", state.get(..8).unwrap_or_default())

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use http::{Response, StatusCode};
 use jiff::Timestamp;
+use maud::html;
 
 use super::{
     response::{self, Body},
@@ -15,8 +16,12 @@ use crate::{
     link::{self, Params},
     pages,
     problem::{Problem, Result},
-    ui::{Page, layout},
+    rows::Tone,
+    ui::{Page, layout, parts},
 };
+
+const OMITTED: &str =
+    "Some of your namespaces may be missing. Enter one in the filter of Workloads to add it.";
 
 /// A URL, and the session that has requested it.
 pub(super) struct Target {
@@ -36,7 +41,12 @@ impl Target {
     pub async fn page(&self, visit: &Visit) -> Result<Page> {
         visit.rights("").await?;
         let segments: Vec<&str> = self.segments.iter().map(String::as_str).collect();
-        Ok(pages::render(visit, &segments).await.unwrap_or_else(|it| Page::of_problem(&it)))
+        let mut page =
+            pages::render(visit, &segments).await.unwrap_or_else(|it| Page::of_problem(&it));
+        if visit.omits_namespaces() {
+            page.body = html! { (page.body) (parts::notice(Tone::Warn, OMITTED)) };
+        }
+        Ok(page)
     }
 
     pub async fn document(&self) -> Result<Response<Body>> {
@@ -56,8 +66,16 @@ impl Target {
         };
         let (visit, key) = (self.visit(), link::key(kind, namespace, name));
         visit.rights("").await?;
+        let (mut last, done) =
+            (self.session.last_form.lock().await, response::redirect(&link::to(&key), None));
+        if *last == *form {
+            return Ok(done);
+        }
         match Box::pin(actions::submit(&visit, action, &key, form)).await {
-            Ok(Submitted::Done) => Ok(response::redirect(&link::to(&key), None)),
+            Ok(Submitted::Done) => {
+                last.clone_from(form);
+                Ok(done)
+            }
             Ok(Submitted::Outdated(page)) => Ok(self.respond(&visit, &page).await),
             Err(it) => Ok(self.respond(&visit, &Page::of_problem(&it).fixed()).await),
         }

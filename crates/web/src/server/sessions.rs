@@ -40,6 +40,8 @@ pub(super) struct Session {
     pub viewer: Arc<Viewer>,
     pub method: Method,
     pub form_token: String,
+    /// The form of the last completed action. A double click sends it twice.
+    pub last_form: tokio::sync::Mutex<Params>,
     /// Closed when the session ends.
     pub streams: Arc<Semaphore>,
     /// Only hashes are compared, so the time of a comparison reveals nothing.
@@ -96,6 +98,7 @@ impl Sessions {
             viewer,
             method,
             form_token: secret(),
+            last_form: tokio::sync::Mutex::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             id_hash: hash(id),
             started: Instant::now(),

@@ -10,7 +10,7 @@ use maud::html;
 
 use super::{
     Console, guard, live,
-    oidc::Oidc,
+    oidc::{self, Oidc},
     response::{self, Body},
     sessions::{Method, Session, secret},
 };
@@ -74,7 +74,9 @@ impl Console {
     pub(super) async fn use_code(&self, head: &Parts, params: &Params) -> Result<Response<Body>> {
         let signed_in = async {
             let (token, next) = self.oidc()?.finish(head, params).await?;
-            Ok(self.admit(self.viewer(&token).await?, Method::Oidc, &next))
+            let mut response = self.admit(self.viewer(&token).await?, Method::Oidc, &next);
+            oidc::forget(params, &mut response);
+            Ok(response)
         };
         signed_in.await.or_else(|it| Ok(self.form("", Some(&it))))
     }
@@ -107,7 +109,7 @@ impl Console {
         response::redirect(if is_own { next } else { "/ui/" }, Some(self.sessions.cookie(&id)))
     }
 
-    /// With `renews`, an ID token has expired. The issuer usually sends a new one without a question.
+    /// With `renews`, an ID token has expired. The issuer usually sends a new one without a prompt.
     pub(super) fn ask_to_sign_in(&self, head: &Parts, renews: bool) -> Response<Body> {
         if live::is_requested(head) {
             return live::reload();
@@ -140,7 +142,7 @@ impl Console {
                 (parts::command("kubectl create token NAME -n NAMESPACE"))
             }
         };
-        response::html(StatusCode::UNAUTHORIZED, layout::entrance("Sign in", &content))
+        response::html(StatusCode::UNAUTHORIZED, layout::standalone("Sign in", &content))
     }
 }
 

@@ -20,7 +20,7 @@ pub struct Frame {
 pub fn document(visit: &Visit, frame: &Frame, page: &Page) -> Markup {
     let body = html! {
         a.skip href="#main" { "Skip to the content" }
-        (rail(visit, frame, page.section))
+        (sidebar(visit, frame, page.section))
         div.sheet {
             p #stale .notice.warn role="alert" hidden {}
             main #main tabindex="-1" data-live[page.is_live] { (page.content()) }
@@ -36,9 +36,9 @@ pub fn document(visit: &Visit, frame: &Frame, page: &Page) -> Markup {
     shell(&page.title, &body)
 }
 
-fn rail(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
+fn sidebar(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
     html! {
-        header.rail {
+        header.sidebar {
             (brand())
             a #search href="/ui/search" aria-keyshortcuts="Control+K" {
                 (icon(SEARCH_ICON)) "Search" kbd { "Ctrl K" }
@@ -62,12 +62,12 @@ fn rail(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
 }
 
 /// A document for a browser without a session.
-pub fn entrance(title: &str, content: &Markup) -> Markup {
-    shell(title, &html! { main.entrance.card { (brand()) h1 { (title) } (content) } })
+pub fn standalone(title: &str, content: &Markup) -> Markup {
+    shell(title, &html! { main.standalone.card { (brand()) h1 { (title) } (content) } })
 }
 
 pub fn refusal(problem: &Problem) -> Markup {
-    entrance(problem.status.canonical_reason().unwrap_or("Error"), &parts::problem(problem))
+    standalone(problem.status.canonical_reason().unwrap_or("Error"), &parts::problem(problem))
 }
 
 fn shell(title: &str, body: &Markup) -> Markup {

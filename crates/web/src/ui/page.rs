@@ -46,7 +46,7 @@ pub struct Page {
     pub title: String,
     pub section: Option<Section>,
     /// The line above the title, after the section.
-    pub trail: Markup,
+    pub breadcrumbs: Markup,
     /// The line below the title.
     pub lead: Markup,
     pub buttons: Markup,
@@ -64,7 +64,7 @@ impl Page {
         Self {
             title: title.into(),
             section: None,
-            trail: Markup::default(),
+            breadcrumbs: Markup::default(),
             lead: Markup::default(),
             buttons: Markup::default(),
             command: command.into(),
@@ -102,10 +102,10 @@ impl Page {
         html! {
             header.head {
                 div {
-                    @if !self.trail.0.is_empty() {
-                        p.trail {
+                    @if !self.breadcrumbs.0.is_empty() {
+                        p.breadcrumbs {
                             @if let Some(it) = self.section { a href=(it.path) { (it.name) } }
-                            (self.trail)
+                            (self.breadcrumbs)
                         }
                     }
                     h1 { (self.title) }

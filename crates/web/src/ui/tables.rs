@@ -20,7 +20,7 @@ use crate::{
 /// Pods with a problem come first.
 pub fn pods(visit: &Visit, mut pods: Rows<Pod>) -> Markup {
     if pods.is_empty() {
-        return card("Pods", "", empty("No pod runs here.", ""));
+        return card("Pods", "", empty("No pod is reported.", ""));
     }
     let rank = |it: &Pod| it.status.tone.rank();
     pods.sort_by(|a, b| (rank(a), natural(&a.cluster)).cmp(&(rank(b), natural(&b.cluster))));

@@ -12,7 +12,7 @@ pub struct Branch {
     pub link: Option<String>,
     pub tone: Option<Tone>,
     pub detail: String,
-    /// Draws a dashed box, for a way that was not taken.
+    /// Draws a dashed box, for a cluster that was not chosen.
     pub is_omitted: bool,
     /// List items: other branches, or leaves.
     pub children: Markup,

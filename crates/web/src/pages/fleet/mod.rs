@@ -9,10 +9,10 @@ use maud::{Markup, html};
 
 use super::{holds, workloads};
 use crate::{
-    data::Visit,
+    data::{Query, Visit},
     kinds,
     problem::{Optional as _, Result},
-    rows::{Cluster, Event, Hold, Status, Tone, Usage, Workload},
+    rows::{Cluster, Event, GitObject, Hold, Status, Tone, Usage, Workload},
     text::{count, shorten},
     ui::{
         Page, Section,
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The rows of the two short lists.
-const GLIMPSE: usize = 5;
+const MAX_ROWS: usize = 5;
 
 /// A cluster, with the health of its workloads.
 struct Cell<'a> {
@@ -40,11 +40,14 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let Some(clusters) = clusters.optional()? else { return workloads::page(visit).await };
     let (workloads, holds, events) = (workloads?, holds?, events?);
     let (cells, held) = (cells(&clusters, &workloads), holds::card(visit, &holds).await?);
+    let (activity, failures) = (activity(visit, &events).await, git_failures(visit).await?);
+    let sees_git = visit.rights("").await?.allow("list", &kinds::kustomizations(), "");
     let body = html! {
-        (strip(&clusters, &workloads, &holds))
+        (strip(&clusters, &workloads, &holds, sees_git))
+        (failures)
         (held)
         (grid::grid(&cells))
-        div.columns { (first_workloads(&workloads)) (activity(visit, &events)) }
+        div.columns { (first_workloads(&workloads)) (activity) }
         @if !cells.is_empty() { (table::table(visit, &cells)?) }
     };
     let sum = |of: fn(&Cluster) -> i64| {
@@ -75,12 +78,21 @@ fn cells<'a>(clusters: &'a [Arc<Cluster>], workloads: &[Workload]) -> Vec<Cell<'
     clusters.iter().map(cell).collect()
 }
 
-fn strip(clusters: &[Arc<Cluster>], workloads: &[Workload], holds: &[Hold]) -> Markup {
+fn strip(
+    clusters: &[Arc<Cluster>],
+    workloads: &[Workload],
+    holds: &[Hold],
+    sees_git: bool,
+) -> Markup {
     let ready = clusters.iter().filter(|it| it.is_ready).count();
     let healthy = workloads.iter().filter(|it| it.status.tone == Tone::Good).count();
     let cpu: Usage = clusters.iter().filter(|it| it.is_ready).map(|it| it.milli_cpu).sum();
     let of = |all: usize| format!("of {all}");
-    let changes = if holds.len() == 1 { "change" } else { "changes" };
+    let changes = match holds.len() {
+        _ if !sees_git => "that you may see",
+        1 => "change",
+        _ => "changes",
+    };
     html! {
         div.strip.card {
             (figure("Clusters ready", ready, &of(clusters.len()), tone_bar(clusters.iter().map(|it| it.status.tone))))
@@ -96,7 +108,7 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
     workloads.sort_by_key(|it| Reverse(it.status.tone));
     let list = html! {
         ul.rows {
-            @for it in workloads.iter().take(GLIMPSE) {
+            @for it in workloads.iter().take(MAX_ROWS) {
                 li { div { (parts::object_cell(it.key())) } (it.status) (workloads::spread(it)) }
             }
         }
@@ -105,13 +117,30 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
     card("Workloads", html! { a href=(Section::WORKLOADS.path) { "Show all" } }, list)
 }
 
-fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
+async fn git_failures(visit: &Visit) -> Result<Markup> {
+    let mut all = visit.visible::<GitObject>(Query::all(kinds::repositories())).await?;
+    all.extend(visit.visible(Query::all(kinds::kustomizations())).await?);
+    all.retain(|it| it.status.tone == Tone::Bad);
+    let failure = |it: &GitObject| {
+        html! {
+            (it.key.kind) " " (parts::object_link(&it.key)) " fails: " (shorten(&it.message, 300))
+            @if 1 < all.len() { " " a href=(Section::GIT.path) { (all.len() - 1) " more" } }
+        }
+    };
+    Ok(html! { div { @if let Some(it) = all.first() { (parts::notice(Tone::Bad, failure(it))) } } })
+}
+
+async fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
+    let mut linked = Vec::new();
+    for it in events.iter().take(MAX_ROWS) {
+        linked.push((it, visit.link_to(&it.subject).await));
+    }
     let list = html! {
         ul.rows {
-            @for it in events.iter().take(GLIMPSE) {
+            @for (it, link) in linked {
                 li {
                     div {
-                        (parts::object_link(&it.subject)) " " (it.reason)
+                        a href=[link] { (it.subject.kind.to_lowercase()) "/" (it.subject.name) } " " (it.reason)
                         small title=(it.message) { (shorten(it.message.lines().next().unwrap_or_default(), 120)) }
                     }
                     (parts::age(&it.time.to_string(), visit.now))

@@ -36,7 +36,7 @@ pub(super) fn table(visit: &Visit, cells: &[Cell<'_>]) -> Result<Markup> {
     let is_match = |Cell { cluster: it, status, .. }: &&Cell<'_>| {
         contains_all(
             visit.param("q"),
-            &[&it.name, &it.region, &it.provider, &it.version, &status.text],
+            &[&it.name, &it.region, &it.provider, &it.version, &it.status.text, &status.text],
         )
     };
     let mut cells: Vec<&Cell<'_>> = cells.iter().filter(is_match).collect();

@@ -49,19 +49,26 @@ fn cluster(share: &Share, difference: Result<Option<Markup>>) -> Markup {
         Err(problem) => (Tone::Idle, "not compared", parts::notice(Tone::Warn, problem.message)),
     };
     html! {
-        div.part { h3 { (share.cluster()) } (parts::status(tone, text)) span.muted { (share.report.message) } }
+        div.part { h3 { (share.cluster()) } (parts::status(tone, text)) @if share.is_suspended { (parts::status(Tone::Idle, "its policy suspends changes")) } span.muted { (share.report.message) } }
         (details)
     }
 }
 
 async fn compare(visit: &Visit, it: &Subject, share: &Share) -> Result<Option<Markup>> {
-    let (desired, live) =
+    if share.is_unknown {
+        return Err(Problem::unavailable("the hub has no current report from this cluster"));
+    }
+    let (mut desired, live) =
         tokio::try_join!(desired(visit, it, share), live(visit, &it.key, share.cluster()))?;
+    // The share also covers replicas that belong to an autoscaler on the cluster.
+    if let (Some(field), Some(replicas)) = (desired.pointer_mut("/spec/replicas"), share.desired) {
+        *field = replicas.into();
+    }
     let live = if live.is_null() { live } else { project(&live, &desired) };
     Ok(yaml::difference(&live, &desired))
 }
 
-/// Returns the cluster's work. Users who may not read works get the template with its share.
+/// Returns the cluster's work. Users who may not read works get the template.
 async fn desired(visit: &Visit, it: &Subject, share: &Share) -> Result<Value> {
     if visit.rights("").await?.allow("list", &kinds::works(), "") {
         let path = api::path(&kinds::works(), &format!("karmada-es-{}", share.cluster()), "");
@@ -74,12 +81,7 @@ async fn desired(visit: &Visit, it: &Subject, share: &Share) -> Result<Value> {
             return Ok(manifest.clone());
         }
     }
-    let mut template = strip(it.object.clone());
-    if let (Some(replicas), Some(desired)) = (template.pointer_mut("/spec/replicas"), share.desired)
-    {
-        *replicas = desired.into();
-    }
-    Ok(template)
+    Ok(strip(it.object.clone()))
 }
 
 /// Null if the cluster lacks the object.

@@ -19,6 +19,7 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
     let mut events = Event::newest(visit, |all| all.namespace(namespace)).await?;
     let pods = if it.is_workload() { it.pods(visit).await.optional()? } else { None };
     let owners: BTreeSet<&str> = pods.iter().flatten().map(|it| it.owner.1.as_str()).collect();
+    let names: BTreeSet<&str> = pods.iter().flatten().map(|it| it.name()).collect();
     let is_related = |event: &Event| {
         let name = event.subject_name();
         let parent = name.rsplit_once('-').map_or("", |it| it.0);
@@ -28,7 +29,7 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
             }
             // A ReplicaSet reports why it has no pod.
             ("ReplicaSet", "Deployment") | ("Job", "CronJob") => parent == it.key.name,
-            ("Pod", _) => owners.contains(parent),
+            ("Pod", _) => owners.contains(parent) || names.contains(name),
             _ => false,
         }
     };

@@ -27,43 +27,51 @@ const MAX_PODS: usize = 8;
 /// The text of all lines on the page.
 const MAX_BYTES: usize = 50_000;
 
+const RUNS: [(&str, &str); 2] = [("", "Current run"), ("previous", "Before the last restart")];
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
 pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)> {
-    let (pods, arguments) = if it.is_workload() {
-        (it.pods(visit).await?, it.pod_arguments())
-    } else {
-        (vec![Arc::new(Pod::of(&it.object))], text::arguments(&it.key))
-    };
-    let pods = in_turns(&pods);
+    let pods =
+        if it.is_workload() { it.pods(visit).await? } else { vec![Arc::new(Pod::of(&it.object))] };
+    let pods = round_robin(&pods);
     let page = Paged::of(&visit.params, "pods", &pods, MAX_PODS);
     let template = workload::pod_template(&it.object);
     let first = kogge_client::object::text(template, "/spec/containers/0/name");
     let chosen = Some(visit.param("container")).filter(|it| !it.is_empty());
     let container = chosen.or(annotation(template, DEFAULT_CONTAINER)).unwrap_or(first);
+    let previous = visit.param("run") == "previous";
     let logs =
-        try_join_all(page.items.iter().map(|it| logs::read(visit, &it.key, container))).await?;
+        try_join_all(page.items.iter().map(|it| logs::read(visit, &it.key, container, previous)))
+            .await?;
     let containers: BTreeSet<_> =
         page.items.iter().flat_map(|it| &it.containers).map(|it| (it, it)).collect();
     let fields = html! {
         (form::text(visit, "q", "Filter lines"))
+        (form::select("run", "Run", visit.param("run"), &RUNS))
         @if 1 < containers.len() { (form::select("container", "Container", container, &Vec::from_iter(containers))) }
     };
     let aside = html! { (form::filter(visit, &["tab", "cluster", "pods"], fields)) (page) };
     let body = if pods.is_empty() {
-        parts::empty("No pod runs on these clusters.", "")
+        parts::empty("No pod has started.", "")
     } else {
         lines(visit, page.items, &logs)
     };
-    let command = format!(
-        "kubectl logs {arguments} -c {} --prefix --timestamps --tail={MAX_LINES}",
-        text::quote(container)
-    );
-    Ok((command, parts::card(&format!("Logs of {}", count(page.items.len(), "pod")), aside, body)))
+    Ok((command(it, container, previous), parts::card("Logs", aside, body)))
+}
+
+fn command(it: &Subject, container: &str, previous: bool) -> String {
+    let flags = if previous { "--prefix --timestamps --previous" } else { "--prefix --timestamps" };
+    let logs = format!("kubectl logs -c {} {flags} --tail={MAX_LINES}", text::quote(container));
+    let scope = text::scope(&it.key.namespace);
+    match workload::pod_selector(&it.object).as_str() {
+        _ if !it.is_workload() => format!("{logs} {}", text::arguments(&it.key)),
+        "" => format!("{} | xargs -rn1 {logs} {scope}", it.get_pods("name")),
+        selector => format!("{logs} {scope} -l {}", text::quote(selector)),
+    }
 }
 
 /// Returns the pods that have a node. Those with a problem come first, then one of each cluster.
-fn in_turns(pods: &[Arc<Pod>]) -> Vec<&Pod> {
+fn round_robin(pods: &[Arc<Pod>]) -> Vec<&Pod> {
     let (mut turns, mut sorted) = (BTreeMap::<&str, usize>::new(), BTreeMap::new());
     for pod in pods.iter().filter(|it| !it.node.is_empty()) {
         let turn = turns.entry(&pod.cluster).or_default();

@@ -36,12 +36,12 @@ pub(super) fn card(visit: &Visit, it: &Subject, pods: &[Arc<Pod>], links_cluster
         clusters.into_iter().map(|(name, pods)| (tone(name, &pods), name, pods)).collect();
     clusters.sort_by_key(|it| (it.0.rank(), natural(it.1)));
     let Some(overall) = clusters.iter().map(|it| it.0).max() else {
-        return parts::card("Resources", "", parts::empty("It has no pod on these clusters.", ""));
+        return parts::card("Resources", "", parts::empty("No pod is reported.", ""));
     };
     let page = Paged::of(&visit.params, "clusters", &clusters, MAX_CLUSTERS);
     let branches = html! {
         @for (tone, name, pods) in page.items {
-            @let detail = share(name).map_or_else(|| count(pods.len(), "pod"), Share::counts);
+            @let detail = share(name).filter(|it| it.desired.is_some()).map_or_else(|| count(pods.len(), "pod"), Share::counts);
             @let cluster = Branch::new("Cluster", name).described(*tone, detail).with(owners(&it.key, pods));
             (Branch { link: links_clusters.then(|| link::cluster(name)), ..cluster })
         }

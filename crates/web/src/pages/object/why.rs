@@ -59,11 +59,20 @@ async fn or_null(visit: &Visit, key: Option<ObjectKey>) -> Result<Value> {
     Ok(visit.get(&key).await.optional()?.unwrap_or_default())
 }
 
-pub(super) fn status(it: &Explanation) -> Status {
-    Status::new(it.state.into(), it.summary.trim_start_matches("is "))
+/// The summary of `kogge why`, after the status in lists if that adds to it.
+pub(super) fn status(it: &Subject, why: &Explanation) -> Status {
+    let summary = why.summary.trim_start_matches("is ");
+    match it.binding.as_ref().map(|it| it.status()) {
+        Some(Status { tone, text })
+            if !matches!(tone, Tone::Good | Tone::Busy) && !summary.contains(&text) =>
+        {
+            Status::new(tone, format!("{text}, {summary}"))
+        }
+        _ => Status::new(why.state.into(), summary),
+    }
 }
 
-pub(super) fn picture(
+pub(super) async fn picture(
     visit: &Visit,
     it: &Subject,
     why: &Explanation,
@@ -71,9 +80,10 @@ pub(super) fn picture(
 ) -> Markup {
     let (decision, reasons) = why.placed.split_once('\n').unwrap_or((&why.placed, ""));
     let clusters = html! { (chosen(it, links_clusters)) (omitted(reasons)) };
-    let status = status(why);
+    let status = status(it, why);
     let template = Branch::new(&it.key.kind, &it.key.name).described(status.tone, status.text);
-    let template = template.with(policy(it.binding.as_deref(), decision).with(clusters));
+    let template =
+        template.with(policy(visit, it.binding.as_deref(), decision).await.with(clusters));
     let root = match workload::source(&it.object).filter(|_| why.from.is_some()) {
         Some(source) => {
             Branch { detail: "applies it from Git".into(), ..Branch::of(&source) }.with(template)
@@ -90,13 +100,14 @@ pub(super) fn picture(
             pre.code tabindex="0" { (shorten(&kogge_why::text(why, visit.now), 20_000)) }
         }
     };
-    parts::card("Why it runs here", "", body)
+    parts::card("Where it runs, and why", "", body)
 }
 
-fn policy(binding: Option<&Binding>, decision: &str) -> Branch {
-    let branch = binding
-        .and_then(|it| it.policy.as_ref())
-        .map_or_else(|| Branch::new("Policy", "none"), Branch::of);
+async fn policy(visit: &Visit, binding: Option<&Binding>, decision: &str) -> Branch {
+    let branch = match binding.and_then(|it| it.policy.as_ref()) {
+        Some(key) => Branch { link: visit.link_to(key).await, ..Branch::of(key) },
+        None => Branch::new("Policy", "none"),
+    };
     // The other parts of the sentence are the boxes on both sides.
     let core = decision.split(": ").find(|it| it.starts_with("placed on"));
     match (binding.filter(|it| it.is_scheduled), core) {
@@ -122,8 +133,8 @@ fn chosen(it: &Subject, links_clusters: bool) -> Markup {
     html! {
         @for group in groups {
             @let (first, names) = (group[0], group.iter().map(|it| it.cluster()).collect::<Vec<_>>());
-            @let is_uniform = group.iter().all(|it| it.report.text() == first.report.text());
-            @let detail = if is_uniform { shorten(&first.report.text(), 300) } else { first.report.state.text().into() };
+            @let is_uniform = !first.is_suspended && group.iter().all(|it| it.report.text() == first.report.text());
+            @let detail = if is_uniform { shorten(&first.report.text(), 300) } else { first.state().into() };
             @let link = (links_clusters && names.len() == 1).then(|| link::cluster(names[0]));
             (Branch { link, ..of_clusters("On", &names).described(first.tone(), detail) })
         }

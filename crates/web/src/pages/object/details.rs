@@ -1,0 +1,57 @@
+//! The facts about an object that `kubectl get -o wide` prints, and links to its owners and node.
+
+use http::{Request, header::ACCEPT};
+use kogge_client::{
+    ObjectKey,
+    object::{items, text},
+};
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::Subject;
+use crate::{
+    data::{Visit, api},
+    problem::Result,
+    rows::reference,
+    text::{shorten, without_credentials},
+    ui::parts,
+};
+
+const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
+
+pub(super) async fn card(visit: &Visit, it: &Subject) -> Markup {
+    // Without the table, the card still has the labels.
+    let table = table(visit, &it.key).await.unwrap_or_default();
+    let names = items(&table, "/columnDefinitions").iter().map(|it| text(it, "/name"));
+    let cells = items(&table, "/rows/0/cells").iter().map(|cell| match cell {
+        Value::Null => String::new(),
+        Value::String(text) if text == "<none>" => String::new(),
+        Value::String(text) => shorten(&without_credentials(text), 600),
+        other => other.to_string(),
+    });
+    let mut facts: Vec<_> = names.zip(cells).skip(1).collect();
+    facts.push(("Labels", parts::labels(&it.object)));
+    let mut links = Vec::new();
+    for key in related(it).filter(|_| visit.param("on").is_empty()).collect::<Vec<_>>() {
+        links.extend(visit.link_to(&key).await.map(|link| (key, link)));
+    }
+    let links = html! { @for (key, link) in links { a.chip href=(link) { small { (key.kind) } (key.name) } } };
+    parts::card("Details", links, parts::details(&facts))
+}
+
+async fn table(visit: &Visit, key: &ObjectKey) -> Result<Value> {
+    let path = api::path(&visit.resource(key).await?, &key.namespace, &key.name);
+    let client = match visit.param("on") {
+        "" => visit.client().clone(),
+        cluster => kogge_client::through_hub(visit.client(), cluster, |_| ()),
+    };
+    Ok(api::send(&client, Request::get(path).header(ACCEPT, TABLE), &Value::Null)
+        .await?
+        .into_body())
+}
+
+fn related(it: &Subject) -> impl Iterator<Item = ObjectKey> {
+    let owner = |owner| ObjectKey { namespace: it.key.namespace.clone(), ..reference(owner) };
+    let node = it.object["spec"]["nodeName"].as_str().map(|it| ObjectKey::new("", "Node", "", it));
+    items(&it.object, "/metadata/ownerReferences").iter().take(3).map(owner).chain(node)
+}

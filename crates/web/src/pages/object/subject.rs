@@ -1,0 +1,151 @@
+//! The object of a page, and the parts that its kind has.
+
+use std::sync::Arc;
+
+use kogge_client::{
+    ObjectKey, Resource,
+    object::{self, CLUSTER_LABEL},
+};
+use maud::Markup;
+use serde_json::Value;
+
+use crate::{
+    actions::{self, Action},
+    data::{Query, Rights, Row as _, Rows, Visit},
+    kinds, link,
+    pages::git,
+    problem::{Optional as _, Problem, Result},
+    rows::{Binding, GitObject, Node, Pod, Share, Status, Template, workload},
+    text::{self, matches, quote},
+    ui::Section,
+};
+
+pub(super) struct Subject {
+    pub key: ObjectKey,
+    pub object: Value,
+    /// Empty for an object of the hub.
+    pub cluster: String,
+    pub binding: Option<Arc<Binding>>,
+    pub sees_bindings: bool,
+}
+
+impl Subject {
+    pub async fn read(visit: &Visit, key: ObjectKey) -> Result<Self> {
+        let on = link::checked_name("on", visit.param("on"))?;
+        let mut object =
+            if on.is_empty() { visit.get(&key).await? } else { visit.get_on(on, &key).await? };
+        // The kind decides which fields are secret, so it must not depend on a cluster's response.
+        let fields = object
+            .as_object_mut()
+            .ok_or_else(|| Problem::unavailable("the response is not an object"))?;
+        fields.insert("kind".into(), key.kind.as_str().into());
+        let viewed = object::label(&object, CLUSTER_LABEL)
+            .filter(|it| key.name.ends_with(&format!(".{it}")));
+        let cluster = viewed.unwrap_or(on).to_owned();
+        let binding =
+            if cluster.is_empty() { Binding::find(visit, &key).await.optional()? } else { None };
+        Ok(Self {
+            key,
+            object,
+            cluster,
+            sees_bindings: binding.is_some(),
+            binding: binding.flatten(),
+        })
+    }
+
+    pub fn is_workload(&self) -> bool {
+        self.cluster.is_empty() && kinds::is_workload(&self.key)
+    }
+
+    pub fn is(&self, resource: &Resource) -> bool {
+        kinds::is(&self.key, resource)
+    }
+
+    pub fn is_git(&self) -> bool {
+        self.cluster.is_empty()
+            && (self.is(&kinds::kustomizations()) || self.is(&kinds::repositories()))
+    }
+
+    pub fn section(&self) -> Option<Section> {
+        let sections = [
+            (Section::WORKLOADS, kinds::is_workload(&self.key)),
+            (Section::GIT, self.is_git()),
+            (Section::NODES, self.is(&Resource::nodes()) || self.is(&kinds::autoscalers())),
+            (Section::FLEET, self.is(&kinds::clusters())),
+        ];
+        sections.into_iter().find(|it| it.1).map(|it| it.0)
+    }
+
+    /// Returns the tabs that the kind has and the user may see.
+    pub fn tabs(&self, visit: &Visit, rights: &Rights) -> Vec<&'static str> {
+        let (pods, on_fleet) = (Resource::pods(), visit.param("on").is_empty());
+        let has_pods = on_fleet && rights.allow("list", &pods, "");
+        let has_logs = if self.is_workload() { has_pods } else { on_fleet && self.is(&pods) };
+        let sees_live = self.is_workload() || rights.allow("get", &kinds::clusters(), "/proxy");
+        let tabs = [
+            ("Overview", true),
+            ("Pods", has_pods && (self.is_workload() || self.is(&Resource::nodes()))),
+            ("Difference", self.binding.is_some() && sees_live && !self.is(&Resource::secrets())),
+            ("Events", rights.allow("list", &Resource::events(), "")),
+            ("Logs", has_logs && rights.allow("get", &pods, "/log")),
+            ("YAML", true),
+        ];
+        tabs.into_iter().filter(|it| it.1).map(|it| it.0).collect()
+    }
+
+    pub fn status(&self) -> Option<Status> {
+        match self.key.kind.as_str() {
+            _ if self.is_git() => Some(GitObject::of(&self.object).status),
+            "Pod" => Some(Pod::of(&self.object).status),
+            "Node" if self.key.group.is_empty() => Some(Node::of(&self.object).status),
+            _ => kinds::is_workload(&self.key).then(|| Template::of(&self.object).state.into()),
+        }
+    }
+
+    pub async fn buttons(&self, visit: &Visit) -> Result<Markup> {
+        if self.is_git() {
+            return git::buttons(visit, &GitObject::of(&self.object)).await;
+        }
+        let mut offered = Vec::new();
+        if self.is_workload() {
+            offered.extend([Action::Scale, Action::Restart, Action::RollBack, Action::Move]);
+        }
+        actions::buttons(visit, &self.key, &offered).await
+    }
+
+    /// Returns the shares on the clusters of the filter, those with a problem first.
+    pub fn shares(&self, visit: &Visit) -> Vec<&Share> {
+        let shares = self.binding.iter().flat_map(|it| it.ranked());
+        shares.filter(|it| matches(visit.param("cluster"), it.cluster())).collect()
+    }
+
+    /// Returns the pods of a workload on the clusters of the filter, or the pods of a node.
+    pub async fn pods(&self, visit: &Visit) -> Result<Rows<Pod>> {
+        let query = Query::all(Resource::pods()).namespace(&self.key.namespace);
+        if self.is(&Resource::nodes()) {
+            return visit.list(query.field("spec.nodeName", &self.key.name)).await;
+        }
+        let query = query.labels(CLUSTER_LABEL).labels(&workload::pod_selector(&self.object));
+        let mut pods: Rows<Pod> = visit.list(query).await?;
+        pods.retain(|it| it.belongs_to(&self.key) && matches(visit.param("cluster"), &it.cluster));
+        Ok(pods)
+    }
+
+    /// Returns a command that lists [`Self::pods`].
+    pub fn get_pods(&self, output: &str) -> String {
+        let (scope, name) = (text::scope(&self.key.namespace), quote(&self.key.name));
+        let selection = match workload::pod_selector(&self.object).as_str() {
+            _ if self.is(&Resource::nodes()) => format!("--field-selector spec.nodeName={name}"),
+            "" => format!("-l {CLUSTER_LABEL} | grep -Fe {name}"),
+            selector => format!("-l {}", quote(selector)),
+        };
+        format!("kubectl get pods {scope} -o {output} {selection}")
+    }
+
+    pub fn kubectl(&self, visit: &Visit, verb: &str) -> String {
+        match visit.param("on") {
+            "" => format!("kubectl {verb} {}", text::arguments(&self.key)),
+            on => format!("kubectl --context={} {verb} {}", quote(on), text::arguments(&self.key)),
+        }
+    }
+}

@@ -1,8 +1,6 @@
 // Each action: its confirmation, and its effect as kubectl sees it.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:net";
 import { after, test } from "node:test";
 import { audit } from "./support/audit.mjs";
 import { launch, open, shows, workload } from "./support/browser.mjs";
@@ -149,15 +147,7 @@ test("an approval covers only the deletions that it showed", async () => {
 });
 
 test("a held failover is approved", async () => {
-  // This server closes each connection, so both clusters are unreachable.
-  const dead = createServer((it) => it.destroy()).listen(0, "127.0.0.1").unref();
-  await once(dead, "listening");
-  const patch = JSON.stringify({ spec: { apiEndpoint: `https://127.0.0.1:${dead.address().port}` } });
-  for (const name of ["member2", "member3"]) {
-    await fleet.kubectl(`annotate cluster ${name} kogge.dev/dead-after=2s`);
-    await fleet.kubectl(`patch cluster ${name} --type=merge -p ${patch}`);
-    await fleet.kubectl(`annotate secret cluster-${name} -n kogge-system kogge.dev/endpoint-`);
-  }
+  for (const cut of [await fleet.wire("member2"), await fleet.wire("member3")]) cut();
   await page.goto("/ui/");
   await shows(page, ".strip", "approval2 changes");
   await audit(page, "failover");

@@ -14,6 +14,9 @@ use crate::{retry, run, tools};
 /// and counted. A failed test gets a second try, alone: see CONTRIBUTING.md.
 #[derive(clap::Args)]
 pub struct Args {
+    /// Leave out the test targets named kube*, which `cargo xtask ci` runs
+    #[arg(long)]
+    without_kube: bool,
     /// Passed on to `cargo test --workspace`
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     cargo: Vec<String>,
@@ -33,6 +36,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     }
     run::checked(&mut run::cargo(&["build", "--package", "kogge"]))?;
     let mut tests = run::cargo(&["test", "--workspace", "--config", &second_try()?]);
+    tests.envs(args.without_kube.then_some((retry::WITHOUT_KUBE, "1")));
     run_tests(tests.args(&args.cargo))?;
     Ok(ExitCode::SUCCESS)
 }

@@ -3,6 +3,7 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
+import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -90,6 +91,28 @@ export class Fleet {
   apply(...items) {
     const list = JSON.stringify({ apiVersion: "v1", kind: "List", items });
     return this.kubectl("apply --server-side --validate=false -f -", list);
+  }
+
+  /** Puts a proxy between the hub and a cluster. Returns a function that cuts the cluster off. */
+  async wire(name) {
+    const { port } = new URL(await this.kubectl(`get cluster ${name} -ojsonpath={..apiEndpoint}`));
+    const sockets = [];
+    const proxy = net.createServer((near) => {
+      const far = net.connect(port, "127.0.0.1");
+      sockets.push(...[near, far].map((it) => it.on("error", () => {})));
+      near.pipe(far).pipe(near);
+    });
+    await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+    const spec = { apiEndpoint: `https://127.0.0.1:${proxy.address().port}` };
+    await this.kubectl(`patch cluster ${name} --type=merge -p ${JSON.stringify({ spec })}`);
+    await this.kubectl(`annotate secret cluster-${name} -n kogge-system kogge.dev/endpoint-`);
+    await until("the hub uses the proxy", () => sockets.length);
+    await this.kubectl(`wait cluster ${name} --for=condition=Ready`);
+    await this.kubectl(`annotate cluster ${name} kogge.dev/dead-after=2s`);
+    return () => {
+      proxy.close();
+      for (const it of sockets) it.destroy();
+    };
   }
 
   /** Commits a change to a file of the sample. `edit` gets the present text. */

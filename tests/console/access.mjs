@@ -19,7 +19,9 @@ const texts = (page, selector) => page.locator(selector).allTextContents();
 /** Signs in at the hub as a new ServiceAccount with a role in the namespace shop. */
 async function signIn(name, role, path) {
   await fleet.kubectl(`create serviceaccount ${name}`);
-  await fleet.kubectl(`create rolebinding ${name} -n shop --clusterrole=${role} --serviceaccount=default:${name}`);
+  await fleet.kubectl(
+    `create rolebinding ${name} -n shop --clusterrole=${role} --serviceaccount=default:${name}`,
+  );
   const page = await open(browser, hub + path);
   await page.fill("[name=token]", await fleet.kubectl(`create token ${name}`));
   await page.keyboard.press("Enter");
@@ -29,7 +31,10 @@ async function signIn(name, role, path) {
 
 test("the key works once, and becomes a cookie", async () => {
   assert.equal(new URL(admin.url()).search, "");
-  assert.deepEqual((await admin.context().cookies()).map((it) => it.httpOnly), [true]);
+  assert.deepEqual(
+    (await admin.context().cookies()).map((it) => it.httpOnly),
+    [true],
+  );
   await shows(await open(browser, fleet.url), "main", "works once");
   await admin.goto(fleet.url);
   await shows(admin, "h1", "Fleet");
@@ -38,8 +43,11 @@ test("the key works once, and becomes a cookie", async () => {
 test("forged requests change nothing", async () => {
   const policy = (await admin.goto(SCALE)).headers()["content-security-policy"];
   assert.match(policy, /^default-src 'none'; script-src 'self'; style-src 'self';/);
-  const form = await admin.$eval("main form[method=post]", (it) => Object.fromEntries(new FormData(it)));
-  const post = async (options) => (await admin.request.post(SCALE, { form, maxRedirects: 0, ...options })).status();
+  const form = await admin.$eval("main form[method=post]", (it) =>
+    Object.fromEntries(new FormData(it)),
+  );
+  const post = async (options) =>
+    (await admin.request.post(SCALE, { form, maxRedirects: 0, ...options })).status();
   assert.equal(await post({ form: { ...form, "form-token": "" } }), 403);
   assert.equal(await post({ headers: { origin: "http://other.example" } }), 403);
   assert.equal(await post({ headers: { host: "other.example" } }), 403);
@@ -58,7 +66,13 @@ test("a reader of one namespace sees only that, and no action", async () => {
   await page.goto("/ui/search?q=deploy/");
   await shows(page, ".result", "checkout");
   assert.deepEqual(await texts(page, ".result b"), ["checkout", "storefront"]);
-  for (const path of [SCALE, workload("my-project", "web"), "/ui/clusters/member1", "/ui/gossip", "/ui/nodes"]) {
+  for (const path of [
+    SCALE,
+    workload("my-project", "web"),
+    "/ui/clusters/member1",
+    "/ui/gossip",
+    "/ui/nodes",
+  ]) {
     assert.equal((await page.goto(path)).status(), 403, path);
   }
   await page.click("text=Sign out");
@@ -84,8 +98,12 @@ test("an open page loses a revoked right, and then its session", async () => {
 
 test("a proxy can send the token as a header", async () => {
   await fleet.kubectl("create serviceaccount proxied");
-  const get = (token) => admin.request.get(`${hub}/ui/`, { headers: { authorization: `Bearer ${token}` } });
-  assert.match(await (await get(await fleet.kubectl("create token proxied"))).text(), /default:proxied/);
+  const get = (token) =>
+    admin.request.get(`${hub}/ui/`, { headers: { authorization: `Bearer ${token}` } });
+  assert.match(
+    await (await get(await fleet.kubectl("create token proxied"))).text(),
+    /default:proxied/,
+  );
   assert.equal((await get("wrong")).status(), 401);
 });
 
@@ -94,10 +112,20 @@ test("text from users stays text", async () => {
   const hostile = deployment("shop", "hostile", 1);
   hostile.spec.template.spec.containers[0].image = text;
   await fleet.apply(hostile);
-  await fleet.kubectl(`patch cluster member1 --type=merge -p ${JSON.stringify({ spec: { provider: text } })}`);
+  await fleet.kubectl(
+    `patch cluster member1 --type=merge -p ${JSON.stringify({ spec: { provider: text } })}`,
+  );
   await fleet.deliver(text, "deployment.yaml", (it) => it.replace("1.29", "1.30"));
-  const tabs = ["overview", "pods", "logs", "yaml"].map((it) => `${workload("shop", "hostile")}?tab=${it}`);
-  for (const path of ["/ui/", "/ui/workloads", "/ui/git", `/ui/search?q=${encodeURIComponent(text)}`, ...tabs]) {
+  const tabs = ["overview", "pods", "logs", "yaml"].map(
+    (it) => `${workload("shop", "hostile")}?tab=${it}`,
+  );
+  for (const path of [
+    "/ui/",
+    "/ui/workloads",
+    "/ui/git",
+    `/ui/search?q=${encodeURIComponent(text)}`,
+    ...tabs,
+  ]) {
     await admin.goto(path);
     await shows(admin, "#live", "live");
     await shows(admin, "main", text);
@@ -107,7 +135,9 @@ test("text from users stays text", async () => {
 });
 
 test("no page shows the value of a Secret", async () => {
-  await fleet.kubectl("create secret generic db -n shop --from-literal=password=hunter2 --save-config");
+  await fleet.kubectl(
+    "create secret generic db -n shop --from-literal=password=hunter2 --save-config",
+  );
   await until("member1 has it", () => fleet.kubectl("--context member1 get secret db -n shop"));
   for (const query of ["tab=yaml", "tab=yaml&on=member1", "tab=overview", "tab=difference"]) {
     const response = await admin.request.get(`/ui/objects/Secret/shop/db?${query}`);
@@ -125,7 +155,10 @@ test("OpenID Connect signs in, and renews an expired token", async (context) => 
   context.after(team.stop);
   const page = await open(browser, `${team.url}/oidc/callback?code=a&state=b`);
   await shows(page, ".notice", "another browser started it");
-  for (const [claims, error] of [[{ nonce: "other" }, "another sign-in"], [{ aud: "other" }, "does not accept"]]) {
+  for (const [claims, error] of [
+    [{ nonce: "other" }, "another sign-in"],
+    [{ aud: "other" }, "does not accept"],
+  ]) {
     issuer.claims = claims;
     await page.click("text=Sign in with OpenID Connect");
     await shows(page, ".notice", error);

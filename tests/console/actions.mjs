@@ -23,7 +23,8 @@ async function confirm(on = page) {
   await on.waitForURL((it) => !it.pathname.includes("/actions/"));
 }
 
-const placed = (binding, field, text) => fleet.prints(`get rb ${binding} -ojsonpath={.spec.clusters[*].${field}}`, text);
+const placed = (binding, field, text) =>
+  fleet.prints(`get rb ${binding} -ojsonpath={.spec.clusters[*].${field}}`, text);
 
 test("scale shows the replicas of each cluster", async () => {
   await begin(workload("shop", "storefront"), "Scale");
@@ -62,7 +63,10 @@ for (const [kind, name, image] of [
 }
 
 test("move takes one workload out of a shared policy, and can be undone", async () => {
-  for (const [leaves, clusters] of [["member1", "member2 member3"], ["member2", "member3"]]) {
+  for (const [leaves, clusters] of [
+    ["member1", "member2 member3"],
+    ["member2", "member3"],
+  ]) {
     await begin(workload("my-project", "web"), "Move");
     await page.uncheck(`[value=${leaves}]`);
     await shows(page, "tr", `deleted${leaves}`);
@@ -79,7 +83,12 @@ test("a moved workload takes its ConfigMap along", async () => {
   const resourceSelectors = [{ apiVersion: "*", kind: "*" }];
   const spec = { resourceSelectors, placement: { clusterAffinity: { clusterNames: ["member1"] } } };
   const metadata = { namespace: "lone", name: "all" };
-  await fleet.apply({ apiVersion: "policy.karmada.io/v1alpha1", kind: "PropagationPolicy", metadata, spec });
+  await fleet.apply({
+    apiVersion: "policy.karmada.io/v1alpha1",
+    kind: "PropagationPolicy",
+    metadata,
+    spec,
+  });
   await fleet.kubectl("create configmap settings -n lone");
   const app = deployment("lone", "app", 1);
   app.spec.template.spec.containers[0].envFrom = [{ configMapRef: { name: "settings" } }];
@@ -89,13 +98,20 @@ test("a moved workload takes its ConfigMap along", async () => {
   await page.check("[value=member2]");
   await shows(page, "main .notice", "The present policy leaves out member2");
   await confirm();
-  await until("member2 has both", () => fleet.kubectl("--context member2 get deploy/app cm/settings -n lone"));
+  await until("member2 has both", () =>
+    fleet.kubectl("--context member2 get deploy/app cm/settings -n lone"),
+  );
 });
 
 test("a cluster that is behind has a difference and another image", async () => {
   const suspension = { dispatchingOnClusters: { clusterNames: ["member2"] } };
-  await fleet.kubectl(`patch pp eu-only -n shop --type=merge -p ${JSON.stringify({ spec: { suspension } })}`);
-  await fleet.prints("get rb checkout-deployment -n shop -ojsonpath={.spec.suspension..clusterNames[0]}", "member2");
+  await fleet.kubectl(
+    `patch pp eu-only -n shop --type=merge -p ${JSON.stringify({ spec: { suspension } })}`,
+  );
+  await fleet.prints(
+    "get rb checkout-deployment -n shop -ojsonpath={.spec.suspension..clusterNames[0]}",
+    "member2",
+  );
   await fleet.kubectl("set image deploy/checkout -n shop *=shop/checkout:2.0");
   await page.goto(`${workload("shop", "checkout")}?tab=difference`);
   await shows(page, ".part", "member1in sync");
@@ -108,13 +124,21 @@ test("a cluster that is behind has a difference and another image", async () => 
 });
 
 test("sync now fetches and applies a commit", async () => {
-  await fleet.kubectl('patch gitrepo my-project -n kogge-system --type=merge -p {"spec":{"interval":"1h"}}');
+  await fleet.kubectl(
+    'patch gitrepo my-project -n kogge-system --type=merge -p {"spec":{"interval":"1h"}}',
+  );
   await fleet.prints("get gitrepo -A -ojsonpath={..status.observedGeneration}", "2");
   await fleet.commit("Update nginx", "deployment.yaml", (it) => it.replace("1.29", "1.30"));
   await begin(GIT, "Sync now");
   await confirm();
-  await shows(page, ".commits > li", /Update nginx.*Ada.*configuredDeploymentweb.*containers\[0\]\.image/);
-  await fleet.kubectl('patch gitrepo my-project -n kogge-system --type=merge -p {"spec":{"interval":"1s"}}');
+  await shows(
+    page,
+    ".commits > li",
+    /Update nginx.*Ada.*configuredDeploymentweb.*containers\[0\]\.image/,
+  );
+  await fleet.kubectl(
+    'patch gitrepo my-project -n kogge-system --type=merge -p {"spec":{"interval":"1s"}}',
+  );
 });
 
 test("roll back warns that Git reverts it", async () => {
@@ -123,7 +147,10 @@ test("roll back warns that Git reverts it", async () => {
 });
 
 test("a Kustomization is suspended and resumed", async () => {
-  for (const [action, status] of [["Suspend", "suspended"], ["Resume", "synced"]]) {
+  for (const [action, status] of [
+    ["Suspend", "suspended"],
+    ["Resume", "synced"],
+  ]) {
     await begin(GIT, action);
     await confirm();
     await shows(page, ".lead", status);

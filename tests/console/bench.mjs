@@ -11,11 +11,14 @@ import { Fleet, deployment, residentMiB } from "./support/fleet.mjs";
 const [CLUSTERS, WORKLOADS, REPLICAS] = [200, 20, 5];
 const [REQUESTS, CHANGES] = [200, 30];
 
-const percentile = (times, share) => times.toSorted((a, b) => a - b)[Math.ceil(times.length * share) - 1].toFixed(0);
+const percentile = (times, share) =>
+  times.toSorted((a, b) => a - b)[Math.ceil(times.length * share) - 1].toFixed(0);
 const summary = (times) => `${percentile(times, 0.5)} / ${percentile(times, 0.99)}`;
 
 const fleet = await Fleet.up("--demo", `--members=${CLUSTERS}`);
-await fleet.kubectl('patch clusterautoscaler kubernetes-autoscaler --type=merge -p {"spec":{"maxPods":200}}');
+await fleet.kubectl(
+  'patch clusterautoscaler kubernetes-autoscaler --type=merge -p {"spec":{"maxPods":200}}',
+);
 for (let index = 0; index < WORKLOADS; index += 1) {
   await fleet.apply(deployment("shop", `service-${index}`, REPLICAS));
   await fleet.kubectl(`rollout status deploy/service-${index} -n shop --timeout=5m`);
@@ -25,7 +28,9 @@ await pause(30_000);
 
 const served = await fleet.console();
 const { origin } = new URL(served.url);
-const cookie = (await fetch(served.url, { redirect: "manual" })).headers.get("set-cookie").split(";")[0];
+const cookie = (await fetch(served.url, { redirect: "manual" })).headers
+  .get("set-cookie")
+  .split(";")[0];
 
 async function request(path) {
   const started = performance.now();
@@ -43,9 +48,13 @@ for (const [name, path] of [...PAGES, ["1,000 pods", workload("shop", "service-0
   await pause(2000);
   while (later.length < REQUESTS) later.push(await request(path));
   const times = ["firstByte", "full"].map((field) => summary(later.map((it) => it[field])));
-  console.log(`| ${name} | ${first.full.toFixed(0)} | ${times.join(" | ")} | ${Math.ceil(later.at(-1).bytes / 1000)} |`);
+  console.log(
+    `| ${name} | ${first.full.toFixed(0)} | ${times.join(" | ")} | ${Math.ceil(later.at(-1).bytes / 1000)} |`,
+  );
 }
-console.log(`memory: console ${await residentMiB(served)} MiB, hub and clusters ${await residentMiB(fleet)} MiB`);
+console.log(
+  `memory: console ${await residentMiB(served)} MiB, hub and clusters ${await residentMiB(fleet)} MiB`,
+);
 await served.stop();
 
 const browser = await launch();
@@ -54,13 +63,31 @@ console.log(await page.textContent(".lead"));
 
 /** Returns a function that sends a merge patch straight to a cluster. */
 async function direct(name) {
-  const config = await fleet.kubectl(`config view --raw -ojson --kubeconfig ${fleet.dir}/members/${name}/kubeconfig`);
-  const { clusters: [{ cluster }], users: [{ user }] } = JSON.parse(config);
-  const pems = [cluster["certificate-authority-data"], user["client-certificate-data"], user["client-key-data"]];
+  const config = await fleet.kubectl(
+    `config view --raw -ojson --kubeconfig ${fleet.dir}/members/${name}/kubeconfig`,
+  );
+  const {
+    clusters: [{ cluster }],
+    users: [{ user }],
+  } = JSON.parse(config);
+  const pems = [
+    cluster["certificate-authority-data"],
+    user["client-certificate-data"],
+    user["client-key-data"],
+  ];
   const [ca, cert, key] = pems.map((it) => atob(it));
-  const options = { ca, cert, key, method: "PATCH", headers: { "content-type": "application/merge-patch+json" } };
+  const options = {
+    ca,
+    cert,
+    key,
+    method: "PATCH",
+    headers: { "content-type": "application/merge-patch+json" },
+  };
   return async (path, patch) => {
-    const [response] = await once(https.request(cluster.server + path, options).end(JSON.stringify(patch)), "response");
+    const [response] = await once(
+      https.request(cluster.server + path, options).end(JSON.stringify(patch)),
+      "response",
+    );
     if (response.resume().statusCode !== 200) throw new Error(`${path}: ${response.statusCode}`);
   };
 }
@@ -73,14 +100,18 @@ async function timeToScreen(name, path, change) {
   while (times.length < CHANGES) {
     await pause(Math.random() * 1000);
     const started = performance.now();
-    await page.waitForFunction((it) => document.body.textContent.includes(it), await change(times.length));
+    await page.waitForFunction(
+      (it) => document.body.textContent.includes(it),
+      await change(times.length),
+    );
     times.push(performance.now() - started);
   }
   console.log(`${name}, p50 / max: ${summary(times)} ms`);
 }
 
 const patch = await direct("member1");
-const first = async (words) => JSON.parse(await fleet.kubectl(`--context member1 get ${words} -ojson`)).items[0];
+const first = async (words) =>
+  JSON.parse(await fleet.kubectl(`--context member1 get ${words} -ojson`)).items[0];
 const [pod, node] = [await first("pods -n shop -l app=service-0"), await first("nodes")];
 await timeToScreen("the image of a pod, in the matrix", "/ui/workloads", async (index) => {
   const containers = [{ ...pod.spec.containers[0], image: `probe:v${index}x` }];
@@ -88,11 +119,15 @@ await timeToScreen("the image of a pod, in the matrix", "/ui/workloads", async (
   return `v${index}x`;
 });
 // The sample leaves its replicas to the cluster.
-await timeToScreen("the ready replicas, in the matrix", "/ui/workloads?q=nginx&cluster=member1", async (index) => {
-  const replicas = index % 2 ? 1 : 2;
-  await patch("/apis/apps/v1/namespaces/my-project/deployments/web", { spec: { replicas } });
-  return `${replicas}/${replicas}`;
-});
+await timeToScreen(
+  "the ready replicas, in the matrix",
+  "/ui/workloads?q=nginx&cluster=member1",
+  async (index) => {
+    const replicas = index % 2 ? 1 : 2;
+    await patch("/apis/apps/v1/namespaces/my-project/deployments/web", { spec: { replicas } });
+    return `${replicas}/${replicas}`;
+  },
+);
 await timeToScreen("a cordoned node", "/ui/clusters/member1", async (index) => {
   await patch(`/api/v1/nodes/${node.metadata.name}`, { spec: { unschedulable: index % 2 === 0 } });
   return node.metadata.name + (index % 2 ? "ready" : "cordoned");

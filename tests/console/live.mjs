@@ -22,7 +22,10 @@ test("an update keeps the focus, typed text and open details", async () => {
   await shows(page, ".leaves a", /\w/);
   const before = await page.textContent(".leaves code");
   await fleet.kubectl("--context member1 delete pods --all -n my-project");
-  await until("the new pod appears", async () => (await page.textContent(".leaves code")) !== before);
+  await until(
+    "the new pod appears",
+    async () => (await page.textContent(".leaves code")) !== before,
+  );
   assert.equal(await page.inputValue(":focus"), "member1");
   assert.ok(await page.isVisible("details pre"));
 });
@@ -49,7 +52,10 @@ async function churn(seconds) {
   for (const end = Date.now() + seconds * 1000; Date.now() < end || rounds < 5; rounds += 1) {
     for (const replicas of [6, 1]) {
       await fleet.kubectl(`scale deploy/web -n my-project --replicas=${replicas}`);
-      await until("the page follows", async () => (await page.locator(".leaves a").count()) === 2 * replicas);
+      await until(
+        "the page follows",
+        async () => (await page.locator(".leaves a").count()) === 2 * replicas,
+      );
     }
   }
   return rounds;
@@ -68,7 +74,9 @@ test("memory does not grow under churn", async () => {
   await page.goto(WEB);
   const storageState = await page.context().storageState();
   const paths = ["/ui/", "/ui/workloads", `${WEB}?tab=pods`];
-  const pages = await Promise.all(paths.map((it) => open(browser, new URL(it, served.url).href, { storageState })));
+  const pages = await Promise.all(
+    paths.map((it) => open(browser, new URL(it, served.url).href, { storageState })),
+  );
   await churn(CHURN_SECONDS / 4);
   const before = await Promise.all(pages.map(memoryOf));
   const rounds = await churn(CHURN_SECONDS);
@@ -76,7 +84,12 @@ test("memory does not grow under churn", async () => {
     const measured = await memoryOf(it);
     console.log(paths[index], `${rounds} rounds`, JSON.stringify([before[index], measured]));
     // The last update may await its collection. Each leaked update would add 150 nodes or more.
-    for (const [name, slack] of Object.entries({ nodes: 1000, listeners: 0, heapKiB: 512, serverMiB: 16 })) {
+    for (const [name, slack] of Object.entries({
+      nodes: 1000,
+      listeners: 0,
+      heapKiB: 512,
+      serverMiB: 16,
+    })) {
       assert.ok(measured[name] <= before[index][name] + slack, `${name} grew on ${paths[index]}`);
     }
     await shows(it, "#live", "live");

@@ -14,11 +14,17 @@ const storageState = await page.context().storageState();
 const scriptless = await open(browser, page.url(), { storageState, javaScriptEnabled: false });
 
 test("the first page shows a healthy fleet", async () => {
-  await fleet.deliver("Update nginx to 1.30", "deployment.yaml", (it) => it.replace("1.29", "1.30"));
+  await fleet.deliver("Update nginx to 1.30", "deployment.yaml", (it) =>
+    it.replace("1.29", "1.30"),
+  );
   await fleet.kubectl("rollout status deploy/web -n my-project");
   await shows(page, ".strip", /Clusters ready3 of 3.*Workloads healthy6 of 6.*approval0/);
   const folder = process.env.KOGGE_SCREENSHOTS;
-  if (folder) await page.screenshot({ path: join(folder, "console.png"), clip: { x: 0, y: 0, width: 1440, height: 768 } });
+  if (folder)
+    await page.screenshot({
+      path: join(folder, "console.png"),
+      clip: { x: 0, y: 0, width: 1440, height: 768 },
+    });
 });
 
 for (const [name, path, text] of PAGES) {
@@ -29,16 +35,34 @@ for (const [name, path, text] of PAGES) {
     await scriptless.goto(path);
     await shows(scriptless, "main", text);
     const command = await page.textContent(".head .command code");
-    const env = [`PATH=${dirname(process.env.KUBECTL)}:${process.env.PATH}`, `KUBECONFIG=${fleet.kubeconfig}`];
+    const env = [
+      `PATH=${dirname(process.env.KUBECTL)}:${process.env.PATH}`,
+      `KUBECONFIG=${fleet.kubeconfig}`,
+    ];
     // diff exits with 1 if it finds differences.
-    const end = path.includes("/actions/") ? "--dry-run=server" : name === "difference" ? "| grep '^>'" : "";
-    assert.notEqual(await run("env", [...env, `KUBECACHEDIR=${fleet.dir}/cache`, "bash", "-c", `${command} ${end}`]), "");
+    const end = path.includes("/actions/")
+      ? "--dry-run=server"
+      : name === "difference"
+        ? "| grep '^>'"
+        : "";
+    assert.notEqual(
+      await run("env", [
+        ...env,
+        `KUBECACHEDIR=${fleet.dir}/cache`,
+        "bash",
+        "-c",
+        `${command} ${end}`,
+      ]),
+      "",
+    );
   });
 }
 
 test("the checks find faults", async () => {
   const faulty = await browser.newPage();
-  await faulty.setContent('<body style="background: #fff"><p style="color: #888; width: 200vw">grey</p><input>');
+  await faulty.setContent(
+    '<body style="background: #fff"><p style="color: #888; width: 200vw">grey</p><input>',
+  );
   assert.deepEqual(await faulty.evaluate(lowContrasts), ["contrast 3.54 of grey"]);
   assert.equal((await faulty.evaluate(markupFaults)).length, 2);
 });
@@ -47,7 +71,10 @@ test("the picture has the text of kogge why", async () => {
   await page.goto(workload("shop", "checkout"));
   const why = ["why", "deploy/checkout", "-n", "shop", "--kubeconfig", fleet.kubeconfig];
   const shown = async () => (await page.textContent("details pre")).trim();
-  await until("the texts are equal", async () => (await shown()) === (await run(process.env.KOGGE_BINARY, why)));
+  await until(
+    "the texts are equal",
+    async () => (await shown()) === (await run(process.env.KOGGE_BINARY, why)),
+  );
   await shows(page, ".omitted", "member3");
 });
 
@@ -75,7 +102,10 @@ test("the keyboard alone finds and scales a workload", async () => {
       await page.keyboard.press("Tab");
       return text === (await page.evaluate(() => document.activeElement.textContent));
     });
-    assert.equal(await page.evaluate(() => getComputedStyle(document.activeElement).outlineStyle), "solid");
+    assert.equal(
+      await page.evaluate(() => getComputedStyle(document.activeElement).outlineStyle),
+      "solid",
+    );
     await page.keyboard.press("Enter");
   };
   await page.goto("/ui/");
@@ -96,7 +126,9 @@ test("the keyboard alone finds and scales a workload", async () => {
 });
 
 test("the search finds an object that only one cluster has", async () => {
-  await fleet.kubectl("--context member2 create configmap only-here -n kube-system --from-literal=a=b");
+  await fleet.kubectl(
+    "--context member2 create configmap only-here -n kube-system --from-literal=a=b",
+  );
   await page.goto("/ui/search?q=cm/only-here");
   await shows(page, ".result", "on member2");
   await page.click(".result");
@@ -107,13 +139,19 @@ test("the search finds an object that only one cluster has", async () => {
 test("problems are readable", async () => {
   await fleet.apply(deployment("shop", "too-large", 2, "64"));
   await fleet.holdDeletions();
-  await fleet.kubectl('patch cluster member3 --type=merge -p {"spec":{"secretRef":{"name":"missing"}}}');
+  await fleet.kubectl(
+    'patch cluster member3 --type=merge -p {"spec":{"secretRef":{"name":"missing"}}}',
+  );
   for (const [name, path, text] of [
     ["not-ready", "/ui/clusters/member3", "not ready"],
     ["unknown", "/ui/workloads?health=bad", "?/1"],
     ["not-compared", `${workload("my-project", "web")}?tab=difference`, "member3not compared"],
     ["held", "/ui/", "Review"],
-    ["approve", "/ui/actions/approve/Kustomization.kustomize.toolkit.fluxcd.io/kogge-system/my-project", "flag-11"],
+    [
+      "approve",
+      "/ui/actions/approve/Kustomization.kustomize.toolkit.fluxcd.io/kogge-system/my-project",
+      "flag-11",
+    ],
     ["pending", workload("shop", "too-large"), "Unschedulable"],
   ]) {
     await page.goto(path);
@@ -146,9 +184,16 @@ test("the grid has a cell for each of 1,000 clusters", async () => {
   const served = await hub.console();
   try {
     const large = await open(browser, served.url);
-    for (const [length, cells] of [[0, ".cards a"], [30, ".tiles a"], [1000, ".squares a"]]) {
+    for (const [length, cells] of [
+      [0, ".cards a"],
+      [30, ".tiles a"],
+      [1000, ".squares a"],
+    ]) {
       if (length) await hub.apply(...Array.from({ length }, cluster));
-      await until(`there are ${length} cells`, async () => (await large.locator(cells).count()) === length);
+      await until(
+        `there are ${length} cells`,
+        async () => (await large.locator(cells).count()) === length,
+      );
       await audit(large, `fleet-${length}`);
     }
   } finally {

@@ -19,7 +19,11 @@ for (const [name, path, ...texts] of [
   ["logs", `${web}?tab=logs`, /pull \w+ listening/, /push \w+ listening/],
   ["cluster", "/ui/clusters/pull", "Its agent dials the hub", "vouch for it"],
   ["search", "/ui/search?q=extension-apiserver", /ConfigMap.*kube-system on pullpush/],
-  ["role", "/ui/objects/ClusterRole.rbac.authorization.k8s.io/-/system:node?on=push&tab=yaml", "rules:"],
+  [
+    "role",
+    "/ui/objects/ClusterRole.rbac.authorization.k8s.io/-/system:node?on=push&tab=yaml",
+    "rules:",
+  ],
 ]) {
   test(name, async () => {
     await page.goto(path);

@@ -101,12 +101,15 @@ function followPage(main) {
     morph(main, page);
     // The focus follows its link when rows move.
     if (focused && document.activeElement.href !== focused) {
-      ([...main.querySelectorAll("a")].find((it) => it.href === focused) ?? main).focus({ preventScroll: true });
+      ([...main.querySelectorAll("a")].find((it) => it.href === focused) ?? main).focus({
+        preventScroll: true,
+      });
     }
     if (url !== location.href.split("#")[0]) history.replaceState(null, "", url);
   }, showState);
   // Browsers allow six connections to a host without HTTP/2, so hidden tabs give theirs back.
-  const follow = () => (document.hidden ? stream.close() : stream.open(location.href.split("#")[0]));
+  const follow = () =>
+    document.hidden ? stream.close() : stream.open(location.href.split("#")[0]);
   if (main.hasAttribute("data-live")) {
     document.addEventListener("visibilitychange", follow);
     follow();
@@ -129,10 +132,13 @@ function followPage(main) {
 function offerSearch(dialog) {
   const [form, input, found] = [$("form", dialog), $("input", dialog), $("#found")];
   let shownUrl;
-  const stream = new Stream((page, url) => {
-    morph(found, $("#results", page) ?? page);
-    shownUrl = url;
-  }, () => {});
+  const stream = new Stream(
+    (page, url) => {
+      morph(found, $("#results", page) ?? page);
+      shownUrl = url;
+    },
+    () => {},
+  );
   const open = (event) => {
     event.preventDefault();
     dialog.showModal();
@@ -140,7 +146,10 @@ function offerSearch(dialog) {
     stream.open(urlOf(form));
   };
   $("#search").addEventListener("click", open);
-  document.addEventListener("keydown", (it) => it.key === "k" && (it.ctrlKey || it.metaKey) && open(it));
+  document.addEventListener(
+    "keydown",
+    (it) => it.key === "k" && (it.ctrlKey || it.metaKey) && open(it),
+  );
   document.addEventListener("visibilitychange", () => dialog.close());
   input.addEventListener("input", () => stream.open(urlOf(form), TYPING_PAUSE_MS));
   dialog.addEventListener("close", () => dialog.open || stream.close());

@@ -41,7 +41,8 @@ export async function audit(page, name) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 900 });
     const folder = process.env.KOGGE_SCREENSHOTS;
-    if (folder) await page.screenshot({ path: join(folder, `${name}-${look}.png`), fullPage: true });
+    if (folder)
+      await page.screenshot({ path: join(folder, `${name}-${look}.png`), fullPage: true });
     const found = [...(await page.evaluate(lowContrasts)), ...(await page.evaluate(markupFaults))];
     faults.push(...new Set(found.map((it) => `${look}: ${it}`)));
   }
@@ -58,7 +59,9 @@ export function lowContrasts() {
     return colour[3] === 0 ? background(element.parentElement) : colour;
   };
   const hasText = (it) => [...it.childNodes].some((node) => node.nodeValue?.trim());
-  const texts = [...document.querySelectorAll("body *")].filter((it) => hasText(it) && it.checkVisibility());
+  const texts = [...document.querySelectorAll("body *")].filter(
+    (it) => hasText(it) && it.checkVisibility(),
+  );
   return texts.flatMap((it) => {
     const style = getComputedStyle(it);
     const colours = [channels(it instanceof SVGElement ? style.fill : style.color), background(it)];
@@ -71,7 +74,8 @@ export function lowContrasts() {
 /** Runs in the page. */
 export function markupFaults() {
   const all = (selector) => [...document.querySelectorAll(selector)];
-  const isNameless = (it) => !(it.textContent.trim() || it.ariaLabel || it.title || it.labels?.length);
+  const isNameless = (it) =>
+    !(it.textContent.trim() || it.ariaLabel || it.title || it.labels?.length);
   const isCutOff = (it) => it.clientWidth + 1 < it.scrollWidth;
   const isInline = (it) => it.getAttributeNames().some((name) => name.startsWith("on"));
   const faults = {

@@ -34,7 +34,9 @@ export async function until(description, check, seconds = 60) {
 export function run(program, args, input = "") {
   return new Promise((resolve, reject) => {
     const done = (error, output) => (error ? reject(error) : resolve(output.trim()));
-    execFile(program, args, { maxBuffer: 1 << 28 }, done).stdin.on("error", () => {}).end(input);
+    execFile(program, args, { maxBuffer: 1 << 28 }, done)
+      .stdin.on("error", () => {})
+      .end(input);
   });
 }
 
@@ -45,7 +47,11 @@ async function start(args, ready, env = {}) {
   const exited = once(child, "close");
   let output = "";
   for (const it of [child.stdout, child.stderr]) it.on("data", (text) => (output += text));
-  await until(`kogge ${args[0]} is ready`, () => ready.test(output) || child.exitCode !== null, 400);
+  await until(
+    `kogge ${args[0]} is ready`,
+    () => ready.test(output) || child.exitCode !== null,
+    400,
+  );
   if (!ready.test(output)) throw new Error(output.slice(-2000));
   const stop = () => (child.kill(), exited);
   return { url: output.match(ready)[1], pid: child.pid, output: () => output, stop };
@@ -53,7 +59,8 @@ async function start(args, ready, env = {}) {
 
 const LINK = /^console {2}(\S+)\n/m;
 
-export const consoleOf = (kubeconfig) => start(["console", "--port=0", "--kubeconfig", kubeconfig], LINK);
+export const consoleOf = (kubeconfig) =>
+  start(["console", "--port=0", "--kubeconfig", kubeconfig], LINK);
 
 export class Fleet {
   /** `url` is the console's link with its one-time key. */
@@ -85,7 +92,10 @@ export class Fleet {
   }
 
   prints(words, text) {
-    return until(`kubectl ${words} prints ${text}`, async () => (await this.kubectl(words)) === text);
+    return until(
+      `kubectl ${words} prints ${text}`,
+      async () => (await this.kubectl(words)) === text,
+    );
   }
 
   apply(...items) {
@@ -135,12 +145,15 @@ export class Fleet {
   async holdDeletions() {
     const map = (_, index) =>
       `{apiVersion: v1, kind: ConfigMap, metadata: {name: flag-${index}, namespace: my-project}}`;
-    await this.deliver("Add feature flags", "flags.yaml", () => Array.from({ length: 12 }, map).join("\n---\n"));
+    await this.deliver("Add feature flags", "flags.yaml", () =>
+      Array.from({ length: 12 }, map).join("\n---\n"),
+    );
     await this.deliver("Remove the flags", "flags.yaml", () => "");
   }
 }
 
-export const residentMiB = async ({ pid }) => Math.round((await run("ps", ["-o", "rss=", "-p", `${pid}`])) / 1024);
+export const residentMiB = async ({ pid }) =>
+  Math.round((await run("ps", ["-o", "rss=", "-p", `${pid}`])) / 1024);
 
 export function deployment(namespace, name, replicas, cpu = "10m") {
   const containers = [{ name, image: `shop/${name}:1.0`, resources: { requests: { cpu } } }];

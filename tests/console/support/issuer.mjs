@@ -19,15 +19,33 @@ export class Issuer {
   async start() {
     const dir = newDirectory();
     const [key, cert, secret] = ["key", "cert", "secret"].map((it) => join(dir, it));
-    const request = "req -x509 -newkey rsa:2048 -nodes -subj /CN=issuer -addext subjectAltName=IP:127.0.0.1";
-    await run("openssl", [...request.split(" "), "-addext", "basicConstraints=CA:FALSE", "-keyout", key, "-out", cert]);
+    const request =
+      "req -x509 -newkey rsa:2048 -nodes -subj /CN=issuer -addext subjectAltName=IP:127.0.0.1";
+    await run("openssl", [
+      ...request.split(" "),
+      "-addext",
+      "basicConstraints=CA:FALSE",
+      "-keyout",
+      key,
+      "-out",
+      cert,
+    ]);
     fs.writeFileSync(secret, "s3cret\r\n");
     const tls = { key: fs.readFileSync(key), cert: fs.readFileSync(cert) };
-    const server = createServer(tls, (...it) => this.#answer(...it)).listen(0, "127.0.0.1").unref();
+    const server = createServer(tls, (...it) => this.#answer(...it))
+      .listen(0, "127.0.0.1")
+      .unref();
     await once(server, "listening");
     this.url = `https://127.0.0.1:${server.address().port}`;
-    const flags = { "issuer-url": this.url, "client-id": "fleet", "ca-file": cert, "client-secret-file": secret };
-    return Object.entries({ ...flags, "username-prefix": "-" }).map(([name, it]) => `--oidc-${name}=${it}`);
+    const flags = {
+      "issuer-url": this.url,
+      "client-id": "fleet",
+      "ca-file": cert,
+      "client-secret-file": secret,
+    };
+    return Object.entries({ ...flags, "username-prefix": "-" }).map(
+      ([name, it]) => `--oidc-${name}=${it}`,
+    );
   }
 
   async #answer(request, response) {
@@ -35,7 +53,9 @@ export class Issuer {
     if (pathname === "/authorize") {
       const [code, asked] = [randomUUID(), Object.fromEntries(searchParams)];
       this.#requests.set(code, asked);
-      return response.writeHead(302, { location: `${asked.redirect_uri}?code=${code}&state=${asked.state}` }).end();
+      return response
+        .writeHead(302, { location: `${asked.redirect_uri}?code=${code}&state=${asked.state}` })
+        .end();
     }
     const documents = {
       "/.well-known/openid-configuration": () => ({
@@ -56,11 +76,23 @@ export class Issuer {
       this.#requests.delete(form.get("code")) &&
       headers.authorization === `Basic ${btoa("fleet:s3cret")}` &&
       asked.redirect_uri === form.get("redirect_uri") &&
-      asked.code_challenge === createHash("sha256").update(form.get("code_verifier")).digest("base64url");
+      asked.code_challenge ===
+        createHash("sha256").update(form.get("code_verifier")).digest("base64url");
     if (!isValid) return { error: "invalid_grant" };
     const exp = Math.floor(Date.now() / 1000) + this.lifeSeconds;
-    const claims = { iss: this.url, aud: "fleet", sub: "ada", nonce: asked.nonce, exp, ...this.claims };
-    const signed = [{ alg: "RS256" }, claims].map((it) => Buffer.from(JSON.stringify(it)).toString("base64url")).join(".");
-    return { id_token: `${signed}.${sign("sha256", signed, this.#keys.privateKey).toString("base64url")}` };
+    const claims = {
+      iss: this.url,
+      aud: "fleet",
+      sub: "ada",
+      nonce: asked.nonce,
+      exp,
+      ...this.claims,
+    };
+    const signed = [{ alg: "RS256" }, claims]
+      .map((it) => Buffer.from(JSON.stringify(it)).toString("base64url"))
+      .join(".");
+    return {
+      id_token: `${signed}.${sign("sha256", signed, this.#keys.privateKey).toString("base64url")}`,
+    };
   }
 }

@@ -101,14 +101,27 @@ impl Confirmation {
             }
         };
         let body = html! {
-            div { @if let Some(it) = notice { (parts::notice(Tone::Warn, it)) } }
+            div {
+                @if let Some(it) = notice { (parts::notice(Tone::Warn, it)) }
+            }
             div.confirm {
                 @if !self.plan.fields.0.is_empty() { (form::filter(visit, &[], &self.plan.fields)) }
-                (parts::card("What will change", "", html! { (self.preview) footer { (buttons) } }))
+                ({
+                    parts::card(
+                        "What will change",
+                        "",
+                        html! {
+                            (self.preview) footer { (buttons) }
+                        },
+                    )
+                })
             }
         };
-        let breadcrumbs =
-            html! { span { (key.namespace) } span { (key.kind) } (parts::object_link(key)) };
+        let breadcrumbs = html! {
+            span { (key.namespace) }
+            span { (key.kind) }
+            (parts::object_link(key))
+        };
         Page {
             breadcrumbs,
             ..Page::new(format!("{label}: {}", key.name), self.plan.command, body).fixed()
@@ -123,9 +136,18 @@ async fn dry_run(visit: &Visit, plan: &mut Plan) -> Result<Markup> {
         let preview = write.preview(visit).await?;
         plan.warnings.extend(preview.warnings);
         parts.push(html! {
-            div.part { h3 { (write.key.kind) " " (write.key.name) } span.muted { "on the hub" } }
-            (preview.difference.unwrap_or_else(|| parts::empty("It stays as it is.", "")))
+            div.part {
+                h3 { (write.key.kind) " " (write.key.name) }
+                span.muted { "on the hub" }
+            }
+            ({
+                preview
+                    .difference
+                    .unwrap_or_else(|| parts::empty("It stays as it is.", ""))
+            })
         });
     }
-    Ok(html! { @for it in parts { (it) } })
+    Ok(html! {
+        @for it in parts { (it) }
+    })
 }

@@ -109,12 +109,24 @@ fn held_objects(kustomization: &GitObject) -> Markup {
     let Some(commit) = kustomization.commits.first() else { return Markup::default() };
     let rows = html! {
         @for it in commit.held() {
-            tr { td { span.verb.bad { "deleted" } } td { (it.kind) } td { (it.namespace) } td { (parts::object_link(&it)) } }
+            tr {
+                td {
+                    span.verb.bad { "deleted" }
+                }
+                td { (it.kind) }
+                td { (it.namespace) }
+                td { (parts::object_link(&it)) }
+            }
         }
     };
     html! {
-        div.part { h3 { (commit.subject) } code { (short_revision(&commit.revision)) } }
+        div.part {
+            h3 { (commit.subject) }
+            code { (short_revision(&commit.revision)) }
+        }
         (parts::table(["Change", "Kind", "Namespace", "Name"], rows))
-        @if MAX_HELD <= commit.held().count() { div.part { "These are the first " (MAX_HELD) " objects." } }
+        @if MAX_HELD <= commit.held().count() {
+            div.part { "These are the first " (MAX_HELD) " objects." }
+        }
     }
 }

@@ -124,7 +124,9 @@ pub async fn buttons(visit: &Visit, key: &ObjectKey, actions: &[Action]) -> Resu
             allowed.push(it);
         }
     }
-    Ok(
-        html! { @for it in allowed { a.button href=(link::action(&it.name(), key)) { (it.label()) } } },
-    )
+    Ok(html! {
+        @for it in allowed {
+            a.button href=(link::action(&it.name(), key)) { (it.label()) }
+        }
+    })
 }

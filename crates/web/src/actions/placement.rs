@@ -59,13 +59,19 @@ pub(super) fn effects(binding: &Value, decision: &Value) -> Markup {
                 _ => (Tone::Busy, "scaled"),
             };
             tr {
-                td { span.verb.(tone.class()) { (verb) } }
+                td {
+                    span.verb.(tone.class()) { (verb) }
+                }
                 td.message title=(names.join(", ")) { (name_some(names, 8)) }
-                @for it in sides { td { (it.as_deref().unwrap_or("–")) } }
+                @for it in sides {
+                    td { (it.as_deref().unwrap_or("–")) }
+                }
             }
         }
     };
-    html! { @if !changes.is_empty() { (parts::table(["Change", "Clusters", "Now", "After"], rows)) } }
+    html! {
+        @if !changes.is_empty() { (parts::table(["Change", "Clusters", "Now", "After"], rows)) }
+    }
 }
 
 /// Returns the name of the workload's HorizontalPodAutoscaler.

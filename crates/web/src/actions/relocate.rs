@@ -80,7 +80,10 @@ async fn choices(
         fieldset.tiles {
             legend { "Clusters" }
             @for (.., name) in names.map(natural).collect::<BTreeSet<_>>() {
-                label { input type="checkbox" name="to" value=(name) checked[chosen.contains(name)]; (name) }
+                label {
+                    input type="checkbox" name="to" value=(name) checked[chosen.contains(name)];
+                    (name)
+                }
             }
         }
     })

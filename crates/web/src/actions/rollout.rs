@@ -96,7 +96,9 @@ pub(super) async fn roll_back(request: &Request<'_>) -> Result<Plan> {
     };
     let options: Vec<_> = revisions.iter().map(|it| it.option()).collect();
     Ok(Plan {
-        fields: html! { label { "Revision" (form::select("revision", "Revision", wanted, &options)) } },
+        fields: html! {
+            label { "Revision" (form::select("revision", "Revision", wanted, &options)) }
+        },
         summary: replacement(request).await?,
         warnings: request.git_warning("template").into_iter().collect(),
         writes: vec![Write::json_patch(key, undo(object, chosen))],

@@ -19,7 +19,12 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, object, .. } = request;
     let present = object::number(object, "/spec/replicas").unwrap_or(1).to_string();
     let wanted = Some(visit.param("replicas")).filter(|it| !it.is_empty()).unwrap_or(&present);
-    let fields = html! { label { "Replicas" input type="number" name="replicas" min="0" value=(wanted) autofocus; } };
+    let fields = html! {
+        label {
+            "Replicas"
+            input type="number" name="replicas" min="0" value=(wanted) autofocus;
+        }
+    };
     let Some(replicas) = wanted.parse::<i32>().ok().filter(|it| 0 <= *it) else {
         return Ok(Plan::nothing(fields, "Replicas must be a whole number from 0 to 2147483647."));
     };

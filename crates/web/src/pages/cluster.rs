@@ -42,7 +42,9 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         @for it in problems.filter(|it| !text(it, "/type").ends_with("Held")) {
             (parts::notice(cluster.status.tone, text(it, "/message")))
         }
-        @if !cluster.is_ready { p.muted { "The figures below are those of its last report." } }
+        @if !cluster.is_ready {
+            p.muted { "The figures below are those of its last report." }
+        }
         (strip(&cluster))
         div.columns { (details(&object, nodes.as_deref().unwrap_or_default())) (observers?) }
         @if let Some(nodes) = nodes { (tables::nodes(visit, nodes)) }
@@ -50,13 +52,19 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         (tables::conditions(visit, &object))
     };
     let buttons = html! {
-        a.button href={ (Section::WORKLOADS.path) (link::query(&[("cluster", name)])) } { "Workloads" }
+        a.button href={ (Section::WORKLOADS.path) (link::query(&[("cluster", name)])) } {
+            "Workloads"
+        }
         a.button href=(link::tab(&key, "yaml")) { "YAML" }
     };
     Ok(Page {
         section: Some(Section::FLEET),
-        breadcrumbs: html! { span { "Cluster" } },
-        lead: html! { (cluster.status) },
+        breadcrumbs: html! {
+            span { "Cluster" }
+        },
+        lead: html! {
+            (cluster.status)
+        },
         buttons,
         ..Page::new(
             name,
@@ -77,7 +85,14 @@ fn strip(it: &Cluster) -> Markup {
     };
     html! {
         div.strip.card {
-            (figure("Nodes ready", it.nodes.used, &format!("of {}", it.nodes.total), parts::tone_bar(it.node_tones())))
+            ({
+                figure(
+                    "Nodes ready",
+                    it.nodes.used,
+                    &format!("of {}", it.nodes.total),
+                    parts::tone_bar(it.node_tones()),
+                )
+            })
             (requested("CPU requested", it.milli_cpu, parts::cores, "cores"))
             (requested("Memory requested", it.memory_bytes, parts::gibibytes, "GiB"))
             (requested("Pods", it.pods, |it| it.to_string(), ""))

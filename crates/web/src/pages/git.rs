@@ -39,10 +39,14 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     let repositories = table(visit, "Repositories", "URL", &repositories).await?;
     let body = html! {
         (form::filter(visit, &[], form::text(visit, "q", "Name, path or status")))
-        (held) (kustomizations) (repositories)
+        (held)
+        (kustomizations)
+        (repositories)
         @if !latest.is_empty() { (card("Latest changes", "", commits(visit, &latest))) }
     };
-    let lead = html! { "Kustomizations apply the objects of repositories to the hub" };
+    let lead = html! {
+        "Kustomizations apply the objects of repositories to the hub"
+    };
     Ok(Page {
         lead,
         ..Page::of_section(Section::GIT, "kubectl get gitrepositories,kustomizations -A", body)
@@ -76,15 +80,34 @@ async fn table(
         let buttons = buttons(visit, it).await?;
         rows.push(html! {
             tr {
-                td { (parts::object_link(&it.key)) small { (it.key.namespace) } }
-                td { (it.status) @if it.status.tone == Tone::Bad { small.message { (text::shorten(&it.message, 200)) } } }
-                td.message { code { (it.location) } @if let Some(source) = &it.source { small { "in " (source.name) } } }
-                td.wrap { code { (it.revisions()) } }
-                td { div.buttons { (buttons) } }
+                td {
+                    (parts::object_link(&it.key))
+                    small { (it.key.namespace) }
+                }
+                td {
+                    (it.status)
+                    @if it.status.tone == Tone::Bad {
+                        small.message { (text::shorten(&it.message, 200)) }
+                    }
+                }
+                td.message {
+                    code { (it.location) }
+                    @if let Some(source) = &it.source {
+                        small { "in " (source.name) }
+                    }
+                }
+                td.wrap {
+                    code { (it.revisions()) }
+                }
+                td {
+                    div.buttons { (buttons) }
+                }
             }
         });
     }
-    let rows = html! { @for it in rows { (it) } };
+    let rows = html! {
+        @for it in rows { (it) }
+    };
     Ok(card(title, &page, parts::table(["Name", "Status", location, "Revision", "Actions"], rows)))
 }
 
@@ -119,9 +142,19 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     };
     Ok(Page {
         section: Some(Section::GIT),
-        breadcrumbs: html! { span { (namespace) } span { "Kustomization" } },
-        lead: html! { (it.status) " " code { (it.revisions()) } },
-        buttons: html! { (buttons) a.button href=(link::tab(&it.key, "yaml")) { "YAML" } },
+        breadcrumbs: html! {
+            span { (namespace) }
+            span { "Kustomization" }
+        },
+        lead: html! {
+            (it.status)
+            " "
+            code { (it.revisions()) }
+        },
+        buttons: html! {
+            (buttons)
+            a.button href=(link::tab(&it.key, "yaml")) { "YAML" }
+        },
         ..Page::new(
             name,
             format!(
@@ -148,7 +181,15 @@ async fn leaves(visit: &Visit, objects: &[ObjectKey]) -> Result<Markup> {
             }
         });
     }
-    Ok(html! { @if !chips.is_empty() { li { div.leaves { @for it in chips { (it) } } } } })
+    Ok(html! {
+        @if !chips.is_empty() {
+            li {
+                div.leaves {
+                    @for it in chips { (it) }
+                }
+            }
+        }
+    })
 }
 
 fn flow(source: Option<&GitObject>, it: &GitObject, leaves: &Markup) -> Markup {
@@ -170,7 +211,11 @@ fn commits(visit: &Visit, commits: &[(&ObjectKey, &Commit)]) -> Markup {
         ol.commits {
             @for (kustomization, it) in commits {
                 li.(it.status.tone.class()) {
-                    p { b { (it.subject) } " " (it.status) }
+                    p {
+                        b { (it.subject) }
+                        " "
+                        (it.status)
+                    }
                     p.facts {
                         code { (short_revision(&it.revision)) }
                         span { (it.author) }
@@ -188,16 +233,27 @@ fn changes(commit: &Commit) -> Markup {
     html! {
         ul.changes {
             @for (verb, key, fields) in commit.changes() {
-                @let tone = match verb { "created" => Tone::Good, "deleted" => Tone::Bad, "held" => Tone::Warn, _ => Tone::Busy };
+                @let tone = match verb {
+                    "created" => Tone::Good,
+                    "deleted" => Tone::Bad,
+                    "held" => Tone::Warn,
+                    _ => Tone::Busy,
+                };
                 li {
                     span.verb.(tone.class()) { (verb) }
                     span.muted { (key.kind) }
                     @if verb == "deleted" { (key.name) } @else { (parts::object_link(&key)) }
-                    @if !fields.is_empty() { code { (fields.replace(',', ", ")) } }
+                    @if !fields.is_empty() {
+                        code { (fields.replace(',', ", ")) }
+                    }
                 }
             }
-            @if !commit.more.is_empty() { li.muted { "and " (commit.more) " more" } }
-            @if commit.changes().next().is_none() { li.muted { "No object has changed." } }
+            @if !commit.more.is_empty() {
+                li.muted { "and " (commit.more) " more" }
+            }
+            @if commit.changes().next().is_none() {
+                li.muted { "No object has changed." }
+            }
         }
     }
 }

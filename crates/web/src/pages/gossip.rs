@@ -36,17 +36,41 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         members.iter().copied().partition(|it| it.name == report.from);
     let picture = html! {
         @if let Some(centre) = centre.first() { (graph::draw(centre, &around, &members)) }
-        @if graph::MAX_MEMBERS < around.len() { footer { "The graph has all members with a problem, and a sample of the others." } }
+        @if graph::MAX_MEMBERS < around.len() {
+            footer { "The graph has all members with a problem, and a sample of the others." }
+        }
     };
     members.sort_by_key(|it| graph::status(it).tone.rank());
     let page = Paged::of(&visit.params, "members", &members, 20);
-    let rows = html! { @for it in page.items { (row(it)) } };
+    let rows = html! {
+        @for it in page.items { (row(it)) }
+    };
     let body = html! {
-        (card("Members and their observers", html! { @for it in ["Reached", "Cut", "Down"] { (graph::vote(it)) } }, picture))
-        (card("Members", &page, parts::table(["Name", "State", "Observers", "Round trip", "View"], rows)))
+        ({
+            card(
+                "Members and their observers",
+                html! {
+                    @ for it in ["Reached", "Cut", "Down"] { (graph::vote(it)) }
+                },
+                picture,
+            )
+        })
+        ({
+            card(
+                "Members",
+                &page,
+                parts::table(["Name", "State", "Observers", "Round trip", "View"], rows),
+            )
+        })
     };
     let alive = members.iter().filter(|it| it.state == "Alive").count();
-    let lead = html! { (alive) " of " (count(members.len(), "member")) " alive, in the view of " (report.from) };
+    let lead = html! {
+        (alive)
+        " of "
+        (count(members.len(), "member"))
+        " alive, in the view of "
+        (report.from)
+    };
     Ok(Page {
         lead,
         ..Page::of_section(Section::GOSSIP, format!("kubectl get --raw {}", quote(&path)), body)
@@ -56,11 +80,23 @@ pub async fn page(visit: &Visit) -> Result<Page> {
 fn row(it: &MemberReport) -> Markup {
     html! {
         tr {
-            td { @if it.hub { (it.name) } @else { a href=(link::cluster(&it.name)) { (it.name) } } }
+            td {
+                @if it.hub { (it.name) } @else {
+                    a href=(link::cluster(&it.name)) { (it.name) }
+                }
+            }
             td { (graph::status(it)) }
             td.message { (chips(it)) }
-            td { @if let Some(time) = it.round_trip_milliseconds { (format!("{time:.1} ms")) } }
-            td { @if it.state == "Alive" { a href=(link::query(&[("from", if it.hub { "" } else { &it.name })])) { "Its view" } } }
+            td {
+                @if let Some(time) = it.round_trip_milliseconds { (format!("{time:.1} ms")) }
+            }
+            td {
+                @if it.state == "Alive" {
+                    a href=(link::query(&[("from", if it.hub { "" } else { &it.name })])) {
+                        "Its view"
+                    }
+                }
+            }
         }
     }
 }
@@ -69,7 +105,10 @@ fn chips(member: &MemberReport) -> Markup {
     html! {
         div.tiles {
             @for (name, opinion) in graph::observers(member) {
-                span.chip.status.(opinion.tone.class()) { (name) @if opinion.tone != Tone::Good { " " (opinion.text) } }
+                span.chip.status.(opinion.tone.class()) {
+                    (name)
+                    @if opinion.tone != Tone::Good { " " (opinion.text) }
+                }
             }
         }
     }
@@ -93,11 +132,19 @@ pub async fn observers(visit: &Visit, cluster: &str) -> Result<Markup> {
     let around: Vec<_> =
         report.members.iter().filter(|it| opinions.contains_key(it.name.as_str())).collect();
     let vouching = opinions.values().filter(|it| it.tone == Tone::Good).count();
-    let aside =
-        html! { (graph::status(member)) (vouching) " of " (opinions.len()) " vouch for it" };
+    let aside = html! {
+        (graph::status(member))
+        (vouching)
+        " of "
+        (opinions.len())
+        " vouch for it"
+    };
     Ok(card(
         TITLE,
         aside,
-        html! { (graph::draw(member, &around, &[member])) footer { (chips(member)) } },
+        html! {
+            (graph::draw(member, &around, &[member]))
+            footer { (chips(member)) }
+        },
     ))
 }

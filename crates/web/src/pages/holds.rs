@@ -21,13 +21,28 @@ pub async fn card(visit: &Visit, holds: &[Hold]) -> Result<Markup> {
         rows.push(html! {
             li {
                 div { (parts::object_cell(&it.key)) }
-                p { (parts::status(Tone::Warn, it.message.split("; to ").next().unwrap_or_default())) }
-                @if may_approve { a.button.primary href=(link) { "Review" } }
+                p {
+                    ({
+                        parts::status(
+                            Tone::Warn,
+                            it.message.split("; to ").next().unwrap_or_default(),
+                        )
+                    })
+                }
+                @if may_approve {
+                    a.button.primary href=(link) { "Review" }
+                }
             }
         });
     }
-    let list = html! { ul.holds { @for it in &rows { (it) } } };
-    Ok(
-        html! { div #held { @if !holds.is_empty() { (parts::card("Held for approval", &page, list)) } } },
-    )
+    let list = html! {
+        ul.holds {
+            @for it in &rows { (it) }
+        }
+    };
+    Ok(html! {
+        div #held {
+            @if !holds.is_empty() { (parts::card("Held for approval", &page, list)) }
+        }
+    })
 }

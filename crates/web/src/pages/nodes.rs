@@ -60,23 +60,43 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         cards.push(autoscaler(visit, it, hours).await?);
     }
     let fields = html! {
-        (form::text(visit, "cluster", "Clusters, such as eu-*")) @if autoscalers.is_some() { (form::select("hours", "Time", chosen, &HOURS)) }
+        (form::text(visit, "cluster", "Clusters, such as eu-*"))
+        @if autoscalers.is_some() { (form::select("hours", "Time", chosen, &HOURS)) }
     };
     let body = html! {
         (form::filter(visit, &[], fields))
         @for it in cards { (it) }
         (page)
         @if autoscalers.as_ref().is_some_and(Vec::is_empty) {
-            (parts::card("Autoscalers", "", parts::empty("The fleet has no ClusterAutoscaler.", "kubectl explain clusterautoscaler.spec")))
+            ({
+                parts::card(
+                    "Autoscalers",
+                    "",
+                    parts::empty(
+                        "The fleet has no ClusterAutoscaler.",
+                        "kubectl explain clusterautoscaler.spec",
+                    ),
+                )
+            })
         }
         @if let Some(nodes) = nodes {
-            (tables::nodes(visit, nodes.into_iter().filter(|it| matches(visit.param("cluster"), &it.cluster)).collect()))
+            ({
+                tables::nodes(
+                    visit,
+                    nodes
+                        .into_iter()
+                        .filter(|it| matches(visit.param("cluster"), &it.cluster))
+                        .collect(),
+                )
+            })
         }
     };
     if autoscalers.is_none() {
         return Ok(Page::of_section(Section::NODES, "kubectl get nodes -o wide", body));
     }
-    let lead = html! { "On each cluster, new = current + up − down" };
+    let lead = html! {
+        "On each cluster, new = current + up − down"
+    };
     Ok(Page {
         lead,
         ..Page::of_section(Section::NODES, "kubectl describe clusterautoscalers", body)
@@ -103,12 +123,19 @@ async fn autoscaler(visit: &Visit, it: &Value, hours: i64) -> Result<Markup> {
     let seconds = history.since.clamp(now - hours * 3600, now - MIN_SPAN)..now;
     let ready = condition(it, "Ready").unwrap_or(&Value::Null);
     let aside = html! {
-        (parts::status(if ready["status"] == "True" { Tone::Good } else { Tone::Warn }, text(ready, "/message")))
+        ({
+            parts::status(
+                if ready["status"] == "True" { Tone::Good } else { Tone::Warn },
+                text(ready, "/message"),
+            )
+        })
         a href=(link::tab(&ObjectKey::of(it), "yaml")) { (bounds(it)) }
         (page)
     };
     let body = html! {
-        div.charts { @for it in page.items { (cluster(it, &history, &seconds)) } }
+        div.charts {
+            @for it in page.items { (cluster(it, &history, &seconds)) }
+        }
         @if names.is_empty() { (parts::empty("It scales none of these clusters.", "")) }
     };
     Ok(parts::card(object::name(it), aside, body))
@@ -132,9 +159,23 @@ fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
         div {
             div.counts {
                 h3 { (name) }
-                dl { @for (label, pointer) in COUNTS { div.(label) { dt { (label) } dd { (number(counts, pointer).unwrap_or(0)) } } } }
+                dl {
+                    @for (label, pointer) in COUNTS {
+                        div.(label) {
+                            dt { (label) }
+                            dd { (number(counts, pointer).unwrap_or(0)) }
+                        }
+                    }
+                }
             }
-            (chart::nodes(samples, seconds, most + most / 5 + 1, &format!("Nodes of {name}, at most {most}")))
+            ({
+                chart::nodes(
+                    samples,
+                    seconds,
+                    most + most / 5 + 1,
+                    &format!("Nodes of {name}, at most {most}"),
+                )
+            })
             p.axis {
                 span { (kogge_why::duration(seconds.end - seconds.start)) " ago" }
                 span { "peak " (most) }

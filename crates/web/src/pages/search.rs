@@ -40,8 +40,14 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let terms = Terms::parse(visit.param("q"));
     let results = if terms == Terms::default() { hints() } else { search(visit, &terms).await? };
     let body = html! {
-        (form::filter(visit, &[], form::text(visit, "q", "Search any object in any cluster")))
-        div #results .card { (results) }
+        ({
+            form::filter(
+                visit,
+                &[],
+                form::text(visit, "q", "Search any object in any cluster"),
+            )
+        })
+        div #results.card { (results) }
     };
     let kind = if terms.kind.is_empty() { "all" } else { terms.kind };
     let greps =
@@ -115,16 +121,37 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
         .filter_map(|it| Some((place(it.0), it.1.as_ref().err()?)))
         .collect();
     Ok(html! {
-        ul.results { @for (rank, places) in &results { (result(rank, places)) } }
-        @if !hub.is_complete || !clusters.is_complete { footer { (parts::status(Tone::Busy, "Searching…")) } }
-        @else if results.is_empty() { (parts::empty(nothing, "")) }
-        @if has_more { footer { "These are the first " (MAX_RESULTS) " results." } }
+        ul.results {
+            @for (rank, places) in &results { (result(rank, places)) }
+        }
+        @if !hub.is_complete || !clusters.is_complete {
+            footer { (parts::status(Tone::Busy, "Searching…")) }
+        } @else if results.is_empty() { (parts::empty(nothing, "")) }
+        @if has_more {
+            footer { "These are the first " (MAX_RESULTS) " results." }
+        }
         @if is_too_wide {
-            footer { p { "This covers the hub, pods and nodes. For other objects of clusters, add a kind or a cluster: " code { "cm/name" } " or " code { "@cluster" } } }
+            footer {
+                p {
+                    "This covers the hub, pods and nodes. For other objects of clusters, add a kind or a cluster: "
+                    code { "cm/name" }
+                    " or "
+                    code { "@cluster" }
+                }
+            }
         }
         @if let Some((_, problem)) = failed.first() {
             @let names: Vec<&str> = failed.iter().map(|it| it.0).collect();
-            (parts::notice(Tone::Warn, format!("could not search {}: {}", name_some(&names, 3), problem.message)))
+            ({
+                parts::notice(
+                    Tone::Warn,
+                    format!(
+                        "could not search {}: {}",
+                        name_some(&names, 3),
+                        problem.message,
+                    ),
+                )
+            })
         }
     })
 }
@@ -163,11 +190,24 @@ fn result(&(_, name, namespace, kind, group): &Rank<'_>, places: &[&str]) -> Mar
     let (first, copies) = places.split_first().unwrap_or((&"", &[]));
     html! {
         li {
-            a.result href=(to(first)) { small { (kind) } b { (name) } span.muted { (namespace) @if !first.is_empty() { " on " (first) } } }
+            a.result href=(to(first)) {
+                small { (kind) }
+                b { (name) }
+                span.muted {
+                    (namespace)
+                    @if !first.is_empty() { " on " (first) }
+                }
+            }
             @if !kinds::is_workload(&key) || !first.is_empty() {
-                @for it in copies.iter().take(2) { a.chip href=(to(it)) { (it) } }
-                @if 2 < copies.len() { small { "+" (copies.len() - 2) } }
-            } @else if !copies.is_empty() { small { (count(copies.len(), "cluster")) } }
+                @for it in copies.iter().take(2) {
+                    a.chip href=(to(it)) { (it) }
+                }
+                @if 2 < copies.len() {
+                    small { "+" (copies.len() - 2) }
+                }
+            } @else if !copies.is_empty() {
+                small { (count(copies.len(), "cluster")) }
+            }
         }
     }
 }

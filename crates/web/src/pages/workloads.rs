@@ -50,11 +50,22 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let pods = pods(visit, scope, columns.items).await;
     let body = html! {
         section.card {
-            header { (filter(visit, &namespaces)) div { (columns) } }
-            @if !workloads.is_empty() { (matrix(rows.items, columns.items, &pods)) }
-            @else if !namespaces.is_empty() { (parts::empty("No workload matches the filter.", "")) }
-            @else if sees_all { (parts::empty("The hub has no workload yet.", "kogge init my-project")) }
-            @else { (parts::empty("No workload is visible. Enter a namespace in which you have a role.", "")) }
+            header {
+                (filter(visit, &namespaces))
+                div { (columns) }
+            }
+            @if !workloads.is_empty() { (matrix(rows.items, columns.items, &pods)) } @else if !namespaces.is_empty() {
+                (parts::empty("No workload matches the filter.", ""))
+            } @else if sees_all {
+                (parts::empty("The hub has no workload yet.", "kogge init my-project"))
+            } @else {
+                ({
+                    parts::empty(
+                        "No workload is visible. Enter a namespace in which you have a role.",
+                        "",
+                    )
+                })
+            }
             footer { (rows) }
         }
     };
@@ -62,16 +73,29 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         "kubectl get deploy,sts,ds,job,cronjob,resourcebinding {} -o wide",
         text::scope(namespaces.first().filter(|_| !sees_all).map_or(namespace, String::as_str))
     );
-    let lead = html! { (count(workloads.len(), "workload")) ", with ready and desired replicas and the running image" };
+    let lead = html! {
+        (count(workloads.len(), "workload"))
+        ", with ready and desired replicas and the running image"
+    };
     Ok(Page { lead, ..Page::of_section(Section::WORKLOADS, command, body) })
 }
 
 fn filter(visit: &Visit, namespaces: &BTreeSet<String>) -> Markup {
     let fields = html! {
         (form::text(visit, "q", "Name, kind or image"))
-        input type="search" name="namespace" value=(visit.param("namespace")) list="namespaces"
-            placeholder="Namespace" aria-label="Namespace" autocomplete="off";
-        datalist #namespaces { @for it in namespaces.iter().take(200) { option { (it) } } }
+        input
+            type="search"
+            name="namespace"
+            value=(visit.param("namespace"))
+            list="namespaces"
+            placeholder="Namespace"
+            aria-label="Namespace"
+            autocomplete="off";
+        datalist #namespaces {
+            @for it in namespaces.iter().take(200) {
+                option { (it) }
+            }
+        }
         (form::text(visit, "cluster", "Clusters, such as eu-*"))
         (form::select("health", "Health", visit.param("health"), &HEALTHS))
     };
@@ -120,16 +144,39 @@ async fn pods(visit: &Visit, namespace: &str, clusters: &[&str]) -> Rows<Pod> {
 fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Markup {
     let rows = html! {
         @for it in workloads {
-            @let pods: Vec<&Pod> = pods.iter().map(AsRef::as_ref).filter(|pod| pod.belongs_to(it.key())).collect();
+            @let pods: Vec<&Pod> = pods
+                .iter()
+                .map(AsRef::as_ref)
+                .filter(|pod| pod.belongs_to(it.key()))
+                .collect();
             tr {
                 td { (parts::object_cell(it.key())) }
                 td { (it.status) (spread(it)) }
-                td.image { @for image in &it.template.images { div { code title=(image) { (short_image(image)) } } } }
-                @for cluster in clusters { td.share { @if let Some(share) = it.on(cluster) { (cell(it, share, &pods)) } } }
+                td.image {
+                    @for image in &it.template.images {
+                        div {
+                            code title=(image) { (short_image(image)) }
+                        }
+                    }
+                }
+                @for cluster in clusters {
+                    td.share {
+                        @if let Some(share) = it.on(cluster) { (cell(it, share, &pods)) }
+                    }
+                }
             }
         }
     };
-    html! { div.matrix { (parts::table(["Workload", "Status", "Desired image"].iter().chain(clusters), rows)) } }
+    html! {
+        div.matrix {
+            ({
+                parts::table(
+                    ["Workload", "Status", "Desired image"].iter().chain(clusters),
+                    rows,
+                )
+            })
+        }
+    }
 }
 
 /// The number of a workload's clusters on which it is healthy.
@@ -139,7 +186,12 @@ pub fn spread(workload: &Workload) -> Markup {
         @if !workload.shares().is_empty() {
             span.gauge.spread title="Healthy clusters" {
                 (parts::tone_bar(tones()))
-                span { (tones().filter(|it| *it == Tone::Good).count()) " of " (tones().count()) " healthy" }
+                span {
+                    (tones().filter(|it| *it == Tone::Good).count())
+                    " of "
+                    (tones().count())
+                    " healthy"
+                }
             }
         }
     }
@@ -164,7 +216,9 @@ fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
             span.status { (share.counts()) }
             @for (is_desired, image) in images.into_iter().take(3) {
                 @let image = short_image(image);
-                small.differs[!is_desired] { (image.split_once(':').map_or(image.as_str(), |it| it.1)) }
+                small.differs[!is_desired] {
+                    (image.split_once(':').map_or(image.as_str(), |it| it.1))
+                }
             }
         }
     }

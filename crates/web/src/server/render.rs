@@ -44,7 +44,10 @@ impl Target {
         let mut page =
             pages::render(visit, &segments).await.unwrap_or_else(|it| Page::of_problem(&it));
         if visit.omits_namespaces() {
-            page.body = html! { (page.body) (parts::notice(Tone::Warn, OMITTED)) };
+            page.body = html! {
+                (page.body)
+                (parts::notice(Tone::Warn, OMITTED))
+            };
         }
         Ok(page)
     }

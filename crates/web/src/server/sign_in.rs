@@ -126,7 +126,9 @@ impl Console {
     fn form(&self, next: &str, problem: Option<&Problem>) -> Response<Body> {
         let content = html! {
             @if self.is_loopback() {
-                p { "The link that kogge has printed works once, in one browser. This command prints a new one:" }
+                p {
+                    "The link that kogge has printed works once, in one browser. This command prints a new one:"
+                }
                 (parts::command("kogge console"))
             } @else {
                 @if let Some(problem) = problem { (parts::problem(problem)) }
@@ -135,7 +137,10 @@ impl Console {
                 }
                 form method="post" action="/ui/sign-in" {
                     input type="hidden" name="next" value=(next);
-                    label { "Token" input type="password" name="token" required autocomplete="off"; }
+                    label {
+                        "Token"
+                        input type="password" name="token" required autocomplete="off";
+                    }
                     button.primary[self.oidc().is_err()] { "Sign in" }
                 }
                 p.muted { "An administrator creates a token with this command:" }

@@ -34,7 +34,12 @@ pub fn nodes(samples: &[Sample], seconds: &Range<i64>, top: i64, label: &str) ->
         columns.iter().filter(|it| height(&it.1) != 0).map(bar).collect::<String>()
     };
     html! {
-        svg.chart viewBox={ "0 0 " (COLUMNS) " " (top) } preserveAspectRatio="none" role="img" aria-label=(label) {
+        svg .chart
+            viewBox={ "0 0 " (COLUMNS) " " (top) }
+            preserveAspectRatio="none"
+            role="img"
+            aria-label=(label)
+        {
             @if let Some((start, _)) = columns.first() {
                 path.area d={ (steps(|it| it.current)) "V" (top) "H" (start) "z" } {}
                 path.line d=(steps(|it| it.new)) {}

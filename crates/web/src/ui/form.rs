@@ -8,7 +8,9 @@ use crate::data::Visit;
 pub fn filter(visit: &Visit, kept: &[&str], fields: impl Render) -> Markup {
     html! {
         form.filter data-auto {
-            @for name in kept { input type="hidden" name=(name) value=(visit.param(name)); }
+            @for name in kept {
+                input type="hidden" name=(name) value=(visit.param(name));
+            }
             (fields)
             button.scriptless { "Update" }
         }
@@ -17,8 +19,13 @@ pub fn filter(visit: &Visit, kept: &[&str], fields: impl Render) -> Markup {
 
 pub fn text(visit: &Visit, name: &str, label: &str) -> Markup {
     html! {
-        input type="search" name=(name) value=(visit.param(name)) placeholder=(label)
-            aria-label=(label) autocomplete="off";
+        input
+            type="search"
+            name=(name)
+            value=(visit.param(name))
+            placeholder=(label)
+            aria-label=(label)
+            autocomplete="off";
     }
 }
 
@@ -40,5 +47,7 @@ pub fn select(
 
 /// The hidden field that each form with the method POST needs.
 pub fn token(visit: &Visit) -> Markup {
-    html! { input type="hidden" name="form-token" value=(visit.form_token); }
+    html! {
+        input type="hidden" name="form-token" value=(visit.form_token);
+    }
 }

@@ -59,9 +59,15 @@ pub fn draw(centre: &MemberReport, around: &[&MemberReport], observed: &[&Member
     let (is_dense, size) = (MAX_LABELS < around.len(), (650.0 / count).clamp(2.0, 11.0).round());
     let (width, height) = (radius + 130.0, radius + 40.0);
     html! {
-        svg.graph.dense[is_dense] viewBox={ (-width) " " (-height) " " (2.0 * width) " " (2.0 * height) }
-            width=(2.0 * width) aria-hidden="true" {
-            @for (tone, path) in lines(observed, &points, is_dense) { path.(tone.class()) d=(path) {} }
+        svg .graph
+            .dense[is_dense]
+            viewBox={ (-width) " " (-height) " " (2.0 * width) " " (2.0 * height) }
+            width=(2.0 * width)
+            aria-hidden="true"
+        {
+            @for (tone, path) in lines(observed, &points, is_dense) {
+                path.(tone.class()) d=(path) {}
+            }
             @for it in around { (member(it, points[it.name.as_str()], size, !is_dense)) }
             (member(centre, (0.0, 0.0), 15.0, true))
         }
@@ -107,7 +113,9 @@ fn member(it: &MemberReport, (x, y): Point, size: f64, has_label: bool) -> Marku
             title { (it.name) }
             circle cx=(x) cy=(y) r=(size) {}
             @if has_label || tone.is_problem() {
-                text x=(label.0) y=(label.1) text-anchor=(anchor) { @if it.hub { "hub" } @else { (shorten(&it.name, 15)) } }
+                text x=(label.0) y=(label.1) text-anchor=(anchor) {
+                    @if it.hub { "hub" } @else { (shorten(&it.name, 15)) }
+                }
             }
         }
     }

@@ -22,12 +22,16 @@ pub fn document(visit: &Visit, frame: &Frame, page: &Page) -> Markup {
         a.skip href="#main" { "Skip to the content" }
         (sidebar(visit, frame, page.section))
         div.sheet {
-            p #stale .notice.warn role="alert" hidden {}
+            p #stale.notice.warn role="alert" hidden {}
             main #main tabindex="-1" data-live[page.is_live] { (page.content()) }
         }
         dialog #palette aria-label="Search" {
             form action="/ui/search" {
-                input type="search" name="q" aria-label="Search" autocomplete="off"
+                input
+                    type="search"
+                    name="q"
+                    aria-label="Search"
+                    autocomplete="off"
                     placeholder="Search any object in any cluster";
             }
             div #found {}
@@ -41,20 +45,28 @@ fn sidebar(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
         header.sidebar {
             (brand())
             a #search href="/ui/search" aria-keyshortcuts="Control+K" {
-                (icon(SEARCH_ICON)) "Search" kbd { "Ctrl K" }
+                (icon(SEARCH_ICON))
+                "Search"
+                kbd { "Ctrl K" }
             }
             nav aria-label="Sections" {
                 @for it in &frame.sections {
                     a href=(it.path) aria-current=[(current == Some(*it)).then_some("page")] {
-                        (icon(it.icon)) (it.name)
+                        (icon(it.icon))
+                        (it.name)
                     }
                 }
             }
             div.user {
-                span #live .status.idle hidden {}
-                span title=(visit.viewer.name) { (visit.viewer.name.trim_start_matches("system:serviceaccount:")) }
+                span #live.status.idle hidden {}
+                span title=(visit.viewer.name) {
+                    (visit.viewer.name.trim_start_matches("system:serviceaccount:"))
+                }
                 @if frame.can_sign_out {
-                    form method="post" action="/ui/sign-out" { (form::token(visit)) button { "Sign out" } }
+                    form method="post" action="/ui/sign-out" {
+                        (form::token(visit))
+                        button { "Sign out" }
+                    }
                 }
             }
         }
@@ -63,7 +75,16 @@ fn sidebar(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
 
 /// A document for a browser without a session.
 pub fn standalone(title: &str, content: &Markup) -> Markup {
-    shell(title, &html! { main.standalone.card { (brand()) h1 { (title) } (content) } })
+    shell(
+        title,
+        &html! {
+            main.standalone.card {
+                (brand())
+                h1 { (title) }
+                (content)
+            }
+        },
+    )
 }
 
 pub fn refusal(problem: &Problem) -> Markup {
@@ -88,9 +109,18 @@ fn shell(title: &str, body: &Markup) -> Markup {
 }
 
 fn brand() -> Markup {
-    html! { a.brand href="/ui/" { img src=(ICON.url()) alt="" width="28" height="28"; "kogge" } }
+    html! {
+        a.brand href="/ui/" {
+            img src=(ICON.url()) alt="" width="28" height="28";
+            "kogge"
+        }
+    }
 }
 
 fn icon(path: &str) -> Markup {
-    html! { svg.icon viewBox="0 0 20 20" aria-hidden="true" { path d=(path) {} } }
+    html! {
+        svg.icon viewBox="0 0 20 20" aria-hidden="true" {
+            path d=(path) {}
+        }
+    }
 }

@@ -104,7 +104,9 @@ impl Page {
                 div {
                     @if !self.breadcrumbs.0.is_empty() {
                         p.breadcrumbs {
-                            @if let Some(it) = self.section { a href=(it.path) { (it.name) } }
+                            @if let Some(it) = self.section {
+                                a href=(it.path) { (it.name) }
+                            }
                             (self.breadcrumbs)
                         }
                     }

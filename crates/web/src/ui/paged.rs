@@ -33,9 +33,23 @@ impl<T> Render for Paged<'_, T> {
         html! {
             @if self.items.len() < self.total {
                 span.pager {
-                    (self.start + 1) "–" (end) " of " (self.total) " " (self.name)
-                    @if 1 < self.number { a.button href=(to(self.number - 1)) aria-label={ "Previous " (self.name) } { "‹" } }
-                    @if end < self.total { a.button href=(to(self.number + 1)) aria-label={ "Next " (self.name) } { "›" } }
+                    (self.start + 1)
+                    "–"
+                    (end)
+                    " of "
+                    (self.total)
+                    " "
+                    (self.name)
+                    @if 1 < self.number {
+                        a.button href=(to(self.number - 1)) aria-label={ "Previous " (self.name) } {
+                            "‹"
+                        }
+                    }
+                    @if end < self.total {
+                        a.button href=(to(self.number + 1)) aria-label={ "Next " (self.name) } {
+                            "›"
+                        }
+                    }
                 }
             }
         }

@@ -18,34 +18,65 @@ impl Render for Status {
 }
 
 pub fn status(tone: Tone, text: impl Render) -> Markup {
-    html! { span.status.(tone.class()) { (text) } }
+    html! {
+        span.status.(tone.class()) { (text) }
+    }
 }
 
 /// A box with a heading. `aside` stands at the right of the heading.
 pub fn card(title: &str, aside: impl Render, body: impl Render) -> Markup {
-    html! { section.card { header { h2 { (title) } div { (aside) } } (body) } }
+    html! {
+        section.card {
+            header {
+                h2 { (title) }
+                div { (aside) }
+            }
+            (body)
+        }
+    }
 }
 
 /// Narrow screens scroll a table, so it can take the keyboard's focus.
 pub fn table(headings: impl IntoIterator<Item: Render>, rows: impl Render) -> Markup {
     html! {
         div.scroll tabindex="0" {
-            table { thead { tr { @for it in headings { th { (it) } } } } tbody { (rows) } }
+            table {
+                thead {
+                    tr {
+                        @for it in headings {
+                            th { (it) }
+                        }
+                    }
+                }
+                tbody { (rows) }
+            }
         }
     }
 }
 
 pub fn command(text: &str) -> Markup {
-    html! { div.command { code title=(text) { (text) } button type="button" data-copy { "Copy" } } }
+    html! {
+        div.command {
+            code title=(text) { (text) }
+            button type="button" data-copy { "Copy" }
+        }
+    }
 }
 
 /// Stands for a list without items. `next` is a command that creates one, or empty.
 pub fn empty(text: &str, next: &str) -> Markup {
-    html! { div.empty { p { (text) } @if !next.is_empty() { (command(next)) } } }
+    html! {
+        div.empty {
+            p { (text) }
+            @if !next.is_empty() { (command(next)) }
+        }
+    }
 }
 
 pub fn notice(tone: Tone, text: impl Render) -> Markup {
-    html! { p.notice.(tone.class()) { (text) } }
+    html! {
+        p.notice.(tone.class()) { (text) }
+    }
 }
 
 pub fn problem(problem: &Problem) -> Markup {
@@ -54,12 +85,29 @@ pub fn problem(problem: &Problem) -> Markup {
 
 /// A large number of the strip at the top of a page.
 pub fn figure(label: impl Render, value: impl Render, unit: &str, below: impl Render) -> Markup {
-    html! { div.figure { div { (label) } p { strong { (value) } " " (unit) } (below) } }
+    html! {
+        div.figure {
+            div { (label) }
+            p {
+                strong { (value) }
+                " "
+                (unit)
+            }
+            (below)
+        }
+    }
 }
 
 /// A list of labelled values. It leaves out the empty ones.
 pub fn details(facts: &[(&str, String)]) -> Markup {
-    html! { dl.details { @for (label, value) in facts.iter().filter(|it| !it.1.is_empty()) { dt { (label) } dd { (value) } } } }
+    html! {
+        dl.details {
+            @for (label, value) in facts.iter().filter(|it| !it.1.is_empty()) {
+                dt { (label) }
+                dd { (value) }
+            }
+        }
+    }
 }
 
 /// The labels of an object, one on each line.
@@ -69,16 +117,26 @@ pub fn labels(object: &Value) -> String {
 }
 
 pub fn object_link(key: &ObjectKey) -> Markup {
-    html! { a href=(link::to(key)) { (key.name) } }
+    html! {
+        a href=(link::to(key)) { (key.name) }
+    }
 }
 
 /// A link with the kind and the namespace below it.
 pub fn object_cell(key: &ObjectKey) -> Markup {
-    html! { (object_link(key)) small { (key.kind) @if !key.namespace.is_empty() { " in " (key.namespace) } } }
+    html! {
+        (object_link(key))
+        small {
+            (key.kind)
+            @if !key.namespace.is_empty() { " in " (key.namespace) }
+        }
+    }
 }
 
 pub fn age(time: &str, now: Timestamp) -> Markup {
-    html! { time title=(time) { (kogge_why::age(time, now)) } }
+    html! {
+        time title=(time) { (kogge_why::age(time, now)) }
+    }
 }
 
 /// A bar for the used part of a resource. A number must stand beside it.
@@ -92,7 +150,12 @@ pub fn bar(usage: Usage) -> Markup {
 }
 
 pub fn gauge(usage: Usage) -> Markup {
-    html! { span.gauge { (bar(usage)) span { (usage.percent()) "%" } } }
+    html! {
+        span.gauge {
+            (bar(usage))
+            span { (usage.percent()) "%" }
+        }
+    }
 }
 
 /// A bar with a part for each tone. One problem among a thousand stays visible.
@@ -109,7 +172,9 @@ pub fn tone_bar(tones: impl IntoIterator<Item = Tone>) -> Markup {
     }
     html! {
         svg.bar viewBox={ "0 0 " (end) " 1" } preserveAspectRatio="none" aria-hidden="true" {
-            @for (tone, start, width) in parts { rect.(tone.class()) x=(start) width=(width) height="1" {} }
+            @for (tone, start, width) in parts {
+                rect.(tone.class()) x=(start) width=(width) height="1" {}
+            }
         }
     }
 }

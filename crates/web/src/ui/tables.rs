@@ -28,12 +28,24 @@ pub fn pods(visit: &Visit, mut pods: Rows<Pod>) -> Markup {
     let rows = html! {
         @for it in page.items {
             tr {
-                td { a href=(link::to(&it.key)) { (it.name()) } }
-                td { (it.status) @if !it.message.is_empty() { small.message { (it.message) } } }
+                td {
+                    a href=(link::to(&it.key)) { (it.name()) }
+                }
+                td {
+                    (it.status)
+                    @if !it.message.is_empty() {
+                        small.message { (it.message) }
+                    }
+                }
                 td { (it.key.namespace) }
                 td { (it.cluster) }
                 td { (it.node) }
-                td { @for image in &it.images { code { (short_image(image)) } " " } }
+                td {
+                    @for image in &it.images {
+                        code { (short_image(image)) }
+                        " "
+                    }
+                }
                 td { (it.restarts) }
                 td { (age(&it.created, visit.now)) }
             }
@@ -54,7 +66,9 @@ pub fn nodes(visit: &Visit, mut nodes: Rows<Node>) -> Markup {
     let rows = html! {
         @for it in page.items {
             tr {
-                td { a href=(link::to(&it.key)) { (it.name()) } }
+                td {
+                    a href=(link::to(&it.key)) { (it.name()) }
+                }
                 td { (it.status) }
                 td { (it.cluster) }
                 td { (it.version) }
@@ -78,7 +92,11 @@ pub fn events(visit: &Visit, events: &[Arc<Event>]) -> Markup {
             tr {
                 td { (age(&it.time.to_string(), visit.now)) }
                 td { (it.reason) }
-                td { @if it.cluster.is_empty() { span.muted { "hub" } } @else { (it.cluster) } }
+                td {
+                    @if it.cluster.is_empty() {
+                        span.muted { "hub" }
+                    } @else { (it.cluster) }
+                }
                 td { (it.subject.kind.to_lowercase()) "/" (it.subject_name()) }
                 td.message { (it.message) }
             }
@@ -93,12 +111,16 @@ pub fn conditions(visit: &Visit, object: &Value) -> Markup {
     let rows = html! {
         @for it in conditions.iter().take(30) {
             tr {
-                @for field in ["/type", "/status", "/reason"] { td { (text(it, field)) } }
+                @for field in ["/type", "/status", "/reason"] {
+                    td { (text(it, field)) }
+                }
                 td { (age(text(it, "/lastTransitionTime"), visit.now)) }
                 td.message { (shorten(text(it, "/message"), 600)) }
             }
         }
     };
     let headings = ["Type", "Status", "Reason", "Since", "Message"];
-    html! { @if !conditions.is_empty() { (card("Conditions", "", table(headings, rows))) } }
+    html! {
+        @if !conditions.is_empty() { (card("Conditions", "", table(headings, rows))) }
+    }
 }

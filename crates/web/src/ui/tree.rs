@@ -37,7 +37,9 @@ impl Branch {
 
     /// Renders the tree that starts here.
     pub fn root(&self) -> Markup {
-        html! { ul.tree { (self) } }
+        html! {
+            ul.tree { (self) }
+        }
     }
 }
 
@@ -47,10 +49,18 @@ impl Render for Branch {
             li.omitted[self.is_omitted] {
                 div.node.(self.tone.map_or("plain", Tone::class)) {
                     small { (self.kind) }
-                    @if let Some(link) = &self.link { a href=(link) { (self.name) } } @else { b { (self.name) } }
-                    @if !self.detail.is_empty() { span.status[self.tone.is_some()] { (self.detail) } }
+                    @if let Some(link) = &self.link {
+                        a href=(link) { (self.name) }
+                    } @else {
+                        b { (self.name) }
+                    }
+                    @if !self.detail.is_empty() {
+                        span.status[self.tone.is_some()] { (self.detail) }
+                    }
                 }
-                @if !self.children.0.is_empty() { ul { (self.children) } }
+                @if !self.children.0.is_empty() {
+                    ul { (self.children) }
+                }
             }
         }
     }

@@ -46,10 +46,14 @@ pub fn highlighted(lines: &[&str]) -> Markup {
     html! {
         pre.code tabindex="0" {
             @for line in lines {
-                @let (indent, rest) = line.split_at(line.len() - line.trim_start_matches([' ', '-']).len());
+                @let (indent, rest) = line
+                    .split_at(line.len() - line.trim_start_matches([' ', '-']).len());
                 @let first = rest.split(' ').next().unwrap_or_default();
                 (indent)
-                @if first.ends_with(':') { b { (first) } (rest[first.len()..]) } @else { (rest) }
+                @if first.ends_with(':') {
+                    b { (first) }
+                    (rest[first.len()..])
+                } @else { (rest) }
                 "\n"
             }
         }
@@ -76,7 +80,9 @@ pub fn difference(old: &Value, new: &Value) -> Option<Markup> {
                     ChangeTag::Equal => span { "  " (line) },
                 }
             }
-            @if MAX_DIFF_LINES < lines.len() { span { "  and " (lines.len() - MAX_DIFF_LINES) " more lines" } }
+            @if MAX_DIFF_LINES < lines.len() {
+                span { "  and " (lines.len() - MAX_DIFF_LINES) " more lines" }
+            }
         }
     };
     (old != new).then_some(markup)

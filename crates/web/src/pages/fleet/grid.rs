@@ -28,7 +28,11 @@ pub(super) fn grid(cells: &[Cell<'_>]) -> Markup {
         return card("Clusters", "", parts::empty("The fleet has no cluster yet.", join));
     }
     if cells.len() <= MAX_CARDS {
-        return html! { div.cards { @for it in cells { (large(it)) } } };
+        return html! {
+            div.cards {
+                @for it in cells { (large(it)) }
+            }
+        };
     }
     let mut regions = BTreeMap::<&str, Vec<&Cell<'_>>>::new();
     for it in cells {
@@ -37,12 +41,21 @@ pub(super) fn grid(cells: &[Cell<'_>]) -> Markup {
     let body = html! {
         @for (region, members) in regions {
             div.region {
-                h3 { @if region.is_empty() { "no region" } @else { (region) } small { (members.len()) } }
+                h3 {
+                    @if region.is_empty() { "no region" } @else { (region) }
+                    small { (members.len()) }
+                }
                 @if cells.len() <= MAX_TILES { (tiles(&members)) } @else { (squares(&members)) }
             }
         }
     };
-    card("Clusters by region", legend(cells), html! { div.regions { (body) } })
+    card(
+        "Clusters by region",
+        legend(cells),
+        html! {
+            div.regions { (body) }
+        },
+    )
 }
 
 fn legend(cells: &[Cell<'_>]) -> Markup {
@@ -58,13 +71,25 @@ fn large(Cell { cluster, workloads, status }: &Cell<'_>) -> Markup {
     let healthy = workloads.iter().filter(|it| **it == Tone::Good).count();
     html! {
         a.card.cluster href=(link::cluster(&cluster.name)) {
-            div { b { (cluster.name) } (status) }
-            p.facts { @for it in [&cluster.region, &cluster.provider, &cluster.version] { span { (it) } } }
+            div {
+                b { (cluster.name) }
+                (status)
+            }
+            p.facts {
+                @for it in [&cluster.region, &cluster.provider, &cluster.version] {
+                    span { (it) }
+                }
+            }
             dl {
-                dt { "CPU" } dd { (gauge(cluster.milli_cpu)) }
-                dt { "Memory" } dd { (gauge(cluster.memory_bytes)) }
+                dt { "CPU" }
+                dd { (gauge(cluster.milli_cpu)) }
+                dt { "Memory" }
+                dd { (gauge(cluster.memory_bytes)) }
                 dt { "Workloads" }
-                dd.gauge { (parts::tone_bar(workloads.iter().copied())) span { (healthy) "/" (workloads.len()) } }
+                dd.gauge {
+                    (parts::tone_bar(workloads.iter().copied()))
+                    span { (healthy) "/" (workloads.len()) }
+                }
             }
         }
     }
@@ -74,9 +99,12 @@ fn tiles(cells: &[&Cell<'_>]) -> Markup {
     html! {
         div.tiles {
             @for it in cells {
-                a.chip.status.(it.status.tone.class()) href=(link::cluster(&it.cluster.name)) title=(it.status.text) {
-                    (it.cluster.name)
-                }
+                a   .chip
+                    .status
+                    .(it.status.tone.class())
+                    href=(link::cluster(&it.cluster.name))
+                    title=(it.status.text)
+                { (it.cluster.name) }
             }
         }
     }
@@ -88,9 +116,15 @@ fn squares(cells: &[&Cell<'_>]) -> Markup {
     html! {
         div.squares aria-hidden="true" {
             @for Cell { cluster, status, .. } in cells {
-                @let class = (status.tone != Tone::Good).then(|| format!("status {}", status.tone.class()));
-                a class=[&class] href=(link::cluster(&cluster.name)) tabindex="-1"
-                    title={ (cluster.name) @if class.is_some() { ": " (status.text) } } {}
+                @let class = (status.tone != Tone::Good)
+                    .then(|| format!("status {}", status.tone.class()));
+                a   class=[&class]
+                    href=(link::cluster(&cluster.name))
+                    tabindex="-1"
+                    title={
+                        (cluster.name)
+                        @if class.is_some() { ": " (status.text) }
+                    } {}
             }
         }
     }

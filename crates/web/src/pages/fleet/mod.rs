@@ -54,8 +54,11 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         usize::try_from(clusters.iter().map(|it| of(it)).sum::<i64>()).unwrap_or(0)
     };
     let lead = html! {
-        (count(clusters.len(), "cluster")) " with " (count(sum(|it| it.nodes.total), "node"))
-        " and " (count(sum(|it| it.pods.used), "pod"))
+        (count(clusters.len(), "cluster"))
+        " with "
+        (count(sum(|it| it.nodes.total), "node"))
+        " and "
+        (count(sum(|it| it.pods.used), "pod"))
     };
     Ok(Page { lead, ..Page::of_section(Section::FLEET, "kubectl get clusters -o wide", body) })
 }
@@ -95,10 +98,38 @@ fn strip(
     };
     html! {
         div.strip.card {
-            (figure("Clusters ready", ready, &of(clusters.len()), tone_bar(clusters.iter().map(|it| it.status.tone))))
-            (figure("Workloads healthy", healthy, &of(workloads.len()), tone_bar(workloads.iter().map(|it| it.status.tone))))
-            (figure("Held for approval", holds.len(), changes, tone_bar(holds.iter().map(|_| Tone::Warn))))
-            (figure("CPU requested", parts::cores(cpu.used), &format!("of {} cores", parts::cores(cpu.total)), parts::bar(cpu)))
+            ({
+                figure(
+                    "Clusters ready",
+                    ready,
+                    &of(clusters.len()),
+                    tone_bar(clusters.iter().map(|it| it.status.tone)),
+                )
+            })
+            ({
+                figure(
+                    "Workloads healthy",
+                    healthy,
+                    &of(workloads.len()),
+                    tone_bar(workloads.iter().map(|it| it.status.tone)),
+                )
+            })
+            ({
+                figure(
+                    "Held for approval",
+                    holds.len(),
+                    changes,
+                    tone_bar(holds.iter().map(|_| Tone::Warn)),
+                )
+            })
+            ({
+                figure(
+                    "CPU requested",
+                    parts::cores(cpu.used),
+                    &format!("of {} cores", parts::cores(cpu.total)),
+                    parts::bar(cpu),
+                )
+            })
         }
     }
 }
@@ -109,12 +140,24 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
     let list = html! {
         ul.rows {
             @for it in workloads.iter().take(MAX_ROWS) {
-                li { div { (parts::object_cell(it.key())) } (it.status) (workloads::spread(it)) }
+                li {
+                    div { (parts::object_cell(it.key())) }
+                    (it.status)
+                    (workloads::spread(it))
+                }
             }
         }
-        @if workloads.is_empty() { (parts::empty("No workload is visible yet.", "kogge init my-project")) }
+        @if workloads.is_empty() {
+            (parts::empty("No workload is visible yet.", "kogge init my-project"))
+        }
     };
-    card("Workloads", html! { a href=(Section::WORKLOADS.path) { "Show all" } }, list)
+    card(
+        "Workloads",
+        html! {
+            a href=(Section::WORKLOADS.path) { "Show all" }
+        },
+        list,
+    )
 }
 
 async fn git_failures(visit: &Visit) -> Result<Markup> {
@@ -123,11 +166,22 @@ async fn git_failures(visit: &Visit) -> Result<Markup> {
     all.retain(|it| it.status.tone == Tone::Bad);
     let failure = |it: &GitObject| {
         html! {
-            (it.key.kind) " " (parts::object_link(&it.key)) " fails: " (shorten(&it.message, 300))
-            @if 1 < all.len() { " " a href=(Section::GIT.path) { (all.len() - 1) " more" } }
+            (it.key.kind)
+            " "
+            (parts::object_link(&it.key))
+            " fails: "
+            (shorten(&it.message, 300))
+            @if 1 < all.len() {
+                " "
+                a href=(Section::GIT.path) { (all.len() - 1) " more" }
+            }
         }
     };
-    Ok(html! { div { @if let Some(it) = all.first() { (parts::notice(Tone::Bad, failure(it))) } } })
+    Ok(html! {
+        div {
+            @if let Some(it) = all.first() { (parts::notice(Tone::Bad, failure(it))) }
+        }
+    })
 }
 
 async fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
@@ -140,8 +194,12 @@ async fn activity(visit: &Visit, events: &[Arc<Event>]) -> Markup {
             @for (it, link) in linked {
                 li {
                     div {
-                        a href=[link] { (it.subject.kind.to_lowercase()) "/" (it.subject.name) } " " (it.reason)
-                        small title=(it.message) { (shorten(it.message.lines().next().unwrap_or_default(), 120)) }
+                        a href=[link] { (it.subject.kind.to_lowercase()) "/" (it.subject.name) }
+                        " "
+                        (it.reason)
+                        small title=(it.message) {
+                            (shorten(it.message.lines().next().unwrap_or_default(), 120))
+                        }
                     }
                     (parts::age(&it.time.to_string(), visit.now))
                 }

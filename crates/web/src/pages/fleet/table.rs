@@ -44,12 +44,28 @@ pub(super) fn table(visit: &Visit, cells: &[Cell<'_>]) -> Result<Markup> {
     let page = Paged::of(&visit.params, "clusters", &cells, 20);
     let headings = COLUMNS.map(|(name, _)| {
         let link = visit.params.with(&[("sort", &name.to_lowercase()), ("clusters", "")]);
-        html! { a href=(link) { (name) @if name == *sorted_by { " ↓" } } }
+        html! {
+            a href=(link) {
+                (name)
+                @if name == *sorted_by { " ↓" }
+            }
+        }
     });
-    let aside = html! { (form::filter(visit, &["sort"], form::text(visit, "q", "Filter clusters"))) (page) };
+    let aside = html! {
+        (form::filter(visit, &["sort"], form::text(visit, "q", "Filter clusters")))
+        (page)
+    };
     let body = html! {
-        @if cells.is_empty() { (parts::empty("No cluster matches the filter.", "")) }
-        @else { (parts::table(headings, html! { @for it in page.items { (row(it)) } })) }
+        @if cells.is_empty() { (parts::empty("No cluster matches the filter.", "")) } @else {
+            ({
+                parts::table(
+                    headings,
+                    html! {
+                        @ for it in page.items { (row(it)) }
+                    },
+                )
+            })
+        }
     };
     Ok(parts::card("Clusters", aside, body))
 }
@@ -57,7 +73,9 @@ pub(super) fn table(visit: &Visit, cells: &[Cell<'_>]) -> Result<Markup> {
 fn row(Cell { cluster, workloads, status }: &Cell<'_>) -> Markup {
     html! {
         tr {
-            td { a href=(link::cluster(&cluster.name)) { (cluster.name) } }
+            td {
+                a href=(link::cluster(&cluster.name)) { (cluster.name) }
+            }
             td { (status) }
             td { (cluster.region) }
             td { (cluster.version) }

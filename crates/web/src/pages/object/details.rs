@@ -35,7 +35,14 @@ pub(super) async fn card(visit: &Visit, it: &Subject) -> Markup {
     for key in related(it).filter(|_| visit.param("on").is_empty()).collect::<Vec<_>>() {
         links.extend(visit.link_to(&key).await.map(|link| (key, link)));
     }
-    let links = html! { @for (key, link) in links { a.chip href=(link) { small { (key.kind) } (key.name) } } };
+    let links = html! {
+        @for (key, link) in links {
+            a.chip href=(link) {
+                small { (key.kind) }
+                (key.name)
+            }
+        }
+    };
     parts::card("Details", links, parts::details(&facts))
 }
 

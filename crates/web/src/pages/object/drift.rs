@@ -30,12 +30,24 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
         join_all(page.items.iter().map(|share| timeout(WAIT, compare(visit, it, share)))).await;
     let body = html! {
         @for (share, result) in page.items.iter().zip(results) {
-            (cluster(share, result.unwrap_or_else(|_| Err(Problem::unavailable("the cluster does not answer")))))
+            ({
+                cluster(
+                    share,
+                    result
+                        .unwrap_or_else(|_| Err(
+                            Problem::unavailable("the cluster does not answer"),
+                        )),
+                )
+            })
         }
         @if shares.is_empty() { (parts::empty("It runs on none of these clusters.", "")) }
         footer { "Only the desired fields count. Fields that others add on a cluster stay there." }
     };
-    let legend = html! { span.verb.bad { "− live" } span.verb.good { "+ desired" } (page) };
+    let legend = html! {
+        span.verb.bad { "− live" }
+        span.verb.good { "+ desired" }
+        (page)
+    };
     let get = format!("get {} -o yaml", arguments(&it.key));
     let first = quote(page.items.first().map_or("CLUSTER", |it| it.cluster()));
     let command = format!("diff <(kubectl --context={first} {get}) <(kubectl {get})");
@@ -49,7 +61,12 @@ fn cluster(share: &Share, difference: Result<Option<Markup>>) -> Markup {
         Err(problem) => (Tone::Idle, "not compared", parts::notice(Tone::Warn, problem.message)),
     };
     html! {
-        div.part { h3 { (share.cluster()) } (parts::status(tone, text)) @if share.is_suspended { (parts::status(Tone::Idle, "its policy suspends changes")) } span.muted { (share.report.message) } }
+        div.part {
+            h3 { (share.cluster()) }
+            (parts::status(tone, text))
+            @if share.is_suspended { (parts::status(Tone::Idle, "its policy suspends changes")) }
+            span.muted { (share.report.message) }
+        }
         (details)
     }
 }

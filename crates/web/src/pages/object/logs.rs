@@ -48,9 +48,21 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
     let fields = html! {
         (form::text(visit, "q", "Filter lines"))
         (form::select("run", "Run", visit.param("run"), &RUNS))
-        @if 1 < containers.len() { (form::select("container", "Container", container, &Vec::from_iter(containers))) }
+        @if 1 < containers.len() {
+            ({
+                form::select(
+                    "container",
+                    "Container",
+                    container,
+                    &Vec::from_iter(containers),
+                )
+            })
+        }
     };
-    let aside = html! { (form::filter(visit, &["tab", "cluster", "pods"], fields)) (page) };
+    let aside = html! {
+        (form::filter(visit, &["tab", "cluster", "pods"], fields))
+        (page)
+    };
     let body = if pods.is_empty() {
         parts::empty("No pod has started.", "")
     } else {
@@ -98,16 +110,32 @@ fn lines(visit: &Visit, pods: &[&Pod], logs: &[Log]) -> Markup {
         format!("{} {}", pod.cluster, pod.name().rsplit('-').next().unwrap_or_default())
     };
     html! {
-        div.part { @for (index, pod) in pods.iter().enumerate() { a.chip.{ "pod" (index) } href=(link::to(&pod.key)) { (label(pod)) } } }
+        div.part {
+            @for (index, pod) in pods.iter().enumerate() {
+                a.chip.{ "pod" (index) } href=(link::to(&pod.key)) { (label(pod)) }
+            }
+        }
         div.log tabindex="0" {
             pre {
                 @for (index, line) in shown {
-                    time { (line.time.strftime("%m-%d %H:%M:%S")) } " " b.{ "pod" (index) } { (label(pods[*index])) } " " (line.text) "\n"
+                    time { (line.time.strftime("%m-%d %H:%M:%S")) }
+                    " "
+                    b.{ "pod" (index) } { (label(pods[*index])) }
+                    " "
+                    (line.text)
+                    "\n"
                 }
             }
         }
         @for (pod, log) in pods.iter().zip(logs) {
-            @if let Some(problem) = &log.problem { (parts::notice(Tone::Warn, format!("{}: {}", pod.key.name, problem.message))) }
+            @if let Some(problem) = &log.problem {
+                ({
+                    parts::notice(
+                        Tone::Warn,
+                        format!("{}: {}", pod.key.name, problem.message),
+                    )
+                })
+            }
         }
         footer { "The last " (count(shown.len(), "line")) ". Times are in UTC." }
     }

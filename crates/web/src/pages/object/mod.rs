@@ -39,11 +39,25 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         "YAML" => (it.kubectl(visit, "get -o yaml"), manifest(visit, &it.object)),
         _ => (it.kubectl(visit, "describe"), overview(visit, &it, explanation.as_ref()).await?),
     };
-    let body = html! { (tab_bar(visit, &it, &tabs, tab)) (content) };
+    let body = html! {
+        (tab_bar(visit, &it, &tabs, tab))
+        (content)
+    };
     Ok(Page {
         section: it.section(),
-        breadcrumbs: html! { @for part in [&it.cluster, &it.key.namespace, &it.key.kind] { span { (part) } } },
-        lead: html! { @if let Some(status) = explanation.as_ref().map(|why| why::status(&it, why)).or_else(|| it.status()) { (status) } },
+        breadcrumbs: html! {
+            @for part in [&it.cluster, &it.key.namespace, &it.key.kind] {
+                span { (part) }
+            }
+        },
+        lead: html! {
+            @if let Some(status) = {
+                explanation
+                    .as_ref()
+                    .map(|why| why::status(&it, why))
+                    .or_else(|| it.status())
+            } { (status) }
+        },
         buttons: it.buttons(visit).await?,
         ..Page::new(&it.key.name, command, body)
     })
@@ -55,11 +69,19 @@ fn tab_bar(visit: &Visit, it: &Subject, tabs: &[&str], current: &str) -> Markup 
         div.tabs {
             nav aria-label="Tabs" {
                 @for tab in tabs {
-                    a href=(link::query(&[on, ("tab", &tab.to_lowercase()), cluster])) aria-current=[(*tab == current).then_some("page")] { (tab) }
+                    a   href=(link::query(&[on, ("tab", &tab.to_lowercase()), cluster]))
+                        aria-current=[(*tab == current).then_some("page")]
+                    { (tab) }
                 }
             }
             @if it.is_workload() && current != "YAML" {
-                (form::filter(visit, &["tab", "q", "container", "run"], form::text(visit, "cluster", "Clusters, such as eu-*")))
+                ({
+                    form::filter(
+                        visit,
+                        &["tab", "q", "container", "run"],
+                        form::text(visit, "cluster", "Clusters, such as eu-*"),
+                    )
+                })
             }
         }
     }

@@ -41,9 +41,18 @@ pub(super) fn card(visit: &Visit, it: &Subject, pods: &[Arc<Pod>], links_cluster
     let page = Paged::of(&visit.params, "clusters", &clusters, MAX_CLUSTERS);
     let branches = html! {
         @for (tone, name, pods) in page.items {
-            @let detail = share(name).filter(|it| it.desired.is_some()).map_or_else(|| count(pods.len(), "pod"), Share::counts);
-            @let cluster = Branch::new("Cluster", name).described(*tone, detail).with(owners(&it.key, pods));
-            (Branch { link: links_clusters.then(|| link::cluster(name)), ..cluster })
+            @let detail = share(name)
+                .filter(|it| it.desired.is_some())
+                .map_or_else(|| count(pods.len(), "pod"), Share::counts);
+            @let cluster = Branch::new("Cluster", name)
+                .described(*tone, detail)
+                .with(owners(&it.key, pods));
+            ({
+                Branch {
+                    link: links_clusters.then(|| link::cluster(name)),
+                    ..cluster
+                }
+            })
         }
     };
     let root = Branch::new(&it.key.kind, &it.key.name).described(overall, count(pods.len(), "pod"));
@@ -69,9 +78,24 @@ fn owners(workload: &ObjectKey, pods: &[&Pod]) -> Markup {
         owners.split_off(owners.len().min(MAX_OWNERS)).into_iter().flat_map(|it| it.1).collect();
     html! {
         @for ((kind, name), pods) in owners {
-            @let key = ObjectKey { kind: kind.clone(), name: format!("{name}.{}", pods[0].cluster), ..workload.clone() };
-            @let images: Vec<String> = pods[0].images.iter().map(|it| short_image(it)).collect();
-            (Branch { name: name.clone(), ..Branch::of(&key) }.described(worst(&pods), images.join("\n")).with(leaves(pods)))
+            @let key = ObjectKey {
+                kind: kind.clone(),
+                name: format!("{name}.{}", pods[0].cluster),
+                ..workload.clone()
+            };
+            @let images: Vec<String> = pods[0]
+                .images
+                .iter()
+                .map(|it| short_image(it))
+                .collect();
+            ({
+                Branch {
+                    name: name.clone(),
+                    ..Branch::of(&key)
+                }
+                    .described(worst(&pods), images.join("\n"))
+                    .with(leaves(pods))
+            })
         }
         (leaves(rest))
     }
@@ -86,16 +110,29 @@ fn leaves(mut pods: Vec<&Pod>) -> Markup {
                 small { (count(pods.len(), "pod")) }
                 @for pod in pods.iter().take(MAX_PODS) {
                     // The start of a long name is that of the box on its left.
-                    @let suffix = pod.name().strip_prefix(&format!("{}-", pod.owner.1)).filter(|it| 5 <= it.len());
-                    a.chip.status.(pod.status.tone.class()) href=(link::to(&pod.key)) title={ "Pod " (pod.name()) } {
+                    @let suffix = pod
+                        .name()
+                        .strip_prefix(&format!("{}-", pod.owner.1))
+                        .filter(|it| 5 <= it.len());
+                    a   .chip
+                        .status
+                        .(pod.status.tone.class())
+                        href=(link::to(&pod.key))
+                        title={ "Pod " (pod.name()) }
+                    {
                         code { (suffix.unwrap_or(pod.name())) }
                         @if pod.status.tone != Tone::Good { (pod.status.text) }
                     }
                 }
                 @if MAX_PODS < pods.len() {
-                    a.chip href=(link::query(&[("tab", "pods"), ("cluster", &first.cluster)])) { (pods.len() - MAX_PODS) " more" }
+                    a.chip href=(link::query(&[("tab", "pods"), ("cluster", &first.cluster)])) {
+                        (pods.len() - MAX_PODS)
+                        " more"
+                    }
                 }
-                @if !first.message.is_empty() { small.message { (first.message) } }
+                @if !first.message.is_empty() {
+                    small.message { (first.message) }
+                }
             }
         }
     }

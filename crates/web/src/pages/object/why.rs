@@ -79,7 +79,10 @@ pub(super) async fn picture(
     links_clusters: bool,
 ) -> Markup {
     let (decision, reasons) = why.placed.split_once('\n').unwrap_or((&why.placed, ""));
-    let clusters = html! { (chosen(it, links_clusters)) (omitted(reasons)) };
+    let clusters = html! {
+        (chosen(it, links_clusters))
+        (omitted(reasons))
+    };
     let status = status(it, why);
     let template = Branch::new(&it.key.kind, &it.key.name).described(status.tone, status.text);
     let template =
@@ -93,10 +96,17 @@ pub(super) async fn picture(
     let body = html! {
         (root.root())
         @for line in &why.wrong { (parts::notice(Tone::Bad, shorten(line, 600))) }
-        @for line in why.failover.iter().chain(&why.waits_for) { (parts::notice(Tone::Warn, shorten(line, 600))) }
-        @for line in reasons.lines().filter(|it| omission(it).is_none()).take(MAX_BOXES) { (parts::notice(Tone::Idle, line)) }
+        @for line in why.failover.iter().chain(&why.waits_for) {
+            (parts::notice(Tone::Warn, shorten(line, 600)))
+        }
+        @for line in reasons.lines().filter(|it| omission(it).is_none()).take(MAX_BOXES) {
+            (parts::notice(Tone::Idle, line))
+        }
         details {
-            summary { "As text: " code { "kogge why " (text::arguments(&it.key)) } }
+            summary {
+                "As text: "
+                code { "kogge why " (text::arguments(&it.key)) }
+            }
             pre.code tabindex="0" { (shorten(&kogge_why::text(why, visit.now), 20_000)) }
         }
     };
@@ -132,11 +142,24 @@ fn chosen(it: &Subject, links_clusters: bool) -> Markup {
     }
     html! {
         @for group in groups {
-            @let (first, names) = (group[0], group.iter().map(|it| it.cluster()).collect::<Vec<_>>());
-            @let is_uniform = !first.is_suspended && group.iter().all(|it| it.report.text() == first.report.text());
-            @let detail = if is_uniform { shorten(&first.report.text(), 300) } else { first.state().into() };
+            @let (first, names) = (
+                group[0],
+                group.iter().map(|it| it.cluster()).collect::<Vec<_>>(),
+            );
+            @let is_uniform = !first.is_suspended
+                && group.iter().all(|it| it.report.text() == first.report.text());
+            @let detail = if is_uniform {
+                shorten(&first.report.text(), 300)
+            } else {
+                first.state().into()
+            };
             @let link = (links_clusters && names.len() == 1).then(|| link::cluster(names[0]));
-            (Branch { link, ..of_clusters("On", &names).described(first.tone(), detail) })
+            ({
+                Branch {
+                    link,
+                    ..of_clusters("On", &names).described(first.tone(), detail)
+                }
+            })
         }
     }
 }
@@ -155,7 +178,15 @@ fn omitted(reasons: &str) -> Markup {
         names.sort_by_key(|it| natural(it));
     }
     html! {
-        @for (reason, names) in groups { (Branch { is_omitted: true, detail: reason.into(), ..of_clusters("Not on", &names) }) }
+        @for (reason, names) in groups {
+            ({
+                Branch {
+                    is_omitted: true,
+                    detail: reason.into(),
+                    ..of_clusters("Not on", &names)
+                }
+            })
+        }
     }
 }
 

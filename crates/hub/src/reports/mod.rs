@@ -159,6 +159,10 @@ impl Reports {
         self.lock().objects.get(key).cloned().unwrap_or_default()
     }
 
+    pub fn object_on(&self, key: &ObjectKey, cluster: &str) -> Option<ObjectReport> {
+        self.lock().objects.get(key)?.get(cluster).cloned()
+    }
+
     pub fn cluster(&self, name: &str) -> Option<ClusterState> {
         self.lock().clusters.get(name).cloned()
     }

@@ -51,7 +51,7 @@ impl View for WorksView {
 
 impl WorksView {
     fn object(&self, cluster: &str, work: &Arc<Work>) -> Value {
-        let report = self.reports.object(&work.key).remove(cluster);
+        let report = self.reports.object_on(&work.key, cluster);
         let created = self.cache.value(&work.key);
         let created = created.and_then(|it| it.pointer("/metadata/creationTimestamp").cloned());
         let mut metadata =

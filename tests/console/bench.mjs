@@ -41,8 +41,13 @@ async function request(path) {
   return { firstByte, full: performance.now() - started, bytes: Buffer.byteLength(body) };
 }
 
+const large = workload("shop", "service-0");
 console.log("| page | first visit, ms | first byte, p50 / p99 | full, p50 / p99 | KB |");
-for (const [name, path] of [...PAGES, ["1,000 pods", workload("shop", "service-0")]]) {
+for (const [name, path] of [
+  ...PAGES,
+  ["1,000 pods", large],
+  ["their events", `${large}?tab=events`],
+]) {
   const [first, later] = [await request(path), []];
   // Lists that the first visit has not waited for complete meanwhile.
   await pause(2000);
@@ -133,6 +138,9 @@ await timeToScreen("a cordoned node", "/ui/clusters/member1", async (index) => {
   return node.metadata.name + (index % 2 ? "ready" : "cordoned");
 });
 
+(await fleet.wire("member77"))();
+await page.goto("/ui/");
+await shows(page, "header", "1 not ready");
 for (const [name, path, text] of PAGES) {
   await page.goto(path);
   await shows(page, "main", text);

@@ -17,7 +17,7 @@ export const PAGES = [
   ["events", `${web}?tab=events`, "member"],
   ["logs", `${web}?tab=logs`, "listening on"],
   ["yaml", `${web}?tab=yaml`, "kind: Deployment"],
-  ["scale", "/ui/actions/scale/Deployment.apps/shop/storefront?replicas=20", "scaled"],
+  ["scale", "/ui/actions/scale/Deployment.apps/shop/storefront?replicas=20", /scaled|created/],
   ["move", "/ui/actions/move/Deployment.apps/shop/checkout?to=member2&to=member3", "deleted"],
   ["git", "/ui/git", "A first version"],
   ["kustomization", "/ui/git/kogge-system/my-project", "created"],

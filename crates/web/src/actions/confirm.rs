@@ -106,15 +106,13 @@ impl Confirmation {
             }
             div.confirm {
                 @if !self.plan.fields.0.is_empty() { (form::filter(visit, &[], &self.plan.fields)) }
-                ({
-                    parts::card(
-                        "What will change",
-                        "",
-                        html! {
-                            (self.preview) footer { (buttons) }
-                        },
-                    )
-                })
+                (parts::card(
+                    "What will change",
+                    "",
+                    html! {
+                        (self.preview) footer { (buttons) }
+                    },
+                ))
             }
         };
         let breadcrumbs = html! {
@@ -140,11 +138,9 @@ async fn dry_run(visit: &Visit, plan: &mut Plan) -> Result<Markup> {
                 h3 { (write.key.kind) " " (write.key.name) }
                 span.muted { "on the hub" }
             }
-            ({
-                preview
-                    .difference
-                    .unwrap_or_else(|| parts::empty("It stays as it is.", ""))
-            })
+            (preview
+                .difference
+                .unwrap_or_else(|| parts::empty("It stays as it is.", "")))
         });
     }
     Ok(html! {

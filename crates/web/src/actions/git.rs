@@ -81,7 +81,8 @@ pub(super) fn approve(request: &Request<'_>) -> Plan {
     }
     let summary = match (hold.subject, key.kind.as_str()) {
         ("failover", _) => {
-            "The cluster's workloads start on other clusters. If it returns, its old copies are deleted."
+            "The cluster's workloads start on other clusters. If it returns, \
+             its old copies are deleted."
         }
         ("removal", _) => {
             "These clusters leave the fleet. Their workloads keep running without kogge."
@@ -94,7 +95,8 @@ pub(super) fn approve(request: &Request<'_>) -> Plan {
     let annotation = format!("kogge.dev/approve-{}", hold.subject);
     // This value and the version keep the approval from applying to a later hold.
     let value = object["status"]["history"][0]["metadata"]["approval"].as_str().unwrap_or("true");
-    let metadata = json!({"resourceVersion": object::resource_version(object), "annotations": {&annotation: value}});
+    let metadata = json!({"resourceVersion": object::resource_version(object),
+        "annotations": {&annotation: value}});
     Plan {
         summary: summary.to_owned(),
         warnings: vec![hold.message],

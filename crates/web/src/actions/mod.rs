@@ -1,8 +1,8 @@
 //! The writes that the console offers. Each has a page that shows its effect and asks to confirm.
 //!
 //! Reading order: this file (actions and their rights), `plan` (an action as data), `confirm` (its
-//! page and its execution). `scale`, `relocate`, `rollout` and `git` create the plans, the first two
-//! with `placement`.
+//! page and its execution). `scale`, `relocate`, `rollout` and `git` create the plans, the first
+//! two with `placement`.
 
 mod confirm;
 mod git;

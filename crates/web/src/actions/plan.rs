@@ -34,8 +34,8 @@ impl Request<'_> {
         let mut applied = managers.filter(|it| it["operation"] == "Apply");
         applied.any(|it| it["fieldsV1"]["f:spec"].get(format!("f:{field}")).is_some()).then(|| {
             format!(
-                "Kustomization {}/{} sets spec.{field} from Git, and reverts this change at its next \
-                 sync. Change Git instead, or suspend the Kustomization first.",
+                "Kustomization {}/{} sets spec.{field} from Git, and reverts this change at its \
+                 next sync. Change Git instead, or suspend the Kustomization first.",
                 source.namespace, source.name
             )
         })

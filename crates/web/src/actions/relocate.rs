@@ -119,7 +119,8 @@ fn is_own_policy(policy: &Value, workload: &ObjectKey) -> bool {
 fn new_policy(workload: &Value, old: &Value) -> Value {
     let key = ObjectKey::of(workload);
     let mut spec = json!({
-        "resourceSelectors": [{"apiVersion": workload["apiVersion"], "kind": key.kind, "name": key.name}],
+        "resourceSelectors": [
+            {"apiVersion": workload["apiVersion"], "kind": key.kind, "name": key.name}],
         "preemption": "Always",
         "priority": object::number(old, "/spec/priority").unwrap_or(0) + 1,
     });
@@ -140,7 +141,7 @@ fn pin(placement: &mut Value, chosen: &BTreeSet<&str>, present: &BTreeSet<&str>)
         fields.remove("clusterAffinities");
         fields.remove("spreadConstraints");
     }
-    // A cluster without a weight would get no replicas. Of several weights the largest counts.
+    // A cluster without a weight would get no replicas. Its largest weight counts.
     let added: Vec<_> = chosen.difference(present).collect();
     let rule = json!({"targetCluster": {"clusterNames": added}, "weight": 1});
     if let Some(Value::Array(weights)) =
@@ -195,7 +196,10 @@ mod tests {
     #[test]
     fn shared_policy_is_not_changed() {
         let web = ObjectKey::new("apps", "Deployment", "shop", "web");
-        let policy = |selector| json!({"kind": "PropagationPolicy", "spec": {"resourceSelectors": [selector]}});
+        let policy = |selector| {
+            json!({"kind": "PropagationPolicy",
+            "spec": {"resourceSelectors": [selector]}})
+        };
         assert!(is_own_policy(&policy(json!({"kind": "Deployment", "name": "web"})), &web));
         assert!(!is_own_policy(&policy(json!({"kind": "Deployment"})), &web));
     }

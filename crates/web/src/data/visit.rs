@@ -132,8 +132,9 @@ impl Visit {
         Ok(self.list(query).await.optional()?.unwrap_or_default())
     }
 
-    /// Returns the namespaces in which the user may list a kind, or one empty name for all. RBAC has
-    /// no such query. So the candidates are the namespaces that the user has opened or may list.
+    /// Returns the namespaces in which the user may list a kind, or one empty name for all. RBAC
+    /// has no such query. So the candidates are the namespaces that the user has opened or may
+    /// list.
     pub async fn namespaces(&self, resource: &Resource) -> Result<Vec<String>> {
         if self.rights("").await?.allow("list", resource, "") {
             return Ok(vec![String::new()]);

@@ -85,14 +85,12 @@ fn strip(it: &Cluster) -> Markup {
     };
     html! {
         div.strip.card {
-            ({
-                figure(
-                    "Nodes ready",
-                    it.nodes.used,
-                    &format!("of {}", it.nodes.total),
-                    parts::tone_bar(it.node_tones()),
-                )
-            })
+            (figure(
+                "Nodes ready",
+                it.nodes.used,
+                &format!("of {}", it.nodes.total),
+                parts::tone_bar(it.node_tones()),
+            ))
             (requested("CPU requested", it.milli_cpu, parts::cores, "cores"))
             (requested("Memory requested", it.memory_bytes, parts::gibibytes, "GiB"))
             (requested("Pods", it.pods, |it| it.to_string(), ""))

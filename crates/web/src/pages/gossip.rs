@@ -46,22 +46,18 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         @for it in page.items { (row(it)) }
     };
     let body = html! {
-        ({
-            card(
-                "Members and their observers",
-                html! {
-                    @ for it in ["Reached", "Cut", "Down"] { (graph::vote(it)) }
-                },
-                picture,
-            )
-        })
-        ({
-            card(
-                "Members",
-                &page,
-                parts::table(["Name", "State", "Observers", "Round trip", "View"], rows),
-            )
-        })
+        (card(
+            "Members and their observers",
+            html! {
+                @ for it in ["Reached", "Cut", "Down"] { (graph::vote(it)) }
+            },
+            picture,
+        ))
+        (card(
+            "Members",
+            &page,
+            parts::table(["Name", "State", "Observers", "Round trip", "View"], rows),
+        ))
     };
     let alive = members.iter().filter(|it| it.state == "Alive").count();
     let lead = html! {

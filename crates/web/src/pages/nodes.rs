@@ -68,27 +68,23 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         @for it in cards { (it) }
         (page)
         @if autoscalers.as_ref().is_some_and(Vec::is_empty) {
-            ({
-                parts::card(
-                    "Autoscalers",
-                    "",
-                    parts::empty(
-                        "The fleet has no ClusterAutoscaler.",
-                        "kubectl explain clusterautoscaler.spec",
-                    ),
-                )
-            })
+            (parts::card(
+                "Autoscalers",
+                "",
+                parts::empty(
+                    "The fleet has no ClusterAutoscaler.",
+                    "kubectl explain clusterautoscaler.spec",
+                ),
+            ))
         }
         @if let Some(nodes) = nodes {
-            ({
-                tables::nodes(
-                    visit,
-                    nodes
-                        .into_iter()
-                        .filter(|it| matches(visit.param("cluster"), &it.cluster))
-                        .collect(),
-                )
-            })
+            (tables::nodes(
+                visit,
+                nodes
+                    .into_iter()
+                    .filter(|it| matches(visit.param("cluster"), &it.cluster))
+                    .collect(),
+            ))
         }
     };
     if autoscalers.is_none() {
@@ -123,12 +119,10 @@ async fn autoscaler(visit: &Visit, it: &Value, hours: i64) -> Result<Markup> {
     let seconds = history.since.clamp(now - hours * 3600, now - MIN_SPAN)..now;
     let ready = condition(it, "Ready").unwrap_or(&Value::Null);
     let aside = html! {
-        ({
-            parts::status(
-                if ready["status"] == "True" { Tone::Good } else { Tone::Warn },
-                text(ready, "/message"),
-            )
-        })
+        (parts::status(
+            if ready["status"] == "True" { Tone::Good } else { Tone::Warn },
+            text(ready, "/message"),
+        ))
         a href=(link::tab(&ObjectKey::of(it), "yaml")) { (bounds(it)) }
         (page)
     };
@@ -168,14 +162,12 @@ fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
                     }
                 }
             }
-            ({
-                chart::nodes(
-                    samples,
-                    seconds,
-                    most + most / 5 + 1,
-                    &format!("Nodes of {name}, at most {most}"),
-                )
-            })
+            (chart::nodes(
+                samples,
+                seconds,
+                most + most / 5 + 1,
+                &format!("Nodes of {name}, at most {most}"),
+            ))
             p.axis {
                 span { (kogge_why::duration(seconds.end - seconds.start)) " ago" }
                 span { "peak " (most) }

@@ -40,13 +40,11 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let terms = Terms::parse(visit.param("q"));
     let results = if terms == Terms::default() { hints() } else { search(visit, &terms).await? };
     let body = html! {
-        ({
-            form::filter(
-                visit,
-                &[],
-                form::text(visit, "q", "Search any object in any cluster"),
-            )
-        })
+        (form::filter(
+            visit,
+            &[],
+            form::text(visit, "q", "Search any object in any cluster"),
+        ))
         div #results.card { (results) }
     };
     let kind = if terms.kind.is_empty() { "all" } else { terms.kind };
@@ -133,7 +131,8 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
         @if is_too_wide {
             footer {
                 p {
-                    "This covers the hub, pods and nodes. For other objects of clusters, add a kind or a cluster: "
+                    "This covers the hub, pods and nodes. "
+                    "For other objects of clusters, add a kind or a cluster: "
                     code { "cm/name" }
                     " or "
                     code { "@cluster" }
@@ -142,16 +141,14 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
         }
         @if let Some((_, problem)) = failed.first() {
             @let names: Vec<&str> = failed.iter().map(|it| it.0).collect();
-            ({
-                parts::notice(
-                    Tone::Warn,
-                    format!(
-                        "could not search {}: {}",
-                        name_some(&names, 3),
-                        problem.message,
-                    ),
-                )
-            })
+            (parts::notice(
+                Tone::Warn,
+                format!(
+                    "could not search {}: {}",
+                    name_some(&names, 3),
+                    problem.message,
+                ),
+            ))
         }
     })
 }

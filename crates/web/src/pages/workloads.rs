@@ -48,24 +48,19 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let clusters = columns(rows.items, visit.param("cluster"));
     let columns = Paged::of(&visit.params, "clusters", &clusters, COLUMNS);
     let pods = pods(visit, scope, columns.items).await;
+    let content = match (workloads.is_empty(), namespaces.is_empty()) {
+        (false, _) => matrix(rows.items, columns.items, &pods),
+        (_, false) => parts::empty("No workload matches the filter.", ""),
+        _ if sees_all => parts::empty("The hub has no workload yet.", "kogge init my-project"),
+        _ => parts::empty("No workload is visible. Enter a namespace where you have a role.", ""),
+    };
     let body = html! {
         section.card {
             header {
                 (filter(visit, &namespaces))
                 div { (columns) }
             }
-            @if !workloads.is_empty() { (matrix(rows.items, columns.items, &pods)) } @else if !namespaces.is_empty() {
-                (parts::empty("No workload matches the filter.", ""))
-            } @else if sees_all {
-                (parts::empty("The hub has no workload yet.", "kogge init my-project"))
-            } @else {
-                ({
-                    parts::empty(
-                        "No workload is visible. Enter a namespace in which you have a role.",
-                        "",
-                    )
-                })
-            }
+            (content)
             footer { (rows) }
         }
     };
@@ -169,12 +164,10 @@ fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Marku
     };
     html! {
         div.matrix {
-            ({
-                parts::table(
-                    ["Workload", "Status", "Desired image"].iter().chain(clusters),
-                    rows,
-                )
-            })
+            (parts::table(
+                ["Workload", "Status", "Desired image"].iter().chain(clusters),
+                rows,
+            ))
         }
     }
 }

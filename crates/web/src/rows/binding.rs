@@ -202,7 +202,10 @@ mod tests {
 
     #[test]
     fn share_has_ready_and_desired_replicas() {
-        let report = |state, ready| json!({"applied": true, "state": state, "status": {"replicas": 5, "readyReplicas": ready}});
+        let report = |state, ready| {
+            json!({"applied": true, "state": state,
+            "status": {"replicas": 5, "readyReplicas": ready}})
+        };
         check(report("InProgress", 2), Tone::Busy, "2/3");
         check(report("Unknown", 5), Tone::Warn, "?/3");
         check(report("Current", 5), Tone::Good, "5/5");

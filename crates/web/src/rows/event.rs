@@ -32,8 +32,13 @@ impl Event {
     /// Returns the events that the user may list, the newest first.
     pub async fn newest(visit: &Visit, select: impl FnOnce(Query) -> Query) -> Result<Rows<Self>> {
         let mut events: Rows<Self> = visit.visible(select(Query::all(Resource::events()))).await?;
-        events.sort_by_cached_key(|it| Reverse((it.time, it.version)));
+        Self::sort(&mut events);
         Ok(events)
+    }
+
+    /// Puts the newest first.
+    pub fn sort(events: &mut Rows<Self>) {
+        events.sort_by_cached_key(|it| Reverse((it.time, it.version)));
     }
 
     /// The name of the subject on its cluster.

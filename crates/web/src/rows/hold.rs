@@ -16,7 +16,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
     pub key: ObjectKey,
-    /// `deletions`, `failover` or `removal`. The annotation `kogge.dev/approve-SUBJECT` approves it.
+    /// `deletions`, `failover` or `removal`. The annotation `kogge.dev/approve-SUBJECT` approves
+    /// it.
     pub subject: &'static str,
     pub message: String,
 }

@@ -20,6 +20,7 @@ use crate::{
     data::{Query, Row, Visit},
     kinds,
     problem::Result,
+    text::natural,
 };
 
 #[derive(Debug, PartialEq)]
@@ -79,8 +80,8 @@ impl Workload {
         Ok(all)
     }
 
-    fn order(&self) -> (u8, &str, &str) {
-        (self.status.tone.rank(), &self.key().namespace, &self.key().name)
+    fn order(&self) -> impl Ord {
+        (self.status.tone.rank(), &self.key().namespace, natural(&self.key().name))
     }
 
     pub fn key(&self) -> &ObjectKey {

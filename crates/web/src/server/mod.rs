@@ -1,8 +1,8 @@
 //! The console as an HTTP service.
 //!
-//! Reading order is the path of a request: this file, `guard`, `sessions`, then `sign_in` and `oidc`
-//! without a session, or `render` and `live` with one, and `response`. `loopback` is the listener of
-//! `kogge console`.
+//! Reading order is the path of a request: this file, `guard`, `sessions`, then `sign_in` and
+//! `oidc` without a session, or `render` and `live` with one, and `response`. `loopback` is the
+//! listener of `kogge console`.
 
 mod guard;
 mod live;

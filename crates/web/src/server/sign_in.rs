@@ -127,7 +127,8 @@ impl Console {
         let content = html! {
             @if self.is_loopback() {
                 p {
-                    "The link that kogge has printed works once, in one browser. This command prints a new one:"
+                    "The link that kogge has printed works once, in one browser. "
+                    "This command prints a new one:"
                 }
                 (parts::command("kogge console"))
             } @else {

@@ -74,7 +74,7 @@ pub fn draw(centre: &MemberReport, around: &[&MemberReport], observed: &[&Member
     }
 }
 
-/// Returns one SVG path for each tone. Of two opinions between the same members, the worse counts.
+/// Returns one SVG path for each tone. A line shows the worse opinion of its two members.
 fn lines(
     observed: &[&MemberReport],
     points: &BTreeMap<&str, Point>,

@@ -1,7 +1,8 @@
 //! The HTML that pages share. maud escapes all text, and this crate never uses `PreEscaped`.
 //!
 //! `page` is the result of a page's function, and `layout` the document around it. `parts`, `form`,
-//! `paged`, `tables` and `tree` are components. `chart` and `graph` draw SVG, and `yaml` shows objects.
+//! `paged`, `tables` and `tree` are components. `chart` and `graph` draw SVG, and `yaml` shows
+//! objects.
 
 pub mod assets;
 pub mod chart;

@@ -46,7 +46,7 @@ const OWN: [&str; 5] = ["hub", "members", "my-project", "kubeconfig", "sample"];
 /// else has to be installed. Ctrl-C stops everything; the next `kogge up` continues with its data.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Number of simulated clusters. Of more than 100, only the first 50 gossip
+    /// Number of simulated clusters. With more than 100, only the first 50 gossip
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=250))]
     members: u16,
     /// Also apply a shop with several workloads and policies, to explore the console

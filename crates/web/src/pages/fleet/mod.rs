@@ -96,40 +96,16 @@ fn strip(
         1 => "change",
         _ => "changes",
     };
+    let cluster_bar = tone_bar(clusters.iter().map(|it| it.status.tone));
+    let workload_bar = tone_bar(workloads.iter().map(|it| it.status.tone));
+    let hold_bar = tone_bar(holds.iter().map(|_| Tone::Warn));
+    let cores = format!("of {} cores", parts::cores(cpu.total));
     html! {
         div.strip.card {
-            ({
-                figure(
-                    "Clusters ready",
-                    ready,
-                    &of(clusters.len()),
-                    tone_bar(clusters.iter().map(|it| it.status.tone)),
-                )
-            })
-            ({
-                figure(
-                    "Workloads healthy",
-                    healthy,
-                    &of(workloads.len()),
-                    tone_bar(workloads.iter().map(|it| it.status.tone)),
-                )
-            })
-            ({
-                figure(
-                    "Held for approval",
-                    holds.len(),
-                    changes,
-                    tone_bar(holds.iter().map(|_| Tone::Warn)),
-                )
-            })
-            ({
-                figure(
-                    "CPU requested",
-                    parts::cores(cpu.used),
-                    &format!("of {} cores", parts::cores(cpu.total)),
-                    parts::bar(cpu),
-                )
-            })
+            (figure("Clusters ready", ready, &of(clusters.len()), cluster_bar))
+            (figure("Workloads healthy", healthy, &of(workloads.len()), workload_bar))
+            (figure("Held for approval", holds.len(), changes, hold_bar))
+            (figure("CPU requested", parts::cores(cpu.used), &cores, parts::bar(cpu)))
         }
     }
 }

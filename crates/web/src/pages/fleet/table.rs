@@ -57,14 +57,12 @@ pub(super) fn table(visit: &Visit, cells: &[Cell<'_>]) -> Result<Markup> {
     };
     let body = html! {
         @if cells.is_empty() { (parts::empty("No cluster matches the filter.", "")) } @else {
-            ({
-                parts::table(
-                    headings,
-                    html! {
-                        @ for it in page.items { (row(it)) }
-                    },
-                )
-            })
+            (parts::table(
+                headings,
+                html! {
+                    @ for it in page.items { (row(it)) }
+                },
+            ))
         }
     };
     Ok(parts::card("Clusters", aside, body))

@@ -30,15 +30,13 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
         join_all(page.items.iter().map(|share| timeout(WAIT, compare(visit, it, share)))).await;
     let body = html! {
         @for (share, result) in page.items.iter().zip(results) {
-            ({
-                cluster(
-                    share,
-                    result
-                        .unwrap_or_else(|_| Err(
-                            Problem::unavailable("the cluster does not answer"),
-                        )),
-                )
-            })
+            (cluster(
+                share,
+                result
+                    .unwrap_or_else(|_| Err(
+                        Problem::unavailable("the cluster does not answer"),
+                    )),
+            ))
         }
         @if shares.is_empty() { (parts::empty("It runs on none of these clusters.", "")) }
         footer { "Only the desired fields count. Fields that others add on a cluster stay there." }
@@ -175,7 +173,8 @@ mod tests {
     #[test]
     fn additions_of_the_cluster_are_no_difference() {
         let desired = json!({"paused": false, "containers": [{"name": "web", "image": "a"}]});
-        let live = json!({"replicas": 1, "containers": [{"name": "proxy"}, {"name": "web", "image": "a", "x": 1}]});
+        let live = json!({"replicas": 1,
+            "containers": [{"name": "proxy"}, {"name": "web", "image": "a", "x": 1}]});
         assert_eq!(project(&live, &desired), desired);
     }
 

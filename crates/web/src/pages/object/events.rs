@@ -1,12 +1,13 @@
 //! The events of an object, of its copies on the clusters, and of its pods and their owners.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
+use kogge_client::Resource;
 use maud::Markup;
 
 use super::Subject;
 use crate::{
-    data::Visit,
+    data::{Query, Visit},
     problem::{Optional as _, Result},
     rows::Event,
     text::{self, matches},
@@ -16,10 +17,11 @@ use crate::{
 pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)> {
     // Events of cluster-scoped objects are in the namespace `default`.
     let namespace = if it.key.namespace.is_empty() { "default" } else { &it.key.namespace };
-    let mut events = Event::newest(visit, |all| all.namespace(namespace)).await?;
+    let mut events =
+        visit.list::<Event>(Query::all(Resource::events()).namespace(namespace)).await?;
     let pods = if it.is_workload() { it.pods(visit).await.optional()? } else { None };
-    let owners: BTreeSet<&str> = pods.iter().flatten().map(|it| it.owner.1.as_str()).collect();
-    let names: BTreeSet<&str> = pods.iter().flatten().map(|it| it.name()).collect();
+    let owners: HashSet<&str> = pods.iter().flatten().map(|it| it.owner.1.as_str()).collect();
+    let names: HashSet<&str> = pods.iter().flatten().map(|it| it.name()).collect();
     let is_related = |event: &Event| {
         let name = event.subject_name();
         let parent = name.rsplit_once('-').map_or("", |it| it.0);
@@ -35,6 +37,7 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
     };
     let clusters = if it.cluster.is_empty() { visit.param("cluster") } else { &it.cluster };
     events.retain(|it| is_related(it) && matches(clusters, &it.cluster));
+    Event::sort(&mut events);
     let command = format!(
         "kubectl events {} | grep -Fe {}",
         text::scope(namespace),

@@ -49,14 +49,12 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
         (form::text(visit, "q", "Filter lines"))
         (form::select("run", "Run", visit.param("run"), &RUNS))
         @if 1 < containers.len() {
-            ({
-                form::select(
-                    "container",
-                    "Container",
-                    container,
-                    &Vec::from_iter(containers),
-                )
-            })
+            (form::select(
+                "container",
+                "Container",
+                container,
+                &Vec::from_iter(containers),
+            ))
         }
     };
     let aside = html! {
@@ -82,7 +80,7 @@ fn command(it: &Subject, container: &str, previous: bool) -> String {
     }
 }
 
-/// Returns the pods that have a node. Those with a problem come first, then one of each cluster.
+/// Returns the pods that have a node. Failing pods come first, then one of each cluster.
 fn round_robin(pods: &[Arc<Pod>]) -> Vec<&Pod> {
     let (mut turns, mut sorted) = (BTreeMap::<&str, usize>::new(), BTreeMap::new());
     for pod in pods.iter().filter(|it| !it.node.is_empty()) {
@@ -129,12 +127,10 @@ fn lines(visit: &Visit, pods: &[&Pod], logs: &[Log]) -> Markup {
         }
         @for (pod, log) in pods.iter().zip(logs) {
             @if let Some(problem) = &log.problem {
-                ({
-                    parts::notice(
-                        Tone::Warn,
-                        format!("{}: {}", pod.key.name, problem.message),
-                    )
-                })
+                (parts::notice(
+                    Tone::Warn,
+                    format!("{}: {}", pod.key.name, problem.message),
+                ))
             }
         }
         footer { "The last " (count(shown.len(), "line")) ". Times are in UTC." }

@@ -75,13 +75,11 @@ fn tab_bar(visit: &Visit, it: &Subject, tabs: &[&str], current: &str) -> Markup 
                 }
             }
             @if it.is_workload() && current != "YAML" {
-                ({
-                    form::filter(
-                        visit,
-                        &["tab", "q", "container", "run"],
-                        form::text(visit, "cluster", "Clusters, such as eu-*"),
-                    )
-                })
+                (form::filter(
+                    visit,
+                    &["tab", "q", "container", "run"],
+                    form::text(visit, "cluster", "Clusters, such as eu-*"),
+                ))
             }
         }
     }

@@ -47,11 +47,9 @@ pub(super) fn card(visit: &Visit, it: &Subject, pods: &[Arc<Pod>], links_cluster
             @let cluster = Branch::new("Cluster", name)
                 .described(*tone, detail)
                 .with(owners(&it.key, pods));
-            ({
-                Branch {
-                    link: links_clusters.then(|| link::cluster(name)),
-                    ..cluster
-                }
+            (Branch {
+                link: links_clusters.then(|| link::cluster(name)),
+                ..cluster
             })
         }
     };
@@ -88,14 +86,12 @@ fn owners(workload: &ObjectKey, pods: &[&Pod]) -> Markup {
                 .iter()
                 .map(|it| short_image(it))
                 .collect();
-            ({
-                Branch {
-                    name: name.clone(),
-                    ..Branch::of(&key)
-                }
-                    .described(worst(&pods), images.join("\n"))
-                    .with(leaves(pods))
-            })
+            (Branch {
+                name: name.clone(),
+                ..Branch::of(&key)
+            }
+                .described(worst(&pods), images.join("\n"))
+                .with(leaves(pods)))
         }
         (leaves(rest))
     }

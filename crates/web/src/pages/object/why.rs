@@ -39,7 +39,9 @@ pub(super) async fn explain(visit: &Visit, it: &Subject) -> Result<Option<Explan
     )?;
     let runs_on = |name: &str| it.binding.as_ref().is_some_and(|it| it.on(name).is_some());
     let relays = clusters.iter().filter_map(|it| it.relay.as_ref().filter(|_| runs_on(&it.name)));
-    let events = events.iter().filter(|event| event.subject == it.key);
+    let events = events.iter().filter(|event| event.subject == it.key).map(
+        |it| json!({"lastTimestamp": it.time, "reason": it.reason.text, "message": it.message}),
+    );
     let observed = Observed {
         key: it.key.clone(),
         may_run: true,
@@ -49,7 +51,7 @@ pub(super) async fn explain(visit: &Visit, it: &Subject) -> Result<Option<Explan
         needed_by: Vec::new(),
         clusters: relays.map(|it| json!({"status": {"conditions": [it]}})).collect(),
         volume_claims,
-        events: events.map(|it| json!({"lastTimestamp": it.time, "reason": it.reason.text, "message": it.message})).collect(),
+        events: events.collect(),
     };
     Ok(Some(kogge_why::explain(&observed, visit.now)))
 }
@@ -154,11 +156,9 @@ fn chosen(it: &Subject, links_clusters: bool) -> Markup {
                 first.state().into()
             };
             @let link = (links_clusters && names.len() == 1).then(|| link::cluster(names[0]));
-            ({
-                Branch {
-                    link,
-                    ..of_clusters("On", &names).described(first.tone(), detail)
-                }
+            (Branch {
+                link,
+                ..of_clusters("On", &names).described(first.tone(), detail)
             })
         }
     }
@@ -179,12 +179,10 @@ fn omitted(reasons: &str) -> Markup {
     }
     html! {
         @for (reason, names) in groups {
-            ({
-                Branch {
-                    is_omitted: true,
-                    detail: reason.into(),
-                    ..of_clusters("Not on", &names)
-                }
+            (Branch {
+                is_omitted: true,
+                detail: reason.into(),
+                ..of_clusters("Not on", &names)
             })
         }
     }

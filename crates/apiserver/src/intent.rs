@@ -23,6 +23,7 @@ use crate::{
         intake::{self, Kind},
         normalize,
     },
+    status::Failure,
 };
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -42,6 +43,15 @@ pub fn strip_defaults(resource: &Resource, stored: &Value, internal: &str) -> Va
     let requested_fields = requested(resource, ty, stored, &owners);
     let found = removable(&extract(Some(ty), &object)).difference(&requested_fields);
     without_defaults(resource.kind_named(), ty, &object, found)
+}
+
+/// Returns an object as the API server would store it. Fails if a field has the wrong type.
+pub fn with_defaults(resource: &Resource, object: &Value) -> Result<Value, Failure> {
+    let mut whole = object.clone();
+    if let Some(ty) = resource.ty() {
+        intake::intake(resource.kind_named(), ty, &mut whole)?;
+    }
+    Ok(whole)
 }
 
 /// Removes those `candidates` from `object` that the defaults restore.

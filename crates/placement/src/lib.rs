@@ -4,6 +4,7 @@
 //! and `spread` (the clusters), `webster` and `divide` (the replicas), `decide` (the whole
 //! decision), `dependencies` (ConfigMaps and other objects that a template needs), `failover`
 //! (moves off failed clusters), `audit` (mistakes in a policy).
+//! `overrides` changes a template for each cluster.
 //! The invariants are in docs/internals/placement.md.
 
 pub mod audit;
@@ -13,6 +14,7 @@ pub mod dependencies;
 pub mod divide;
 pub mod failover;
 pub mod filter;
+pub mod overrides;
 pub mod policy;
 pub mod select;
 mod selector;

@@ -20,6 +20,11 @@ pub struct PolicySpec {
     pub suspension: Option<Value>,
     pub preserve_resources_on_deletion: Option<bool>,
     pub activation_preference: Option<ActivationPreference>,
+    /// Names of the override policies that have to exist before this policy applies.
+    pub dependent_overrides: Vec<String>,
+    /// The names in `dependent_overrides` without a policy in effect. Set by the hub.
+    #[serde(skip)]
+    pub missing_overrides: Vec<String>,
     /// Paths of the fields in use that have no effect. Set by the hub, which has the list of all
     /// fields.
     #[serde(skip)]

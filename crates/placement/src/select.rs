@@ -56,7 +56,7 @@ pub struct Claim<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Match {
+pub(crate) enum Match {
     Name,
     Labels,
     All,
@@ -239,7 +239,7 @@ fn selects(policy: &Policy, template: &Template<'_>) -> bool {
         })
 }
 
-fn matched_by(selector: &ResourceSelector, template: &Template<'_>) -> Option<Match> {
+pub(crate) fn matched_by(selector: &ResourceSelector, template: &Template<'_>) -> Option<Match> {
     if !selector.namespace.is_empty() && selector.namespace != template.namespace {
         return None;
     }

@@ -21,7 +21,7 @@ pub(super) fn spec() -> (&'static str, Schema) {
             ("overriders", overriders()),
         ],
     );
-    ("Not supported yet: stored without effect. Changes objects for particular clusters.", spec)
+    ("Changes objects for particular clusters.", spec)
 }
 
 fn overriders() -> Schema {
@@ -50,8 +50,11 @@ fn image() -> Schema {
         [
             (
                 "predicate",
-                object("Selects an image. The default is all in the pod template.", predicate)
-                    .required(&["path"]),
+                object(
+                    "Selects an image. The default is all, except in init containers.",
+                    predicate,
+                )
+                .required(&["path"]),
             ),
             ("component", one_of("Part of the image.", &["Registry", "Repository", "Tag"])),
             ("operator", operator()),

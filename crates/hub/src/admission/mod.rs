@@ -2,11 +2,13 @@
 //!
 //! `policy` checks propagation policies, and `template` the objects that they place. `agents`
 //! checks requests with a bootstrap token or an agent's certificate, `secrets` the Secrets that a
-//! Cluster names, and `namespace` annotations that widen rights. `pod` checks Pods.
+//! Cluster names, and `namespace` annotations that widen rights. `pod` checks Pods, and
+//! `overrides` override policies.
 
 mod agents;
 mod job;
 mod namespace;
+mod overrides;
 mod pod;
 pub(crate) mod policy;
 mod secrets;
@@ -116,6 +118,11 @@ impl Admission for HubAdmission {
         if is_propagation(&id) {
             return policy::review(request, &self.policies, &self.cache);
         }
+        if id.0 == policies::GROUP && id.1.ends_with("OverridePolicy") {
+            let hub = self.hub.get();
+            let server = hub.as_ref().map(|it| it.written.server());
+            return overrides::review(request, &self.policies, server);
+        }
         if id.0 == source::GROUP || id.0 == kustomization::GROUP {
             return Ok(Unsupported::of(&id.1, &request.object["spec"]).messages());
         }
@@ -170,7 +177,9 @@ fn about_kind(operation: Operation, id: &GroupKind) -> Option<String> {
              changes there; to remove them, delete the objects themselves"
                 .to_owned(),
         ),
-        (Operation::Create | Operation::Update, false) if id.0 == policies::GROUP => {
+        (Operation::Create | Operation::Update, false)
+            if id.0 == policies::GROUP && id.1 == "ClusterTaintPolicy" =>
+        {
             Some(format!("{} is stored, but has no effect yet", id.1))
         }
         _ => None,
@@ -227,11 +236,9 @@ mod tests {
     #[test]
     fn kinds_without_effect_and_deleted_policies_cause_warnings() {
         let ignored = "is stored, but has no effect yet";
-        for kind in ["OverridePolicy", "ClusterOverridePolicy", "ClusterTaintPolicy"] {
-            check_kind(Operation::Create, kind, ignored);
-            check_kind(Operation::Update, kind, ignored);
-            check_kind(Operation::Delete, kind, "");
-        }
+        check_kind(Operation::Create, "ClusterTaintPolicy", ignored);
+        check_kind(Operation::Update, "ClusterTaintPolicy", ignored);
+        check_kind(Operation::Delete, "ClusterTaintPolicy", "");
         for kind in ["PropagationPolicy", "ClusterPropagationPolicy"] {
             check_kind(Operation::Update, kind, "");
             check_kind(Operation::Delete, kind, "keep running where they are");

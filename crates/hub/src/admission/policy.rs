@@ -12,6 +12,7 @@ use kogge_placement::{
     Cluster, Policy, PolicyIndex, PolicySpec,
     audit::{self, Finding},
 };
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{crossed, invalid, template::ignored_marks};
@@ -63,7 +64,7 @@ pub(crate) fn checked_spec(
     object: &Value,
     old: &Value,
 ) -> Result<PolicySpec, Vec<Cause>> {
-    let mut spec = read(object.get("spec")).map_err(|it| vec![it])?;
+    let mut spec: PolicySpec = read(object.get("spec")).map_err(|it| vec![it])?;
     spec.ignored = policies::ignored(kind, object);
     let faults = new_faults(object, &spec, old);
     if faults.is_empty() { Ok(spec) } else { Err(faults) }
@@ -94,7 +95,7 @@ fn overwrite_warning(
     })
 }
 
-fn read(spec: Option<&Value>) -> Result<PolicySpec, Cause> {
+pub(super) fn read<T: DeserializeOwned>(spec: Option<&Value>) -> Result<T, Cause> {
     serde_path_to_error::deserialize(spec.cloned().unwrap_or_default()).map_err(|error| Cause {
         reason: "FieldValueInvalid",
         message: error.inner().to_string(),
@@ -116,7 +117,7 @@ fn new_faults(object: &Value, spec: &PolicySpec, old: &Value) -> Vec<Cause> {
     faults
 }
 
-fn cause(it: Finding) -> Cause {
+pub(super) fn cause(it: Finding) -> Cause {
     Cause { reason: "FieldValueInvalid", message: it.message, field: it.field }
 }
 
@@ -218,7 +219,7 @@ mod tests {
     fn fault_names_its_field_and_the_valid_values() {
         let spec = json!({"resourceSelectors": [{"apiVersion": "v1", "kind": "ConfigMap",
             "labelSelector": {"matchExpressions": [{"key": "a", "operator": "Foo"}]}}]});
-        let cause = read(Some(&spec)).expect_err("no such operator");
+        let cause = read::<PolicySpec>(Some(&spec)).expect_err("no such operator");
         let field = "spec.resourceSelectors[0].labelSelector.matchExpressions[0].operator";
         assert_eq!(cause.field, field);
         let allowed = "expected one of `In`, `NotIn`, `Exists`, `DoesNotExist`";
@@ -228,7 +229,7 @@ mod tests {
     #[track_caller]
     fn check(spec: &Value, want: &[&str]) {
         let fleet = ["eu", "us"].map(|it| Cluster { name: it.into(), ..Cluster::default() });
-        let mut read = read(Some(spec)).expect("a spec");
+        let mut read = read::<PolicySpec>(Some(spec)).expect("a spec");
         read.ignored = policies::ignored("PropagationPolicy", &json!({ "spec": spec }));
         assert_eq!(warnings(&read, &fleet), want);
     }
@@ -237,11 +238,11 @@ mod tests {
     fn fields_without_effect_are_named() {
         check(&json!({"placement": {"clusterAffinity": {"clusterNames": ["eu"]}}}), &[]);
         check(
-            &json!({"suspension": {"scheduling": true}, "dependentOverrides": ["x"]}),
+            &json!({"suspension": {"scheduling": true}, "association": true}),
             &[
                 "spec.suspension.scheduling is not supported yet, so this policy places nothing \
                  while it is set",
-                "spec.dependentOverrides is stored, but has no effect yet",
+                "spec.association is stored, but has no effect yet",
             ],
         );
         check(

@@ -8,6 +8,7 @@ use futures::StreamExt as _;
 use kogge_agent::link::{AgentEvent, Drift};
 use kogge_apiserver::{ApiServer, Change, ObjectChange};
 use kogge_client::ObjectKey;
+use kogge_placement::Cluster;
 use tokio::sync::mpsc;
 
 use super::controllers::Controllers;
@@ -18,6 +19,7 @@ use crate::{
     state::{
         cache::{Changed, Object},
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, cluster_key, is_cluster},
+        overrides::{Overrides, may_affect},
         policies::Policies,
     },
 };
@@ -102,16 +104,50 @@ impl Dispatch {
     }
 
     fn dispatch(self: &Arc<Self>, change: &Changed) {
+        let (overrides, cluster) = (self.policies.overrides(), self.override_target(&change.key));
         if self.policies.refresh(&self.hub.cache, &change.key) {
             for key in self.hub.cache.templates() {
                 self.controllers.placement.enqueue(key);
             }
         }
+        self.enqueue_overridden(&change.key, &overrides, cluster.as_ref());
         self.controllers.enqueue_affected(change);
         if is_cluster(&change.key) {
             match change.object {
                 Some(_) => self.complete_set(&change.key.name),
                 None => self.hub.works.leave(&change.key.name),
+            }
+        }
+    }
+
+    /// The cluster with this key, if the fleet has override policies.
+    fn override_target(&self, key: &ObjectKey) -> Option<Cluster> {
+        if !is_cluster(key) || self.policies.overrides().is_empty() {
+            return None;
+        }
+        self.policies.clusters().iter().find(|it| it.name == key.name).cloned()
+    }
+
+    /// Enqueues the templates that may have other overrides after a change. `before` and `cluster`
+    /// are the state before it.
+    fn enqueue_overridden(
+        &self,
+        key: &ObjectKey,
+        before: &Arc<Overrides>,
+        cluster: Option<&Cluster>,
+    ) {
+        let now = self.policies.overrides();
+        let changed = if Arc::ptr_eq(before, &now) {
+            now.retargeted(cluster, self.override_target(key).as_ref())
+        } else {
+            [before.difference(&now), now.difference(before)].concat()
+        };
+        if changed.is_empty() {
+            return;
+        }
+        for template in self.hub.cache.templates() {
+            if changed.iter().any(|it| may_affect(it, &template)) {
+                self.controllers.works.enqueue(template);
             }
         }
     }

@@ -3,7 +3,8 @@
 //!
 //! The Secret of each Cluster gets the server that its token is for. A Namespace that is now
 //! reserved keeps the effect of its policies, and so does one whose policies took over objects.
-//! Pods stay unplaced, since older releases stored them without running them.
+//! Pods stay unplaced, since older releases stored them without running them. Override policies
+//! stay inactive, since they would restart workloads.
 
 use std::collections::BTreeMap;
 
@@ -15,6 +16,7 @@ use crate::{
     controllers::cluster::{ENDPOINT, missing_record, secret_key},
     state::{
         kinds::CLUSTER_API_VERSION,
+        overrides::{self, INACTIVE},
         policies,
         reserved::{ALLOW_OVERWRITE, RESERVED},
         unplaced::UNPLACED,
@@ -23,13 +25,35 @@ use crate::{
 };
 
 /// The annotations that mark the steps as done.
+const OVERRIDES_DONE: &str = "kogge.dev/overrides-recorded";
 const PODS_DONE: &str = "kogge.dev/pods-recorded";
 const RIGHTS_DONE: &str = "kogge.dev/rights-recorded";
 
 /// Must run before users can write to the hub.
 pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), Error> {
     record_rights(client, reserved).await?;
+    record_overrides(client).await?;
     record_pods(client).await
+}
+
+async fn record_overrides(client: &Client) -> Result<(), Error> {
+    if is_done(client, OVERRIDES_DONE).await? {
+        return Ok(());
+    }
+    let annotation = json!({INACTIVE: "stored by a release that did not apply overrides"});
+    for kind in overrides::KINDS {
+        let resource = client.resource("policy.karmada.io/v1alpha1", kind).await?;
+        for policy in client.list(&resource, "", "").await? {
+            let (namespace, name) = (object::namespace(&policy), object::name(&policy));
+            annotate(client, &resource, (namespace, name), &annotation).await?;
+            tracing::warn!(
+                namespace,
+                name,
+                "to apply this {kind}, remove its annotation {INACTIVE}"
+            );
+        }
+    }
+    mark_done(client, OVERRIDES_DONE).await
 }
 
 async fn record_pods(client: &Client) -> Result<(), Error> {

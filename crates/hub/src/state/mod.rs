@@ -8,6 +8,7 @@ pub(crate) mod cache;
 pub(crate) mod departures;
 pub(crate) mod kinds;
 pub(crate) mod node_history;
+pub(crate) mod overrides;
 pub(crate) mod policies;
 pub(crate) mod recovery;
 pub(crate) mod reserved;

@@ -1,4 +1,4 @@
-//! An index of the propagation policies, and the clusters from which they choose.
+//! An index of the propagation and override policies, and the clusters from which they choose.
 
 use std::{
     collections::BTreeMap,
@@ -15,6 +15,7 @@ use crate::state::{
     bindings,
     cache::Cache,
     kinds::LEAVING,
+    overrides::{self, Overrides},
     reserved::{self, PolicyRights, Reserved},
 };
 
@@ -23,6 +24,7 @@ pub(crate) const GROUP: &str = "policy.karmada.io";
 #[derive(Clone, Default)]
 pub(crate) struct Policies {
     index: Arc<RwLock<Arc<PolicyIndex>>>,
+    overrides: Arc<RwLock<Arc<Overrides>>>,
     clusters: Arc<RwLock<Arc<Vec<Cluster>>>>,
     reserved: Arc<RwLock<Reserved>>,
     all_overwrite: bool,
@@ -47,11 +49,21 @@ impl Policies {
             self.read_policies(cache);
             return true;
         }
+        if changed.group == GROUP && overrides::KINDS.contains(&changed.kind.as_str()) {
+            self.read_overrides(cache);
+            let depends = |it: &Policy| it.spec.dependent_overrides.contains(&changed.name);
+            let is_awaited = self.index().policies().iter().any(depends);
+            if is_awaited {
+                self.read_policies(cache);
+            }
+            return is_awaited;
+        }
         if changed.group == "cluster.karmada.io" && changed.kind == "Cluster" {
             return self.read_cluster(cache, changed);
         }
         let is_namespace = changed.group.is_empty() && changed.kind == "Namespace";
         if is_namespace && self.read_namespace(cache, changed) {
+            self.read_overrides(cache);
             self.read_policies(cache);
             return true;
         }
@@ -63,6 +75,7 @@ impl Policies {
         for namespace in cache.keys(|it| it.0.is_empty() && it.1 == "Namespace") {
             self.read_namespace(cache, &namespace);
         }
+        self.read_overrides(cache);
         self.read_policies(cache);
         self.read_clusters(cache);
     }
@@ -78,6 +91,18 @@ impl Policies {
         locks::read(&self.reserved).has(namespace)
     }
 
+    fn read_overrides(&self, cache: &Cache) {
+        let all = overrides::KINDS.iter().flat_map(|kind| cache.all(GROUP, kind));
+        let open =
+            all.filter(|(key, _)| key.namespace.is_empty() || !self.is_reserved(&key.namespace));
+        let read = Arc::new(Overrides::new(open.map(|it| it.1.value())));
+        *locks::write(&self.overrides) = read;
+    }
+
+    pub fn overrides(&self) -> Arc<Overrides> {
+        locks::read(&self.overrides).clone()
+    }
+
     fn read_policies(&self, cache: &Cache) {
         let of_kind = |kind: &str| cache.values(GROUP, kind);
         let all =
@@ -86,7 +111,9 @@ impl Policies {
         let may_place = |it: &Policy| {
             it.namespace.as_deref().is_none_or(|namespace| !self.is_reserved(namespace))
         };
-        let policies = all.filter_map(|it| policy(&it)).filter(may_place).collect();
+        let policies = all.filter_map(|it| policy(&it)).filter(may_place);
+        let overrides = self.overrides();
+        let policies = policies.map(|it| overrides.resolve(it)).collect();
         let mut index = locks::write(&self.index);
         *index = Arc::new(PolicyIndex::new(policies));
     }
@@ -140,7 +167,9 @@ impl Policies {
         let is_other =
             |it: &&Policy| (&it.namespace, &it.name) != (&policy.namespace, &policy.name);
         let others = self.index().policies().iter().filter(is_other).cloned().collect::<Vec<_>>();
-        PolicyIndex::new(others.into_iter().chain([policy.clone()]).collect())
+        PolicyIndex::new(
+            others.into_iter().chain([self.overrides().resolve(policy.clone())]).collect(),
+        )
     }
 
     /// A view of the same clusters, with one policy as it would be after its write.

@@ -31,6 +31,9 @@ pub(crate) struct TemplateClaims {
     pub suspension: Option<Suspension>,
     /// Earlier claims of these objects stay wherever the template itself stays.
     pub kept: BTreeSet<ObjectKey>,
+    /// Clusters that keep an older version since an override failed. Earlier claims stay there,
+    /// because that version may need other dependencies.
+    pub outdated: BTreeSet<String>,
     /// New copies wait for an old one to end.
     pub awaits_old_copy: bool,
 }
@@ -58,7 +61,7 @@ impl TemplateClaims {
     pub fn keeps(&self, cluster: &str, key: &ObjectKey) -> bool {
         let is_suspended = self.suspension.as_ref().is_some_and(|it| it.holds(cluster));
         let is_here = self.claims.is_empty() || self.claims.contains_key(cluster);
-        is_suspended || (is_here && self.kept.contains(key))
+        is_suspended || self.outdated.contains(cluster) || (is_here && self.kept.contains(key))
     }
 }
 
@@ -166,7 +169,7 @@ impl<'a> Copies<'a> {
     }
 }
 
-fn mode(placed: &Placed<'_>, object: &Value) -> Mode {
+pub(super) fn mode(placed: &Placed<'_>, object: &Value) -> Mode {
     let is_overwrite = placed.binding.conflict_resolution == "Overwrite";
     match render::mode(object, if is_overwrite { Mode::Overwrite } else { Mode::Abort }) {
         Mode::Overwrite if !placed.takes_over => Mode::Abort,

@@ -4,10 +4,12 @@
 //! objects on clusters. If several claim the same object (a namespace, a ConfigMap that two
 //! workloads name), the strongest claim wins. Reading order: this file keeps the claims, and
 //! `cluster` those of one cluster. `claims` computes the claims of one template for
-//! `controllers/works`, [`render`] builds one work, and `view` shows works as Karmada does.
+//! `controllers/works`, [`render`] builds one work, and `overridden` applies override policies to
+//! it. `view` shows works as Karmada does.
 
 pub(crate) mod claims;
 mod cluster;
+pub(crate) mod overridden;
 pub(crate) mod render;
 mod view;
 pub(crate) mod written;
@@ -24,8 +26,11 @@ use kogge_model::locks;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-use self::cluster::{ClusterWorks, Completeness, Removal, winner};
 pub(crate) use self::{claims::TemplateClaims, view::WorksView};
+use self::{
+    cluster::{ClusterWorks, Completeness, Removal, winner},
+    overridden::{Overridden, OverriddenWorks},
+};
 
 #[derive(Clone)]
 pub(crate) struct Works {
@@ -41,6 +46,8 @@ struct Inner {
     evicted: BTreeMap<ObjectKey, BTreeMap<String, BTreeSet<ObjectKey>>>,
     /// The clusters and objects that each template claims.
     claimed: BTreeMap<ObjectKey, BTreeSet<(String, ObjectKey)>>,
+    /// The results of override policies, by template.
+    overridden: BTreeMap<ObjectKey, OverriddenWorks>,
     /// Templates whose copies stay after their deletion.
     preserved: BTreeSet<ObjectKey>,
     /// Every binding has been rendered once.
@@ -110,6 +117,22 @@ impl Works {
         } else {
             inner.evicted.insert(template.clone(), wanted.evicted);
         }
+    }
+
+    /// Replaces the results of a template's overrides. Returns whether they have changed.
+    pub fn set_overridden(&self, template: &ObjectKey, works: OverriddenWorks) -> bool {
+        let mut inner = self.lock();
+        let has_changed = inner.overridden.remove(template).unwrap_or_default() != works;
+        if !works.is_empty() {
+            inner.overridden.insert(template.clone(), works);
+        }
+        has_changed
+    }
+
+    /// The results of overrides on a cluster for a template, its namespace and its dependencies.
+    pub fn overridden(&self, cluster: &str, template: &ObjectKey) -> Vec<Arc<Overridden>> {
+        let inner = self.lock();
+        inner.overridden.get(template).and_then(|it| it.get(cluster)).cloned().unwrap_or_default()
     }
 
     /// Repeats the removal of objects that failover moved off a cluster, since its agent may have

@@ -51,13 +51,15 @@ pub(crate) fn render(template: &Value, mode: Mode, variant: &Variant) -> Arc<Wor
         // They are immutable, and another division may give another number.
         initial.push("completions".to_owned());
     }
-    let is_autoscaled =
-        variant.autoscaled || object::label(template, RETAIN_REPLICAS) == Some("true");
-    if is_autoscaled && object.pointer("/spec/replicas").is_some() {
-        initial.push("replicas".to_owned());
-    }
+    initial.extend(initial_replicas(&object, variant.autoscaled));
     let (suspended, preserved) = (variant.suspended, variant.preserved);
     work(&object, mode, Handling { initial, suspended, preserved })
+}
+
+/// Returns the field `replicas` if only the creation of the object sets it.
+pub(super) fn initial_replicas(object: &Value, autoscaled: bool) -> Option<String> {
+    let is_autoscaled = autoscaled || object::label(object, RETAIN_REPLICAS) == Some("true");
+    (is_autoscaled && object.pointer("/spec/replicas").is_some()).then(|| "replicas".to_owned())
 }
 
 /// Returns the mode of an object. `by_policy` is the mode of its policy, or of its dependent's
@@ -103,7 +105,7 @@ pub(crate) fn held(key: &ObjectKey, api_version: &str) -> Arc<Work> {
     })
 }
 
-fn work(object: &Value, mode: Mode, handling: Handling) -> Arc<Work> {
+pub(super) fn work(object: &Value, mode: Mode, handling: Handling) -> Arc<Work> {
     let manifest = kogge_sync::canonical::bytes(object);
     Arc::new(Work {
         key: ObjectKey::of(object),

@@ -12,7 +12,10 @@ use kogge_apiserver::{Reading, Source, View, ViewRequest, status::Failure};
 use kogge_client::ObjectKey;
 use serde_json::{Value, json};
 
-use super::Works;
+use super::{
+    Works,
+    overridden::{OVERRIDE_FAILED, Overridden},
+};
 use crate::{
     reports::{ObjectReport, Reports},
     state::{bindings, cache::Cache},
@@ -59,10 +62,37 @@ impl WorksView {
         if let Some(created) = created {
             metadata["creationTimestamp"] = created;
         }
+        let mut status = status(work, report);
+        if let Some(overridden) = self.overridden(cluster, &work.key) {
+            annotate(&mut metadata, &overridden);
+            if let Some(why) = &overridden.failure {
+                status.conditions =
+                    vec![Condition::new("Applied", false, OVERRIDE_FAILED, why.as_str())];
+            }
+        }
         json!({
             "apiVersion": "work.karmada.io/v1alpha1", "kind": "Work", "metadata": metadata,
-            "spec": spec(work), "status": status(work, report),
+            "spec": spec(work), "status": status,
         })
+    }
+
+    fn overridden(&self, cluster: &str, key: &ObjectKey) -> Option<Arc<Overridden>> {
+        let templates = self.works.templates(cluster, key).into_iter();
+        templates.flat_map(|it| self.works.overridden(cluster, &it)).find(|it| it.work.key == *key)
+    }
+}
+
+/// Names the applied policies in Karmada's annotations. Karmada also copies their overriders, but
+/// these may contain the values of a Secret.
+fn annotate(metadata: &mut Value, overridden: &Overridden) {
+    for (annotation, names) in [
+        ("policy.karmada.io/applied-cluster-overrides", &overridden.cluster_policies),
+        ("policy.karmada.io/applied-overrides", &overridden.policies),
+    ] {
+        if !names.is_empty() {
+            let items: Value = names.iter().map(|it| json!({"policyName": it})).collect();
+            metadata["annotations"][annotation] = items.to_string().into();
+        }
     }
 }
 
@@ -78,7 +108,7 @@ fn name(work: &Work) -> String {
 fn spec(work: &Work) -> WorkSpec {
     let mut manifest: Value = serde_json::from_slice(&work.manifest).unwrap_or_default();
     if manifest["kind"].is_null() {
-        // The template was deleted while its cluster was suspended.
+        // The template was deleted while its cluster was suspended, or an override failed.
         let ObjectKey { kind, namespace, name, .. } = &work.key;
         manifest = json!({"apiVersion": work.api_version, "kind": kind,
             "metadata": {"namespace": namespace, "name": name}});

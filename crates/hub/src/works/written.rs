@@ -1,6 +1,8 @@
 //! Templates as their authors wrote them. This is the content that clusters get.
 
-use kogge_apiserver::{ApiServer, intent};
+use std::sync::Arc;
+
+use kogge_apiserver::{ApiServer, Resource, intent};
 use kogge_client::ObjectKey;
 use kogge_sync::{
     couple::couple,
@@ -26,14 +28,23 @@ impl Written {
     /// and without fields that belong to one cluster. A kind that is no longer served is returned
     /// unchanged.
     pub fn of(&self, template: &Value) -> Value {
+        couple(strip(match self.resource(template) {
+            Some(resource) => intent::strip_defaults(&resource, template, INTERNAL_MANAGER),
+            None => template.clone(),
+        }))
+    }
+
+    /// Adds the hub's defaults. Fails if a field has the wrong type.
+    pub fn with_defaults(&self, object: &Value) -> Result<Value, String> {
+        let Some(resource) = self.resource(object) else { return Ok(object.clone()) };
+        intent::with_defaults(&resource, object).map_err(|it| it.to_string())
+    }
+
+    fn resource(&self, template: &Value) -> Option<Arc<Resource>> {
         let group = ObjectKey::of(template).group;
         let api_version = kogge_client::object::text(template, "/apiVersion");
         let version = api_version.rsplit('/').next().unwrap_or_default();
         let kind = kogge_client::object::text(template, "/kind");
-        let registry = self.0.registry();
-        couple(strip(match registry.find_kind(&group, version, kind) {
-            Some(resource) => intent::strip_defaults(resource, template, INTERNAL_MANAGER),
-            None => template.clone(),
-        }))
+        self.0.registry().find_kind(&group, version, kind).cloned()
     }
 }

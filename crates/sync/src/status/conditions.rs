@@ -61,7 +61,7 @@ pub(super) fn by_cluster(template: &Template<'_>, reports: &[Report<'_>], field:
 /// which its autoscaler sets, else the template's.
 pub(super) fn desired_replicas(template: &Template<'_>, report: &Report<'_>) -> u64 {
     let own = || report.status.and_then(|it| it["replicas"].as_u64());
-    let asked = report.replicas.map(u64::from);
+    let asked = report.overridden_replicas.or(report.replicas).map(u64::from);
     asked.or_else(own).or(template.replicas.map(u64::from)).unwrap_or(1)
 }
 

@@ -4,8 +4,25 @@ use serde_json::{Map, Value, json};
 
 use super::{Report, Template, conditions};
 
+/// Returns a count of one cluster. Clients compare counts with the template's replicas, so the
+/// counts of overridden replicas are scaled to the assigned ones. Rounding never hides a missing or
+/// a surplus pod.
 fn count(report: &Report<'_>, field: &str) -> u64 {
-    report.status.and_then(|it| it[field].as_u64()).unwrap_or(0)
+    let Some(status) = report.status else { return 0 };
+    let count = status[field].as_u64().unwrap_or(0);
+    let Some((assigned, overridden)) = report.replicas.zip(report.overridden_replicas) else {
+        return count;
+    };
+    let (assigned, overridden) = (u64::from(assigned), u64::from(overridden));
+    match (field, overridden) {
+        ("unavailableReplicas", 0) => count,
+        ("replicas", 0) => assigned.saturating_add(count),
+        (_, 0) => assigned,
+        ("replicas" | "unavailableReplicas", _) => {
+            count.saturating_mul(assigned).div_ceil(overridden)
+        }
+        _ => count.saturating_mul(assigned) / overridden,
+    }
 }
 
 pub(super) fn sum(reports: &[Report<'_>], field: &str) -> u64 {
@@ -104,5 +121,27 @@ pub(super) fn daemon_set(
         "numberUnavailable",
     ] {
         status.insert(field.to_owned(), json!(sum(reports, field)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overridden_replicas_count_as_the_assigned_ones() {
+        for (overridden, all, ready, want) in
+            [(1, 1, 1, [3, 3]), (1, 1, 0, [3, 0]), (10, 11, 9, [4, 2]), (0, 0, 0, [3, 3])]
+        {
+            let status = json!({"replicas": all, "readyReplicas": ready});
+            let report = Report {
+                cluster: "eu",
+                replicas: Some(3),
+                overridden_replicas: Some(overridden),
+                status: Some(&status),
+                observed: true,
+            };
+            assert_eq!(["replicas", "readyReplicas"].map(|it| count(&report, it)), want);
+        }
     }
 }

@@ -48,6 +48,8 @@ pub struct Report<'a> {
     pub cluster: &'a str,
     /// The replicas that the hub assigned to the cluster.
     pub replicas: Option<u32>,
+    /// The replicas that an override sets instead.
+    pub overridden_replicas: Option<u32>,
     pub status: Option<&'a Value>,
     /// The status belongs to the template's current generation, which was applied on the cluster
     /// and observed by its controller.

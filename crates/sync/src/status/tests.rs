@@ -18,7 +18,13 @@ fn healthy(replicas: u32) -> Value {
 }
 
 fn report<'a>(cluster: &'a str, replicas: u32, status: Option<&'a Value>) -> Report<'a> {
-    Report { cluster, replicas: Some(replicas), status, observed: status.is_some() }
+    Report {
+        cluster,
+        replicas: Some(replicas),
+        overridden_replicas: None,
+        status,
+        observed: status.is_some(),
+    }
 }
 
 fn message<'a>(status: &'a Value, kind: &str) -> &'a str {

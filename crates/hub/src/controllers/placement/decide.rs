@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{
     binding::{annotations, group, has_annotations, last_policy, previous, spec, tasks},
-    explain::{explain, name_of, unsupported},
+    explain::{awaited_overrides, explain, name_of, unsupported},
     place::{fingerprint, is_lazy, place, state_in_force},
     unselected,
 };
@@ -72,11 +72,14 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     if !policy.spec.withholding().is_empty() {
         return withhold(seen, template, policy);
     }
-    // A Pod that already runs must still leave a cluster that fails.
-    if let Some(message) = unplaced::explain(template)
+    let awaited = awaited_overrides(policy)
+        .map(|it| ("WaitingForOverrides", format!("{}: {it}", name_of(policy))));
+    // A template that already runs must still leave a cluster that fails.
+    if let Some((reason, message)) =
+        unplaced::explain(template).map(|it| ("Unplaced", it)).or(awaited)
         && previous(seen.binding.as_ref()).is_empty()
     {
-        let (reason, unsupported) = ("Unplaced".to_owned(), Vec::new());
+        let (reason, unsupported) = (reason.to_owned(), Vec::new());
         let decision = PlacementStatus { scheduled: false, reason, message, unsupported };
         return place_nothing(seen, template, policy, decision);
     }

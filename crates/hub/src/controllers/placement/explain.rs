@@ -4,7 +4,7 @@ use kogge_placement::{Policy, Reason};
 use serde_json::Value;
 
 use super::decide::Observed;
-use crate::reports::placement_status::PlacementStatus;
+use crate::{reports::placement_status::PlacementStatus, state::overrides::INACTIVE};
 
 pub(crate) fn name_of(policy: &Policy) -> String {
     match &policy.namespace {
@@ -32,7 +32,9 @@ pub(super) fn explain(
             format!("not on {cluster}: {why}")
         });
     }
-    if older.is_some_and(|it| differs(it, policy)) {
+    if let Some(awaited) = awaited_overrides(policy) {
+        lines.push(format!("{awaited}; until then the last placement applies"));
+    } else if older.is_some_and(|it| differs(it, policy)) {
         lines.push(
             "the policy has changed; its new version applies when this object changes next \
              (activationPreference: Lazy)"
@@ -54,6 +56,18 @@ pub(super) fn explain(
         message: lines.join("\n"),
         unsupported,
     }
+}
+
+/// Returns a sentence about the missing `dependentOverrides` of a policy, if it has any.
+pub(super) fn awaited_overrides(policy: &Policy) -> Option<String> {
+    let missing = &policy.spec.missing_overrides;
+    let kind = if policy.namespace.is_some() { "OverridePolicy" } else { "ClusterOverridePolicy" };
+    (!missing.is_empty()).then(|| {
+        format!(
+            "spec.dependentOverrides waits for {kind} {} (missing, or annotated with {INACTIVE})",
+            missing.join(", ")
+        )
+    })
 }
 
 /// Fields of the policy, and labels and annotations of the template, that have no effect.

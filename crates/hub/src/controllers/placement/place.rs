@@ -24,7 +24,12 @@ use crate::state::{
 /// Returns the older state of a lazy policy that still applies: a change of the policy waits until
 /// the template itself changes. `None` if the policy applies as it is now. That includes templates
 /// that run on no cluster of the fleet, since nothing would move.
+///
+/// A policy also waits while one of its `dependentOverrides` is missing.
 pub(super) fn state_in_force(seen: &Observed, template: &Value, policy: &Policy) -> Option<Policy> {
+    if !policy.spec.missing_overrides.is_empty() {
+        return seen.binding.as_ref().and_then(last_policy);
+    }
     let binding = seen.binding.as_ref().filter(|_| is_lazy(policy))?;
     let placed_it = claim(binding, template).is_some_and(|it| {
         (it.namespace, it.name) == (policy.namespace.as_deref(), policy.name.as_str())

@@ -89,6 +89,7 @@ fn template_status(seen: &Observed) -> Option<Value> {
     let reports = seen.targets.iter().zip(&dead).map(|(it, dead)| Report {
         cluster: &it.cluster,
         replicas: it.replicas,
+        overridden_replicas: it.overridden_replicas(),
         status: dead.as_ref().or(it.report.status.as_ref()),
         observed: is_observed(it),
     });
@@ -198,17 +199,20 @@ impl<'a> Expected<'a> {
 
     /// The cluster's object, with the fields that the hub has.
     fn live(&self, target: &Target) -> Value {
+        let spec = target.overridden_spec.as_ref().unwrap_or(&self.template["spec"]);
+        // An overridden spec has the cluster's replicas already.
+        let divided = self.divided && target.overridden_spec.is_none();
         let mut live = json!({
             "apiVersion": self.template["apiVersion"], "kind": self.template["kind"],
-            "metadata": {"generation": target.report.generation}, "spec": self.template["spec"],
+            "metadata": {"generation": target.report.generation}, "spec": spec,
         });
         let status = target.report.status.as_ref();
-        let has_number = self.divided || self.template["spec"].get("replicas").is_some();
+        let has_number = divided || spec.get("replicas").is_some();
         let is_scaled = target.is_autoscaled || target.report.scaled;
         let replicas = if is_scaled || !has_number {
             // The number that the cluster has set itself, for example with an autoscaler.
             status.and_then(|it| it.get("replicas")).cloned()
-        } else if self.divided {
+        } else if divided {
             target.replicas.map(Value::from)
         } else {
             None

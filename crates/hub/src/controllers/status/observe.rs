@@ -87,6 +87,9 @@ impl StatusController {
         let contact = self.contact(cluster);
         // A cluster that left reports nothing more. Only the end of a Job or Pod stays true.
         let before = before.filter(|it| contact != Contact::Left || has_ended(&template.kind, it));
+        let overridden = self.hub.works.overridden(cluster, template);
+        let own = overridden.iter().find(|it| it.work.key == *template);
+        let manifest = own.and_then(|it| serde_json::from_slice::<Value>(&it.work.manifest).ok());
         Target {
             cluster: cluster.clone(),
             replicas: placed.replicas,
@@ -96,6 +99,8 @@ impl StatusController {
             report: reported
                 .unwrap_or_else(|| ObjectReport { status: before, ..ObjectReport::default() }),
             refused: Vec::new(),
+            overridden_spec: manifest.and_then(|mut it| it.get_mut("spec").map(Value::take)),
+            override_failure: overridden.iter().rev().find_map(|it| it.failure.clone()),
             is_autoscaled: self.hub.works.is_autoscaled(cluster, template),
             is_suspended: false,
         }

@@ -15,6 +15,7 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::target::{Contact, Target};
+use crate::works::overridden::OVERRIDE_FAILED;
 
 /// The longest status of one cluster in a binding, in bytes: a binding lists a hundred clusters,
 /// and the store takes objects of about a megabyte.
@@ -53,7 +54,9 @@ pub(super) fn item(
 }
 
 pub(super) fn is_applied(target: &Target) -> bool {
-    target.report.outcome == Some(Outcome::Applied) && is_newest(target)
+    target.report.outcome == Some(Outcome::Applied)
+        && is_newest(target)
+        && target.override_failure.is_none()
 }
 
 /// Whether the newest version is applied, with all dependencies.
@@ -82,6 +85,9 @@ fn assess(
             return (Health::new(State::Unknown, "the cluster left the fleet"), "Unknown");
         }
         Contact::Ready => {}
+    }
+    if let Some(message) = &target.override_failure {
+        return (Health::new(State::Failed, truncated(message)), "Unhealthy");
     }
     if target.is_stored {
         return (Health::new(State::Unknown, "no new report since the hub started"), "Unknown");
@@ -188,6 +194,9 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
 /// Returns why a reachable cluster refuses the newest version or a dependency, with the reason of
 /// the event.
 fn refusal(target: &Target) -> Option<(&'static str, String)> {
+    if let (Contact::Ready, Some(message)) = (&target.contact, &target.override_failure) {
+        return Some((OVERRIDE_FAILED, truncated(message)));
+    }
     if target.contact != Contact::Ready || !is_newest(target) {
         return None;
     }

@@ -1,6 +1,7 @@
 //! The state of a template on one cluster.
 
 use kogge_agent::link::Outcome;
+use serde_json::Value;
 
 use crate::reports::ObjectReport;
 
@@ -14,6 +15,10 @@ pub(super) struct Target {
     pub report: ObjectReport,
     /// The results of dependencies, except [`Outcome::Applied`].
     pub refused: Vec<Outcome>,
+    /// The spec for this cluster, if override policies apply there.
+    pub overridden_spec: Option<Value>,
+    /// The reason why an override of the template, its namespace or a dependency failed.
+    pub override_failure: Option<String>,
     /// An autoscaler on the cluster sets the number of replicas.
     pub is_autoscaled: bool,
     /// The policy suspends changes there.
@@ -21,6 +26,14 @@ pub(super) struct Target {
     /// The report is the stored one, since none has arrived after the start of the hub or the
     /// agent.
     pub is_stored: bool,
+}
+
+impl Target {
+    /// The replicas after overrides, unless the cluster sets the number itself.
+    pub fn overridden_replicas(&self) -> Option<u32> {
+        let replicas = self.overridden_spec.as_ref()?["replicas"].as_u64()?.try_into().ok();
+        replicas.filter(|_| replicas != self.replicas && !self.is_autoscaled && !self.report.scaled)
+    }
 }
 
 /// How current the reports of a cluster are.

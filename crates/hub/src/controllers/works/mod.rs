@@ -28,6 +28,7 @@ use crate::{
     works::{
         TemplateClaims,
         claims::{Placed, claims, claims_of_deleted, is_data},
+        overridden::{self, OverriddenWorks, OverrideInput},
     },
 };
 
@@ -89,13 +90,13 @@ impl WorksController {
         template: &Value,
         binding: &BindingSpec,
         dependencies: &[ObjectKey],
-    ) -> TemplateClaims {
+    ) -> (TemplateClaims, OverriddenWorks) {
         let key = ObjectKey::of(template);
         let namespace = namespace_of(&key);
         let on_hub = namespace.as_ref().and_then(|it| self.hub.cache.value(it));
         let on_hub = on_hub.map(|it| self.hub.written.of(&it));
         let found = dependencies.iter().filter_map(|it| self.hub.cache.value(it));
-        claims(&Placed {
+        let placed = Placed {
             template: &self.hub.written.of(template),
             binding,
             namespace: namespace.as_ref().map(|it| (it.name.as_str(), on_hub.as_ref())),
@@ -103,7 +104,16 @@ impl WorksController {
             autoscaled: &self.autoscaled(&key),
             awaits_old_copy: self.awaits_old_copy(&key, binding),
             takes_over: self.takes_over(template),
-        })
+        };
+        let input = OverrideInput {
+            placed: &placed,
+            overrides: &self.policies.overrides(),
+            clusters: &self.policies.clusters(),
+            with_defaults: &|it| self.hub.written.with_defaults(it),
+        };
+        let mut wanted = claims(&placed);
+        let overridden = overridden::apply(&input, &mut wanted);
+        (wanted, overridden)
     }
 
     /// Whether copies may take over objects of other owners on a cluster.
@@ -250,15 +260,18 @@ impl Controller for WorksController {
         let propagation = self.deletions.propagation(key, template.as_ref(), binding.is_some());
         let leaves_pods = propagation == Propagation::Orphan;
         let kept = self.record_dependencies(key, &dependencies, leaves_pods);
-        let wanted = match (&template, &binding) {
+        let (wanted, overridden) = match (&template, &binding) {
             (Some(template), Some(binding)) => self.claims(template, binding, &dependencies),
-            (None, Some(binding)) => claims_of_deleted(key, binding),
-            (_, None) => TemplateClaims::default(),
+            (None, Some(binding)) => (claims_of_deleted(key, binding), OverriddenWorks::new()),
+            (_, None) => (TemplateClaims::default(), OverriddenWorks::new()),
         };
         let again = wanted.awaits_old_copy.then_some(REMOVAL_INTERVAL);
         // A template that is being deleted waits for its finalizers on the hub only.
         let deleted = template.is_none().then_some(propagation);
         self.hub.works.set(key, TemplateClaims { kept, ..wanted }, deleted);
+        if self.hub.works.set_overridden(key, overridden) {
+            self.reports.notify_placement(key);
+        }
         Ok(again)
     }
 }

@@ -1,0 +1,97 @@
+//! Checks override policies, and the rights of their authors.
+//!
+//! An override can give a selected object any content on clusters. So its author needs the rights
+//! to write any such object on the hub.
+
+use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
+use kogge_client::object;
+use kogge_placement::overrides::OverridePolicy;
+
+use super::{
+    invalid,
+    policy::{cause, read},
+    template::ignored_marks,
+};
+use crate::state::{
+    overrides::{self, INACTIVE},
+    policies::Policies,
+};
+
+const RBAC: &str = "rbac.authorization.k8s.io";
+
+/// `server` is `None` while the hub starts. Only the hub itself writes then.
+pub(super) fn review(
+    request: &AdmissionRequest,
+    policies: &Policies,
+    server: Option<&ApiServer>,
+) -> Result<Vec<String>, Failure> {
+    let mut warnings = ignored_marks(&request.object);
+    if let Some(reason) = object::annotation(&request.object, INACTIVE) {
+        warnings.push(format!(
+            "this policy has no effect until you remove its annotation {INACTIVE} ({reason})"
+        ));
+        // An older release stored policies without any check.
+        if request.object["spec"] == request.old["spec"] {
+            return Ok(warnings);
+        }
+    }
+    let spec = read(request.object.get("spec")).map_err(|it| invalid(request, vec![it]))?;
+    let policy = overrides::policy(&request.object, spec);
+    let faults = policy.faults();
+    if !faults.is_empty() {
+        return Err(invalid(request, faults.into_iter().map(cause).collect()));
+    }
+    if let Some(server) = server.filter(|_| !request.user.is_master()) {
+        check_rights(request, &policy, server)?;
+    }
+    warnings.extend(policy.warnings(&policies.clusters()));
+    if let Some(namespace) = policy.namespace.filter(|it| policies.is_reserved(it)) {
+        warnings.push(format!(
+            "namespace {namespace} is reserved, so this policy changes nothing; use a \
+             ClusterOverridePolicy"
+        ));
+    }
+    Ok(warnings)
+}
+
+fn check_rights(
+    request: &AdmissionRequest,
+    policy: &OverridePolicy,
+    server: &ApiServer,
+) -> Result<(), Failure> {
+    let selectors = &policy.spec.resource_selectors;
+    let kinds = selectors.iter().map(|it| (it.api_version.as_str(), it.kind.as_str()));
+    let kinds = kinds.chain(selectors.is_empty().then_some(("*", "*")));
+    let needed = kinds.flat_map(|(api_version, kind)| needed_rights(server, api_version, kind));
+    let mut needed = needed.map(|it| RequestInfo { namespace: policy.namespace.clone(), ..it });
+    let Some(missing) = needed.find(|it| !server.allows(&request.user, it)) else { return Ok(()) };
+    let RequestInfo { verb, group, resource, .. } = missing;
+    Err(Failure::forbidden(format!(
+        "{policy} can change every field of the objects that it selects, but {} may not {verb} \
+         {resource:?} in API group {group:?}; list only kinds that you may write in \
+         spec.resourceSelectors",
+        request.user.name
+    )))
+}
+
+/// The rights to write any object of a kind. An unknown kind counts as every kind of its group.
+fn needed_rights(server: &ApiServer, api_version: &str, kind: &str) -> Vec<RequestInfo> {
+    let without_group = (if api_version == "*" { "*" } else { "" }, api_version);
+    let (group, version) = api_version.split_once('/').unwrap_or(without_group);
+    let registry = server.registry();
+    let resource = registry.find_kind(group, version, kind).map_or("*", |it| it.plural.as_str());
+    let mut rights = vec![("create", group, resource), ("patch", group, resource)];
+    if matches!(group, "*" | RBAC) {
+        for roles in ["roles", "clusterroles"] {
+            rights.extend([("escalate", RBAC, roles), ("bind", RBAC, roles)]);
+        }
+    }
+    let request = |(verb, group, resource): (&str, &str, &str)| RequestInfo {
+        is_resource: true,
+        verb: verb.to_owned(),
+        group: group.to_owned(),
+        resource: resource.to_owned(),
+        ..RequestInfo::default()
+    };
+    rights.into_iter().map(request).collect()
+}

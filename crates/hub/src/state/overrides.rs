@@ -1,0 +1,93 @@
+//! An index of the override policies that are in effect.
+
+use std::collections::BTreeMap;
+
+use kogge_client::{ObjectKey, object};
+use kogge_placement::{
+    Cluster, Policy,
+    overrides::{OverridePolicy, OverrideSpec},
+};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+pub(crate) const KINDS: [&str; 2] = ["ClusterOverridePolicy", "OverridePolicy"];
+
+/// The annotation that turns an override policy off. Its value is the reason.
+pub(crate) const INACTIVE: &str = "kogge.dev/inactive";
+
+/// Policies by namespace and name. The namespace of ClusterOverridePolicies is empty.
+#[derive(Debug, Default)]
+pub(crate) struct Overrides(BTreeMap<String, BTreeMap<String, OverridePolicy>>);
+
+impl Overrides {
+    pub fn new(stored: impl Iterator<Item = Value>) -> Self {
+        let mut all = Self::default();
+        let active = stored.filter(|it| object::annotation(it, INACTIVE).is_none());
+        let read =
+            active.filter_map(|it| Some(policy(&it, OverrideSpec::deserialize(&it["spec"]).ok()?)));
+        // The hub refuses policies with faults, but an older release may have stored one.
+        for it in read.filter(|it| it.faults().is_empty()) {
+            let scope = all.0.entry(it.namespace.clone().unwrap_or_default()).or_default();
+            scope.insert(it.name.clone(), it);
+        }
+        all
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The policies that may select an object.
+    pub fn candidates(&self, key: &ObjectKey) -> Vec<&OverridePolicy> {
+        let own = self.0.get(&key.namespace).filter(|_| !key.namespace.is_empty());
+        let in_scope = self.0.get("").into_iter().chain(own).flat_map(BTreeMap::values);
+        in_scope.filter(|it| it.may_select(&key.kind, &key.name)).collect()
+    }
+
+    /// Records which `dependentOverrides` of a propagation policy are missing.
+    pub fn resolve(&self, mut policy: Policy) -> Policy {
+        let names = policy.spec.dependent_overrides.iter();
+        let missing = names.filter(|it| self.get(policy.namespace.as_deref(), it).is_none());
+        policy.spec.missing_overrides = missing.cloned().collect();
+        policy
+    }
+
+    /// The policies that `other` lacks, or has with another spec.
+    pub fn difference(&self, other: &Self) -> Vec<&OverridePolicy> {
+        self.all().filter(|it| other.get(it.namespace.as_deref(), &it.name) != Some(*it)).collect()
+    }
+
+    /// The policies that have other rules for a cluster after its change.
+    pub fn retargeted(
+        &self,
+        before: Option<&Cluster>,
+        now: Option<&Cluster>,
+    ) -> Vec<&OverridePolicy> {
+        let differs = |policy: &&OverridePolicy| {
+            before.map(|it| policy.rules_for(it)) != now.map(|it| policy.rules_for(it))
+        };
+        if before == now { Vec::new() } else { self.all().filter(differs).collect() }
+    }
+
+    fn get(&self, namespace: Option<&str>, name: &str) -> Option<&OverridePolicy> {
+        self.0.get(namespace.unwrap_or_default())?.get(name)
+    }
+
+    fn all(&self) -> impl Iterator<Item = &OverridePolicy> {
+        self.0.values().flat_map(BTreeMap::values)
+    }
+}
+
+pub(crate) fn policy(stored: &Value, spec: OverrideSpec) -> OverridePolicy {
+    let namespace = Some(object::namespace(stored).to_owned()).filter(|it| !it.is_empty());
+    OverridePolicy { namespace, name: object::name(stored).to_owned(), spec }
+}
+
+/// Whether a policy may change a template, its namespace or its dependencies. The last two are in
+/// the core group.
+pub(crate) fn may_affect(policy: &OverridePolicy, template: &ObjectKey) -> bool {
+    let mut selectors = policy.spec.resource_selectors.iter();
+    policy.covers(&template.namespace)
+        && (policy.may_select(&template.kind, &template.name)
+            || selectors.any(|it| !it.api_version.contains('/')))
+}

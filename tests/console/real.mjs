@@ -15,7 +15,7 @@ for (const [name, path, ...texts] of [
   ["workload", web, /Clusterpull.*ReplicaSetweb-.*Clusterpush.*ReplicaSetweb-/],
   ["difference", `${web}?tab=difference`, "pullin sync", "pushin sync"],
   ["service", "/ui/objects/Service/default/web?tab=difference", "pullin sync", "pushin sync"],
-  ["events", `${web}?tab=events`, "ScalingReplicaSet", "Scheduled"],
+  ["events", `${web}?tab=events&cluster=push`, "ScalingReplicaSet", "Scheduled"],
   ["logs", `${web}?tab=logs`, /pull \w+ listening/, /push \w+ listening/],
   ["cluster", "/ui/clusters/pull", "Its agent dials the hub", "vouch for it"],
   ["search", "/ui/search?q=extension-apiserver", /ConfigMap.*kube-system on pullpush/],

@@ -17,6 +17,7 @@ pub mod fleet;
 pub mod flux;
 pub mod nodes;
 pub mod policy;
+pub mod rebalancer;
 pub mod upstream;
 pub mod work;
 
@@ -29,7 +30,8 @@ pub use row::{Column, ColumnType, Row};
 
 /// Returns all kinds that the hub serves in addition to those of Kubernetes.
 pub fn rows() -> Vec<Row> {
-    [fleet::rows(), policy::rows(), work::rows(), flux::rows(), nodes::rows()].concat()
+    [fleet::rows(), policy::rows(), work::rows(), flux::rows(), nodes::rows(), rebalancer::rows()]
+        .concat()
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ fn hub_serves_these_kinds() {
     kustomize.toolkit.fluxcd.io/v1 Kustomization kustomizations namespaced
     autoscaling/v1beta2 ClusterAutoscaler clusterautoscalers cluster
     kogge.dev/v1alpha1 NodeGroup nodegroups cluster
+    apps.karmada.io/v1alpha1 WorkloadRebalancer workloadrebalancers cluster
     ");
 }
 

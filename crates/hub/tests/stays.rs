@@ -122,3 +122,28 @@ async fn duplicate_cluster_is_reported_and_a_deleted_one_leaves_no_secret() {
     fleet.delete(CLUSTER, "Cluster", "", "eu-1").await;
     fleet.wait_until_deleted(&clusters, "", "eu-1").await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn request_stays_in_the_binding_after_its_rebalancer_expires() {
+    let fleet = Fleet::start().await;
+    let metadata = json!({"name": "web", "namespace": "default"});
+    let web =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "web", "namespace": "default"});
+    // The schema of bindings must accept the copy of these fields.
+    let placement = json!({"spreadConstraints": [{"spreadByLabel": "rack"}],
+        "clusterAffinities": [{"affinityName": "a", "overflowAffinities": [{"exclude": ["x"]}]}]});
+    let policy = json!({"apiVersion": POLICY, "kind": "PropagationPolicy", "metadata": metadata,
+        "spec": {"resourceSelectors": [web], "placement": placement}});
+    fleet.create(&policy).await;
+    fleet.create(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})).await;
+    let bindings = fleet.resource(BINDING, "ResourceBinding").await;
+    fleet.condition(&bindings, ("default", "web-configmap"), "Scheduled", "NoClusterFit").await;
+
+    let (version, kind) = ("apps.karmada.io/v1alpha1", "WorkloadRebalancer");
+    let rebalancer = json!({"apiVersion": version, "kind": kind, "metadata": {"name": "web"},
+        "spec": {"workloads": [web], "ttlSecondsAfterFinished": 0}});
+    fleet.create(&rebalancer).await;
+    fleet.wait_until_deleted(&fleet.resource(version, kind).await, "", "web").await;
+    let binding = fleet.client.get(&bindings, "default", "web-configmap").await.unwrap();
+    assert!(binding["spec"]["rescheduleTriggeredAt"].is_string(), "{binding}");
+}

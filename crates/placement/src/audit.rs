@@ -37,16 +37,16 @@ pub fn contradictions(spec: &PolicySpec) -> Vec<Finding> {
             let field = format!("spec.placement.clusterAffinities[{i}].affinityName");
             found.push(Finding::new(field, format!("Duplicate value: {:?}", it.affinity_name)));
         }
-    }
-    let mut fields = BTreeSet::new();
-    for (i, it) in placement.spread_constraints.iter().enumerate() {
-        let by =
-            (&it.spread_by_label, if it.is_by_cluster() { "cluster" } else { &it.spread_by_field });
-        if !fields.insert(by) {
-            let field = format!("spec.placement.spreadConstraints[{i}].spreadByField");
-            found.push(Finding::new(field, format!("Duplicate value: {:?}", by.1)));
+        let mut tiers = BTreeSet::from([&it.affinity_name]);
+        for (j, name) in it.overflow_affinities.iter().map(|it| &it.affinity_name).enumerate() {
+            if !name.is_empty() && !tiers.insert(name) {
+                let group = format!("spec.placement.clusterAffinities[{i}]");
+                let field = format!("{group}.overflowAffinities[{j}].affinityName");
+                found.push(Finding::new(field, format!("Duplicate value: {name:?}")));
+            }
         }
     }
+    found.extend(ambiguous_spread(&placement.spread_constraints));
     if spec.propagate_deps == Some(false) && spec.has_application_failover() {
         let message = "Invalid value: false: must be true while spec.failover.application is set; \
                        otherwise workloads move without their ConfigMaps and Secrets";
@@ -55,9 +55,34 @@ pub fn contradictions(spec: &PolicySpec) -> Vec<Finding> {
     found
 }
 
+fn ambiguous_spread(constraints: &[SpreadConstraint]) -> Vec<Finding> {
+    let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+    for (i, it) in constraints.iter().enumerate() {
+        let (name, value) = match it.spread_by_label.as_str() {
+            "" if it.is_by_cluster() => ("spreadByField", "cluster"),
+            "" => ("spreadByField", it.spread_by_field.as_str()),
+            label => ("spreadByLabel", label),
+        };
+        let field = format!("spec.placement.spreadConstraints[{i}].{name}");
+        if !it.spread_by_label.is_empty() && !it.spread_by_field.is_empty() {
+            found
+                .push(Finding::new(field, "Forbidden: may not be set together with spreadByField"));
+        } else if !seen.insert((name, value)) {
+            found.push(Finding::new(field, format!("Duplicate value: {value:?}")));
+        }
+    }
+    found
+}
+
 /// Returns the fields that have no effect because of another field.
 pub fn without_effect(spec: &PolicySpec) -> Vec<Finding> {
-    [unused_selectors(spec), unused_division(&spec.placement), unused_failover(spec)].concat()
+    [
+        unused_selectors(spec),
+        unused_division(&spec.placement),
+        unused_overflow(&spec.placement),
+        unused_failover(spec),
+    ]
+    .concat()
 }
 
 fn unused_selectors(spec: &PolicySpec) -> Vec<Finding> {
@@ -79,9 +104,13 @@ fn unused_selectors(spec: &PolicySpec) -> Vec<Finding> {
 fn unused_division(placement: &Placement) -> Vec<Finding> {
     let mut found = Vec::new();
     if matches!(placement.strategy(), Strategy::Static(_))
-        && placement.spread_constraints.iter().any(SpreadConstraint::is_by_cluster)
+        && !placement.spread_constraints.is_empty()
     {
-        let message = "has no effect: static weights use every cluster that fits";
+        let message = if placement.spread_constraints.iter().all(SpreadConstraint::is_by_cluster) {
+            "has no effect: static weights use every cluster that fits"
+        } else {
+            "has no effect on the number of groups: static weights use every cluster that fits"
+        };
         found.push(Finding::new("spec.placement.spreadConstraints", message));
     }
     let Some(scheduling) = &placement.replica_scheduling else { return found };
@@ -97,6 +126,21 @@ fn unused_division(placement: &Placement) -> Vec<Finding> {
     } else if weights.dynamic_weight.is_some() && !weights.static_weight_list.is_empty() {
         let field = format!("{field}.staticWeightList");
         found.push(Finding::new(field, "has no effect beside dynamicWeight"));
+    }
+    found
+}
+
+fn unused_overflow(placement: &Placement) -> Vec<Finding> {
+    let groups = placement.cluster_affinities.iter().enumerate();
+    let mut found = Vec::new();
+    for (i, it) in groups.filter(|(_, it)| !it.overflow_affinities.is_empty()) {
+        let field = format!("spec.placement.clusterAffinities[{i}].overflowAffinities");
+        if !placement.is_divided_by_room() {
+            let message = "has no effect unless replicas are Aggregated or have a dynamicWeight";
+            found.push(Finding::new(field, message));
+        } else if it.affinity == ClusterAffinity::default() {
+            found.push(Finding::new(field, "has no effect: its group selects every cluster"));
+        }
     }
     found
 }
@@ -142,6 +186,12 @@ pub fn unknown_clusters(placement: &Placement, clusters: &[Cluster]) -> Vec<Find
 fn affinities(placement: &Placement) -> Vec<(String, &ClusterAffinity)> {
     let one = placement.cluster_affinity.iter().map(|it| ("clusterAffinity".to_owned(), it));
     let groups = placement.cluster_affinities.iter().enumerate();
+    let overflow = groups.clone().flat_map(|(i, group)| {
+        let tiers = group.overflow_affinities.iter().enumerate();
+        tiers.map(move |(j, it)| {
+            (format!("clusterAffinities[{i}].overflowAffinities[{j}]"), &it.affinity)
+        })
+    });
     let groups = groups.map(|(i, it)| (format!("clusterAffinities[{i}]"), &it.affinity));
     let weights = match placement.strategy() {
         Strategy::Static(weights) => weights,
@@ -150,13 +200,17 @@ fn affinities(placement: &Placement) -> Vec<(String, &ClusterAffinity)> {
     let list = "replicaScheduling.weightPreference.staticWeightList";
     let weights = weights.iter().enumerate();
     let weights = weights.map(|(i, it)| (format!("{list}[{i}].targetCluster"), &it.target_cluster));
-    one.chain(groups).chain(weights).collect()
+    one.chain(groups).chain(overflow).chain(weights).collect()
 }
 
 /// Whether the placement selects any cluster of the fleet, ready or not.
 pub fn fits_any(placement: &Placement, clusters: &[Cluster]) -> bool {
     let is_selected = |cluster: &&Cluster| {
         let groups = &placement.cluster_affinities;
+        let mut overflow = groups.iter().flat_map(|it| &it.overflow_affinities);
+        if placement.is_divided_by_room() && overflow.any(|it| matches(&it.affinity, cluster)) {
+            return true;
+        }
         match &placement.cluster_affinity {
             _ if !groups.is_empty() => groups.iter().any(|it| matches(&it.affinity, cluster)),
             Some(affinity) => matches(affinity, cluster),
@@ -201,6 +255,29 @@ mod tests {
         check(contradictions, &failover(&json!(false)), &["spec.propagateDeps"]);
         check(contradictions, &failover(&json!(true)), &[]);
         check(contradictions, &failover(&Value::Null), &[]);
+    }
+
+    #[test]
+    fn ambiguous_spread_by_label_is_found() {
+        let rack = json!({"spreadByLabel": "rack"});
+        for second in [&rack, &json!({"spreadByLabel": "row", "spreadByField": "zone"})] {
+            let spec = placement(&json!({"spreadConstraints": [rack, second]}));
+            check(contradictions, &spec, &["spec.placement.spreadConstraints[1].spreadByLabel"]);
+        }
+    }
+
+    #[test]
+    fn mistakes_in_overflow_affinities_are_found() {
+        let spec = placement(&json!({"clusterAffinities": [{"affinityName": "a",
+            "overflowAffinities": [{"affinityName": "a", "exclude": ["xx"]}]}]}));
+        let field = "spec.placement.clusterAffinities[0].overflowAffinities";
+        check(contradictions, &spec, &[&format!("{field}[0].affinityName")]);
+        check(without_effect, &spec, &[field]);
+        check(
+            |it| unknown_clusters(&it.placement, &[]),
+            &spec,
+            &[&format!("{field}[0].exclude[0]")],
+        );
     }
 
     #[test]

@@ -1,16 +1,21 @@
 //! Decides the clusters and replicas of one template, with a reason for each cluster that is
 //! omitted.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod messages;
+
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use self::messages::{summary, too_little_room, unmet_spread};
 use crate::cluster::Cluster;
 pub use crate::divide::Mode;
-use crate::divide::{by_room, by_weight};
+use crate::divide::{by_tier, by_weight};
 use crate::filter::{Omitted, filter, matches, takes_new};
-use crate::policy::{ClusterAffinity, Placement, StaticWeight, Strategy};
+use crate::policy::{
+    ClusterAffinity, OverflowAffinity, Placement, SpreadConstraint, StaticWeight, Strategy,
+};
 use crate::select::Template;
-use crate::spread::{Candidate, TooFew, select, sort};
+use crate::spread::{self, Candidate, sort};
 use crate::webster::Tie;
 
 /// The input of a decision.
@@ -75,14 +80,17 @@ impl Reason {
 pub fn decide(request: &Request<'_>) -> Decision {
     let groups = &request.placement.cluster_affinities;
     if groups.is_empty() {
-        return decide_in(request, request.placement.cluster_affinity.as_ref());
+        return decide_in(request, request.placement.cluster_affinity.as_ref(), &[]);
     }
     let in_use = request.previous_group.filter(|_| request.mode != Mode::Fresh);
     let first = in_use.and_then(|name| groups.iter().position(|it| it.affinity_name == name));
     let mut failed = None;
     let (earlier, rest) = groups.split_at(first.unwrap_or(0));
+    let may_overflow =
+        request.template.replicas.is_some() && request.placement.is_divided_by_room();
     for group in rest.iter().chain(earlier) {
-        let mut decision = decide_in(request, Some(&group.affinity));
+        let overflow = if may_overflow { &group.overflow_affinities[..] } else { &[] };
+        let mut decision = decide_in(request, Some(&group.affinity), overflow);
         decision.group = Some(group.affinity_name.clone());
         if decision.reason == Reason::Success {
             return decision;
@@ -92,8 +100,12 @@ pub fn decide(request: &Request<'_>) -> Decision {
     failed.expect("there is at least one group")
 }
 
-fn decide_in(request: &Request<'_>, affinity: Option<&ClusterAffinity>) -> Decision {
-    let (mut candidates, mut omitted) = candidates(request, affinity);
+fn decide_in(
+    request: &Request<'_>,
+    affinity: Option<&ClusterAffinity>,
+    overflow: &[OverflowAffinity],
+) -> Decision {
+    let (mut candidates, mut omitted) = candidates(request, affinity, overflow);
     if candidates.is_empty() {
         return failed(request, Reason::NoClusterFit, omitted, 0, "");
     }
@@ -106,27 +118,25 @@ fn decide_in(request: &Request<'_>, affinity: Option<&ClusterAffinity>) -> Decis
         omitted.extend(candidates.iter().map(|it| (it.name.to_owned(), why.clone())));
         return succeeded(request, targets, omitted);
     }
+    let has_same_rules = request.mode == Mode::SameRules;
     // Fixed weights ignore free room and spread constraints, also for kinds without replicas.
     let chosen = match strategy {
         Strategy::Static(_) => Ok(candidates.clone()),
-        _ => select(&request.placement.spread_constraints, &candidates, needed),
+        _ => spread::select(
+            request.placement,
+            &candidates,
+            request.template.replicas,
+            has_same_rules,
+        ),
     };
     let chosen = match chosen {
         Ok(chosen) => chosen,
-        Err(TooFew::Clusters { want, have }) => {
-            let is = if have == 1 { "is" } else { "are" };
-            let why = format!("the spread constraint needs {want} clusters, {have} {is} available");
-            return failed(request, Reason::NoClusterFit, omitted, candidates.len(), &why);
-        }
-        Err(TooFew::Room { want, have }) => {
-            let why = too_little_room(want, "", have);
-            return failed(request, Reason::Unschedulable, omitted, candidates.len(), &why);
+        Err(too_few) => {
+            let (reason, why) = unmet_spread(too_few, needed);
+            return failed(request, reason, omitted, candidates.len(), &why);
         }
     };
-    let kept: BTreeSet<&str> = chosen.iter().map(|it| it.name).collect();
-    for it in candidates.iter().filter(|it| !kept.contains(it.name)) {
-        omitted.insert(it.name.to_owned(), Omitted::SpreadEnough);
-    }
+    omitted.extend(spread::omitted(request.placement, &candidates, &chosen));
     match divide(request, strategy, &chosen, &mut omitted) {
         Ok(targets) => succeeded(request, targets, omitted),
         Err(why) => failed(request, Reason::Unschedulable, omitted, candidates.len(), &why),
@@ -155,10 +165,15 @@ fn unchanged_division(
 fn candidates<'a>(
     request: &Request<'a>,
     affinity: Option<&ClusterAffinity>,
+    overflow: &[OverflowAffinity],
 ) -> (Vec<Candidate<'a>>, BTreeMap<String, Omitted>) {
     let mut candidates = Vec::new();
     let mut omitted = BTreeMap::new();
     let most = request.template.replicas.unwrap_or(0);
+    // Karmada ranks the clusters of a region by name if the template needs no room.
+    let ignores_room = most == 0
+        && request.template.kind != "Pod"
+        && !request.placement.spread_constraints.iter().all(SpreadConstraint::is_by_cluster);
     for cluster in request.clusters {
         if let Some(why) = request.moved_off.get(&cluster.name) {
             omitted.insert(cluster.name.clone(), Omitted::MovedOff(why.clone()));
@@ -167,7 +182,9 @@ fn candidates<'a>(
         let previous_replicas = request.previous.get(&cluster.name).map(|it| u64::from(*it));
         let tolerations = &request.placement.cluster_tolerations;
         let is_running = previous_replicas.is_some();
-        if let Some(why) = filter(request.template, affinity, tolerations, cluster, is_running) {
+        let (tier, affinity) = tier_of(cluster, affinity, overflow);
+        let why = filter(request.template, affinity, tolerations, cluster, is_running);
+        if let Some(why) = why.or_else(|| spread::missing_value(request.placement, cluster)) {
             omitted.insert(cluster.name.clone(), why);
             continue;
         }
@@ -175,16 +192,33 @@ fn candidates<'a>(
         let room = match (request.room)(cluster) {
             // The cluster keeps its replicas and gets no more.
             _ if !takes_new(cluster, tolerations) => 0,
+            _ if ignores_room => 0,
             u32::MAX => most,
             room => room,
         };
         candidates.push(Candidate {
             name: &cluster.name,
+            cluster,
+            tier,
             room: u64::from(room),
             previous_replicas,
         });
     }
     (candidates, omitted)
+}
+
+/// Returns the first affinity that a cluster matches, with its tier. `own` if it matches none.
+fn tier_of<'a>(
+    cluster: &Cluster,
+    own: Option<&'a ClusterAffinity>,
+    overflow: &'a [OverflowAffinity],
+) -> (usize, Option<&'a ClusterAffinity>) {
+    match overflow.iter().position(|it| matches(&it.affinity, cluster)) {
+        Some(at) if own.is_some_and(|it| !matches(it, cluster)) => {
+            (at + 1, Some(&overflow[at].affinity))
+        }
+        _ => (0, own),
+    }
 }
 
 fn divide(
@@ -202,12 +236,18 @@ fn divide(
         by_weight(u64::from(wanted), &weights_of(weights, request.clusters, chosen), tie)
     } else {
         let aggregated = strategy == Strategy::Aggregated;
-        by_room(u64::from(wanted), chosen, aggregated, request.mode, tie)
+        by_tier(u64::from(wanted), chosen, aggregated, request.mode, tie)
             .map_err(|it| too_little_room(it.wanted, "more ", it.room))?
     };
+    let last_tier = chosen
+        .iter()
+        .filter(|it| 0 < it.tier && assigned.contains_key(it.name))
+        .map(|it| it.tier)
+        .max();
     for it in chosen.iter().filter(|it| !assigned.contains_key(it.name)) {
         let why = match strategy {
             Strategy::Static(_) => Omitted::NoWeight,
+            _ if last_tier.unwrap_or(0) < it.tier => Omitted::OverflowNotNeeded,
             _ if it.room == 0 => Omitted::NoRoom,
             _ => Omitted::NoShare,
         };
@@ -215,12 +255,6 @@ fn divide(
     }
     let target = |(name, n)| Target { name, replicas: u32::try_from(n).ok() };
     Ok(assigned.into_iter().map(target).collect())
-}
-
-/// Returns `2 more replicas do not fit: the clusters have room for 1`.
-fn too_little_room(wanted: u64, more: &str, room: u64) -> String {
-    let replicas = if wanted == 1 { "replica does" } else { "replicas do" };
-    format!("{wanted} {more}{replicas} not fit: the clusters have room for {room}")
 }
 
 /// Gives each cluster all replicas, or none if the kind has none. A workload that is scaled to zero
@@ -301,25 +335,6 @@ fn failed(
         let _ = write!(message, "; it keeps running on {}", names.join(", "));
     }
     Decision { targets, group: None, omitted, reason, message }
-}
-
-/// `0/3 clusters are available: 2 did not match the cluster affinity, 1 not ready`
-fn summary(all: usize, fit: usize, omitted: &BTreeMap<String, Omitted>, why: &str) -> String {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for it in omitted.values() {
-        *counts.entry(it.in_short()).or_default() += 1;
-    }
-    let mut counts: Vec<(&str, usize)> = counts.into_iter().collect();
-    counts.sort_by_key(|(reason, n)| (std::cmp::Reverse(*n), *reason));
-    let mut parts: Vec<String> = counts.iter().map(|(reason, n)| format!("{n} {reason}")).collect();
-    if !why.is_empty() {
-        parts.insert(0, why.to_owned());
-    }
-    let mut message = format!("{fit}/{all} clusters are available");
-    if !parts.is_empty() {
-        let _ = write!(message, ": {}", parts.join(", "));
-    }
-    message
 }
 
 #[cfg(test)]

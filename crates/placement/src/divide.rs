@@ -39,9 +39,35 @@ pub(crate) fn by_weight(replicas: u64, weights: &[(&str, u64)], tie: Tie) -> Ass
     seats(replicas, &parties, tie)
 }
 
+/// Fills the tiers of overflow affinities in order, and divides by room inside each.
+pub(crate) fn by_tier(
+    replicas: u64,
+    candidates: &[Candidate<'_>],
+    aggregated: bool,
+    mode: Mode,
+    tie: Tie,
+) -> Result<Assignment, TooLittleRoom> {
+    let room = |all: &[Candidate<'_>]| all.iter().map(capacity).sum::<u64>();
+    // If the replicas do not fit, the error counts the room of all tiers.
+    if candidates.iter().all(|it| it.tier == 0) || room(candidates) < replicas {
+        return by_room(replicas, candidates, aggregated, mode, tie);
+    }
+    let mut sorted = candidates.to_vec();
+    sorted.sort_by_key(|it| it.tier);
+    let (mut all, mut left) = (Assignment::new(), replicas);
+    for tier in sorted.chunk_by(|a, b| a.tier == b.tier) {
+        let share = left.min(room(tier));
+        if 0 < share {
+            all.extend(by_room(share, tier, aggregated, mode, tie)?);
+            left -= share;
+        }
+    }
+    Ok(all)
+}
+
 /// Divides in proportion to free room or, if `aggregated`, over as few clusters as possible.
 /// Candidates are in order of preference.
-pub(crate) fn by_room(
+fn by_room(
     replicas: u64,
     candidates: &[Candidate<'_>],
     aggregated: bool,
@@ -58,7 +84,9 @@ pub(crate) fn by_room(
     let votes_by = |votes: fn(&Candidate<'_>) -> u64| -> Vec<(Party<'_>, bool)> {
         candidates
             .iter()
-            .map(|it| (Party { name: it.name, votes: votes(it) }, 0 < previous(it)))
+            .map(|it| {
+                (Party { name: it.name, votes: votes(it) }, mode != Mode::Fresh && 0 < previous(it))
+            })
             .collect()
     };
     let (target, parties, base) = match mode {
@@ -83,7 +111,7 @@ pub(crate) fn by_room(
 }
 
 /// Returns the fewest clusters with enough room. Clusters that already have replicas come first,
-/// then the largest.
+/// except in a rebalance. Then come the largest.
 fn fewest(target: u64, mut parties: Vec<(Party<'_>, bool)>) -> Vec<(Party<'_>, bool)> {
     parties.sort_by_key(|(party, is_running)| (!is_running, std::cmp::Reverse(party.votes)));
     let mut sum = 0;

@@ -36,6 +36,12 @@ pub enum Omitted {
     },
     /// Preferred clusters already reach `maxGroups`.
     SpreadEnough,
+    /// The policy spreads by this field or label, and the cluster has no value for it.
+    NoSpreadValue(String),
+    /// The cluster belongs to a group that was not chosen, such as `region (eu)`.
+    OtherSpreadGroup(String),
+    /// The cluster matches only an overflow affinity, and earlier clusters have enough room.
+    OverflowNotNeeded,
 }
 
 impl Omitted {
@@ -53,8 +59,9 @@ impl Omitted {
             Self::NoWeight => "had no weight",
             Self::NoRoom => "had no room",
             Self::NoShare => "got no share",
-            Self::NotNeeded { .. } => "not needed",
-            Self::SpreadEnough => "beyond the spread constraint",
+            Self::NotNeeded { .. } | Self::OverflowNotNeeded => "not needed",
+            Self::SpreadEnough | Self::OtherSpreadGroup(_) => "beyond the spread constraint",
+            Self::NoSpreadValue(_) => "lacked the field or label of a spread constraint",
         }
     }
 }
@@ -90,6 +97,13 @@ impl fmt::Display for Omitted {
                 "the other clusters already run all replicas; it can get some when replicas are \
                  added",
             ),
+            Self::NoSpreadValue(key) => write!(f, "it has no {key}, by which the policy spreads"),
+            Self::OtherSpreadGroup(group) => {
+                write!(f, "the policy's spread constraints did not choose its {group}")
+            }
+            Self::OverflowNotNeeded => {
+                f.write_str("it is an overflow cluster, and earlier clusters have enough room")
+            }
             Self::SpreadEnough => {
                 f.write_str("the policy's spread constraint allows fewer clusters")
             }

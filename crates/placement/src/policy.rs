@@ -167,7 +167,17 @@ pub struct AffinityTerm {
     pub affinity_name: String,
     #[serde(flatten)]
     pub affinity: ClusterAffinity,
-    pub overflow_affinities: Vec<Value>,
+    pub overflow_affinities: Vec<OverflowAffinity>,
+}
+
+/// Further clusters, for the replicas that do not fit on the earlier ones.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct OverflowAffinity {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub affinity_name: String,
+    #[serde(flatten)]
+    pub affinity: ClusterAffinity,
 }
 
 /// An empty `key` with `Exists` matches every taint. An empty `effect` matches every effect.
@@ -184,6 +194,7 @@ pub struct Toleration {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SpreadConstraint {
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub spread_by_field: String,
     pub spread_by_label: String,
     pub min_groups: u32,
@@ -258,11 +269,14 @@ impl Placement {
     pub fn is_divided(&self) -> bool {
         self.strategy() != Strategy::Duplicated
     }
+
+    pub(crate) fn is_divided_by_room(&self) -> bool {
+        matches!(self.strategy(), Strategy::Dynamic | Strategy::Aggregated)
+    }
 }
 
 impl SpreadConstraint {
-    /// Other constraints have no effect yet.
-    pub(crate) fn is_by_cluster(&self) -> bool {
+    pub fn is_by_cluster(&self) -> bool {
         self.spread_by_label.is_empty() && matches!(&self.spread_by_field[..], "" | "cluster")
     }
 }
@@ -294,15 +308,9 @@ impl PolicySpec {
         let is_withheld = |field: &String| {
             withheld.iter().any(|it| format!("spec.{it}").starts_with(field.as_str()))
         };
-        let placement = &self.placement;
-        let by_cluster = placement.spread_constraints.iter().all(SpreadConstraint::is_by_cluster);
-        let other_scheduler = |it: &String| it != "default-scheduler";
-        let values = [
-            ("spec.placement.spreadConstraints", !by_cluster),
-            ("spec.schedulerName", self.scheduler_name.as_ref().is_some_and(other_scheduler)),
-        ];
+        let other_scheduler = self.scheduler_name.iter().filter(|it| *it != "default-scheduler");
         let listed = self.ignored.iter().filter(|it| !is_withheld(it)).cloned();
-        listed.chain(values.into_iter().filter(|it| it.1).map(|it| it.0.to_owned())).collect()
+        listed.chain(other_scheduler.map(|_| "spec.schedulerName".to_owned())).collect()
     }
 }
 
@@ -368,8 +376,7 @@ mod tests {
             "placement": {"spreadConstraints": [{"spreadByField": "region"}]}}))
         .unwrap();
         spec.ignored = vec!["spec.schedulePriority".into()];
-        let want =
-            ["spec.schedulePriority", "spec.placement.spreadConstraints", "spec.schedulerName"];
+        let want = ["spec.schedulePriority", "spec.schedulerName"];
         assert_eq!(spec.unsupported(), want);
         assert!(spec.withholding().is_empty());
     }

@@ -253,7 +253,8 @@ pub(crate) fn matched_by(selector: &ResourceSelector, template: &Template<'_>) -
 }
 
 /// The API groups that configure the hub itself.
-const HUB_GROUPS: [&str; 7] = [
+const HUB_GROUPS: [&str; 8] = [
+    "apps.karmada.io",
     "cluster.karmada.io",
     "federation.k8s.io",
     "kogge.dev",

@@ -98,7 +98,7 @@ pub(crate) fn placement() -> Schema {
 
 fn spread_constraints() -> Schema {
     list(
-        "Bounds for the number of clusters or regions.",
+        "Bounds for the number of clusters, regions, zones, providers or values of a label.",
         object(
             "A constraint.",
             [
@@ -108,7 +108,13 @@ fn spread_constraints() -> Schema {
                 ),
                 ("spreadByLabel", text("Label that forms groups.")),
                 ("minGroups", count("Smallest number of groups.")),
-                ("maxGroups", count("Largest number of groups. 0 means no limit.")),
+                (
+                    "maxGroups",
+                    count(
+                        "Largest number of groups. 0 means no limit, or, for clusters that \
+                         are also spread by region, as few as possible.",
+                    ),
+                ),
             ],
         ),
     )

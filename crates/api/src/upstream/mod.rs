@@ -92,14 +92,8 @@ mod tests {
 
     #[test]
     fn unsupported_fields_in_use_are_listed_once() {
-        let many = json!({"placement": {"clusterAffinities": [
-            {"affinityName": "a", "overflowAffinities": [{"clusterNames": ["x"]}]},
-            {"affinityName": "b", "overflowAffinities": [{"clusterNames": ["y"]}]}]}});
-        check(
-            "PropagationPolicy",
-            &many,
-            &["spec.placement.clusterAffinities[].overflowAffinities"],
-        );
+        let many = json!({"dependsOn": [{"readyExpr": "a"}, {"readyExpr": "b"}]});
+        check("Kustomization", &many, &["spec.dependsOn[].readyExpr"]);
         let kube_config = json!({"path": "./a", "kubeConfig": {"secretRef": {"name": "x"}}});
         check("Kustomization", &kube_config, &["spec.kubeConfig"]);
         check("GitRepository", &json!({"url": "https://x", "recurseSubmodules": false}), &[]);

@@ -10,8 +10,8 @@ use crate::{
         autoscaler::AutoscalerController, cluster::ClusterController, failover::FailoverController,
         federation::FederationController, history::HistoryController,
         kustomization::KustomizationController, placement::PlacementController,
-        signing::SigningController, source::SourceController, status::StatusController,
-        works::WorksController,
+        rebalancer::RebalancerController, signing::SigningController, source::SourceController,
+        status::StatusController, works::WorksController,
     },
     engine::{
         context::Shared,
@@ -89,6 +89,7 @@ impl Controllers {
             FailoverController::new(hub(), policies(), reports(), fleet_health, failover_statuses);
         let failover = start.add(failover);
         start.add(HistoryController::new(hub()));
+        start.add(RebalancerController::new(hub()));
         start.add(SourceController::new(hub(), git.clone()));
         start.add(KustomizationController::new(hub(), git, reports()));
         if let Some(certificates) = certificates {

@@ -17,8 +17,9 @@ pub(crate) const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespac
 pub(crate) const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
 
 /// Groups of objects that configure the hub, and so never run on clusters.
-const HUB_GROUPS: [&str; 8] = [
+const HUB_GROUPS: [&str; 9] = [
     GROUP,
+    "apps.karmada.io",
     "policy.karmada.io",
     "cluster.karmada.io",
     "federation.k8s.io",

@@ -1,3 +1,6 @@
+mod overflow;
+mod topology;
+
 use proptest::{prelude::*, strategy::Strategy};
 use serde_json::{Value, json};
 
@@ -235,6 +238,11 @@ fn aggregated_prefers_the_clusters_in_use() {
     Case::new(&aggregated(), &ROOMS).check(31, "b=12 c=19");
     Case::new(&aggregated(), &ROOMS).had(&[("a", 1)]).check(6, "a=6");
     Case::new(&aggregated(), &ROOMS).had(&[("a", 1)]).check(12, "a=4 c=8");
+}
+
+#[test]
+fn rebalance_aggregates_on_the_largest_cluster() {
+    Case { mode: Mode::Fresh, ..Case::new(&aggregated(), &ROOMS).had(&[("a", 6)]) }.check(6, "c=6");
 }
 
 #[test]

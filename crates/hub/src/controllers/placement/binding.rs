@@ -17,9 +17,23 @@ use crate::{
 /// The annotation with the hash of the template that a lazy policy placed last.
 pub(super) const PLACED_TEMPLATE: &str = "kogge.dev/placed-template";
 
+/// The annotation with the last `rescheduleTriggeredAt` that a decision has carried out.
+pub(super) const REBALANCED: &str = "kogge.dev/rebalanced";
+
+/// The annotation with the version of the rules that placed the template. Only placements whose
+/// effect depends on the version have it.
+pub(super) const PLACEMENT_RULES: &str = "kogge.dev/placement-rules";
+
 /// Every annotation that a decision writes.
-const OWN_ANNOTATIONS: [&str; 5] =
-    [POLICY_NAME, POLICY_NAMESPACE, CLUSTER_POLICY_NAME, PLACED_TEMPLATE, AFFINITY_NAME];
+const OWN_ANNOTATIONS: [&str; 7] = [
+    POLICY_NAME,
+    POLICY_NAMESPACE,
+    CLUSTER_POLICY_NAME,
+    PLACED_TEMPLATE,
+    AFFINITY_NAME,
+    REBALANCED,
+    PLACEMENT_RULES,
+];
 
 /// The policy of the last decision, as far as the binding has a copy of it.
 pub(super) fn last_policy(binding: &Value) -> Option<Policy> {
@@ -60,6 +74,11 @@ pub(super) fn tasks(binding: Option<&Value>) -> Vec<EvictionTask> {
     tasks.and_then(|it| serde_json::from_value(it).ok()).unwrap_or_default()
 }
 
+/// The time of the last request for a rebalance. A decision does not change it.
+pub(super) fn triggered_at(binding: &Value) -> Option<&str> {
+    binding["spec"]["rescheduleTriggeredAt"].as_str()
+}
+
 pub(super) fn spec(
     template: &Value,
     policy: &Policy,
@@ -90,6 +109,7 @@ pub(super) fn spec(
             ConflictResolution::Overwrite => "Overwrite".to_owned(),
         },
         failover: policy.spec.failover.as_ref().map(|it| without_nulls(json!(it))),
+        reschedule_triggered_at: binding.and_then(|it| triggered_at(it)?.parse().ok()),
         graceful_eviction_tasks: tasks(binding),
         suspension,
         preserve_resources_on_deletion: policy.spec.preserve_resources_on_deletion.filter(|it| *it),

@@ -10,7 +10,7 @@ use super::{
     binding::{annotations, group, has_annotations, last_policy, previous, spec, tasks},
     explain::{awaited_overrides, explain, name_of, unsupported},
     place::{fingerprint, is_lazy, place, state_in_force},
-    unselected,
+    rebalance, unselected,
 };
 use crate::{
     reports::placement_status::PlacementStatus,
@@ -140,7 +140,8 @@ fn write(
         applied.spec.placement = last.spec.placement;
     }
     let spec = json!(spec(template, &applied, &targets, binding));
-    let annotations = annotations(policy, in_use, placed_template);
+    let mut annotations = annotations(policy, in_use, placed_template);
+    annotations.extend(rebalance::annotations(binding, &applied.spec.placement, is_placed));
     match binding {
         None => Some(Effect::CreateBinding { annotations, spec }),
         Some(it) if it["spec"] == spec && has_annotations(it, &annotations) => None,

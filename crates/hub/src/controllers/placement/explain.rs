@@ -3,7 +3,7 @@
 use kogge_placement::{Policy, Reason};
 use serde_json::Value;
 
-use super::decide::Observed;
+use super::{decide::Observed, rebalance};
 use crate::{reports::placement_status::PlacementStatus, state::overrides::INACTIVE};
 
 pub(crate) fn name_of(policy: &Policy) -> String {
@@ -41,6 +41,10 @@ pub(super) fn explain(
                 .to_owned(),
         );
     }
+    let scheduled = decided.reason == Reason::Success;
+    let placement = &older.unwrap_or(policy).spec.placement;
+    lines
+        .extend(rebalance::explain(seen.binding.as_ref(), placement, scheduled).map(str::to_owned));
     lines.extend(seen.passed_over.iter().map(|it| {
         format!(
             "{} also selects it, but does not take it over; for that a policy must name the \
@@ -51,7 +55,7 @@ pub(super) fn explain(
     let unsupported = unsupported(template, policy);
     lines.extend(unsupported.iter().map(|it| format!("{it} has no effect yet")));
     PlacementStatus {
-        scheduled: decided.reason == Reason::Success,
+        scheduled,
         reason: decided.reason.as_str().to_owned(),
         message: lines.join("\n"),
         unsupported,

@@ -3,7 +3,7 @@
 //! Reading order: `place` calls the planner (`kogge-placement`), and [`decide`] turns its answer
 //! into writes. `unselected` does so for templates that no policy selects any more. `binding`
 //! builds the record, and `explain` its messages. This file reads and writes around them.
-//! `preview` decides without writing.
+//! `rebalance` handles requests to place a template anew. `preview` decides without writing.
 
 mod available_replicas;
 mod binding;
@@ -11,6 +11,7 @@ mod decide;
 mod explain;
 mod place;
 mod preview;
+mod rebalance;
 mod suspended;
 #[cfg(test)]
 mod tests;

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::{
     binding::{PLACED_TEMPLATE, group, has_placement, last_policy, previous, tasks},
     decide::Observed,
-    labels,
+    labels, rebalance,
 };
 use crate::state::{
     bindings::{self, claim},
@@ -121,15 +121,23 @@ fn plan(
 ) -> Decision {
     let labels = labels(template);
     let placement = &policy.spec.placement;
-    let has_same_rules = has_placement(seen.binding.as_ref(), placement);
+    let binding = seen.binding.as_ref();
+    let mode = if rebalance::is_due(binding) {
+        Mode::Fresh
+    } else if has_placement(binding, placement) {
+        Mode::SameRules
+    } else {
+        Mode::Steady
+    };
+    let earlier = rebalance::earlier_rules(binding, placement);
     plan_placement(&Request {
         template: &policies::template(template, &labels),
-        placement,
+        placement: earlier.as_ref().unwrap_or(placement),
         clusters,
         room: &|it| seen.available_replicas.get(&it.name).copied().unwrap_or(u32::MAX),
-        previous: &previous(seen.binding.as_ref()),
-        previous_group: group(seen.binding.as_ref()),
-        mode: if has_same_rules { Mode::SameRules } else { Mode::Steady },
+        previous: &previous(binding),
+        previous_group: group(binding),
+        mode,
         moved_off,
     })
 }

@@ -1,6 +1,8 @@
 //! Follows one template through changes of policies and clusters. Each run decides from the binding
 //! that the previous one wrote.
 
+mod rebalance;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_placement::{Cluster, Policy, PolicyIndex};
@@ -56,7 +58,12 @@ impl Life {
         let index = PolicyIndex::new(self.policies.clone());
         let held = self.binding.as_ref().and_then(|it| claim(it, &self.template));
         let (policy, passed_over) = policies::follow(&index, &self.template, held);
-        let cluster = |it: &&str| Cluster { name: (*it).into(), ready: true, ..Cluster::default() };
+        let cluster = |it: &&str| Cluster {
+            name: (*it).into(),
+            region: (*it).into(),
+            ready: true,
+            ..Cluster::default()
+        };
         Observed {
             template: Some(self.template.clone()),
             policy,

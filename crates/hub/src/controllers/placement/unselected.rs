@@ -13,6 +13,7 @@ use super::{
     binding::{annotations, last_policy, previous, spec, tasks},
     decide::{Effect, Observed, Plan, moved},
     place::place,
+    rebalance,
 };
 use crate::{
     reports::placement_status::PlacementStatus,
@@ -21,6 +22,7 @@ use crate::{
 
 pub(super) fn decide(seen: &Observed, template: &Value, binding: &Value) -> Plan {
     leave(seen, template, binding)
+        .or_else(|| rebalance(seen, template, binding))
         .or_else(|| rescale(seen, template, binding))
         .unwrap_or_else(|| stay(template, binding))
 }
@@ -74,6 +76,11 @@ fn leave(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
     place_again(seen, template, binding, (&policy, &policy), why)
 }
 
+fn rebalance(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
+    let policy = rebalance::is_due(Some(binding)).then(|| last_policy(binding))??;
+    place_again(seen, template, binding, (&policy, &policy), "it was rebalanced by its last policy")
+}
+
 /// Divides the replicas anew if their number changed or one of the clusters is gone. Only the
 /// clusters that run the template already get any.
 fn rescale(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
@@ -110,14 +117,22 @@ fn place_again(
 ) -> Option<Plan> {
     let decided = place(seen, template, by);
     let spec = json!(spec(template, recorded, &decided.targets, Some(binding)));
-    if decided.reason != Reason::Success || binding["spec"] == spec {
+    // A division among its present clusters is not the requested rebalance.
+    let is_rebalanced = rebalance::is_due(Some(binding)) && by.spec == recorded.spec;
+    if decided.reason != Reason::Success || (binding["spec"] == spec && !is_rebalanced) {
         return None;
     }
     let kind = text(template, "/kind");
     let message = format!("no policy selects this {kind} any more; {why}: {}", decided.message);
     let group = decided.group.as_deref().or_else(|| super::binding::group(Some(binding)));
+    let mut annotations = annotations(recorded, group, None);
+    annotations.extend(rebalance::annotations(
+        Some(binding),
+        &recorded.spec.placement,
+        is_rebalanced,
+    ));
     let mut effects = vec![
-        Effect::UpdateBinding { annotations: annotations(recorded, group, None), spec },
+        Effect::UpdateBinding { annotations, spec },
         Effect::RecordEvent {
             warning: false,
             reason: "ScheduleBindingSucceed",

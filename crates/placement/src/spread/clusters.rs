@@ -1,11 +1,15 @@
 //! Applies the spread constraint by cluster, which bounds the number of clusters.
 
+use crate::cluster::Cluster;
 use crate::policy::SpreadConstraint;
 
 /// A cluster that passed the filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Candidate<'a> {
     pub name: &'a str,
+    pub cluster: &'a Cluster,
+    /// 0 for the group's own affinity, 1 for its first overflow affinity, and so on.
+    pub tier: usize,
     /// The number of further replicas that the cluster can take.
     pub room: u64,
     /// The replicas of the last decision. `None` if the template is new on the cluster.
@@ -19,24 +23,40 @@ impl Candidate<'_> {
     }
 }
 
-/// Sorts candidates by preference: clusters that already run the template come first, then those
-/// with the larger capacity, then the smaller name.
+/// Sorts candidates by preference: the lower tier comes first, then clusters that already run the
+/// template, then the larger capacity, then the smaller name.
 pub(crate) fn sort(candidates: &mut [Candidate<'_>]) {
     candidates.sort_by(|a, b| {
         let key = |it: &Candidate<'_>| (it.previous_replicas.is_some(), it.capacity());
-        key(b).cmp(&key(a)).then(a.name.cmp(b.name))
+        a.tier.cmp(&b.tier).then(key(b).cmp(&key(a))).then(a.name.cmp(b.name))
     });
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TooFew {
-    Clusters { want: usize, have: usize },
-    Room { want: u64, have: u64 },
+    Clusters {
+        want: usize,
+        have: usize,
+    },
+    Room {
+        want: u64,
+        have: u64,
+    },
+    /// The candidates have too few values of a field or label.
+    Groups {
+        key: String,
+        want: usize,
+        have: usize,
+    },
+    /// No set of candidates meets all constraints at once.
+    Combinations,
+    /// The search for such a set reached its limit.
+    Steps,
 }
 
 /// Returns the sorted candidates that the constraints allow. All of them together must have the
 /// capacity for `needed` replicas. `None` ignores capacity.
-pub(crate) fn select<'a>(
+pub(super) fn select<'a>(
     constraints: &[SpreadConstraint],
     sorted: &[Candidate<'a>],
     needed: Option<u64>,
@@ -86,9 +106,16 @@ mod tests {
     fn check(min: u32, max: u32, rooms: &[(&str, u64)], needed: Option<u64>, want: &str) {
         let constraint =
             SpreadConstraint { min_groups: min, max_groups: max, ..SpreadConstraint::default() };
+        let cluster = &Cluster::default();
         let mut candidates: Vec<Candidate<'_>> = rooms
             .iter()
-            .map(|(name, room)| Candidate { name, room: *room, previous_replicas: None })
+            .map(|(name, room)| Candidate {
+                name,
+                cluster,
+                tier: 0,
+                room: *room,
+                previous_replicas: None,
+            })
             .collect();
         sort(&mut candidates);
         let got = match select(&[constraint], &candidates, needed) {
@@ -110,7 +137,14 @@ mod tests {
 
     #[test]
     fn larger_cluster_replaces_the_least_preferred_one() {
-        let at = |name, room, previous_replicas| Candidate { name, room, previous_replicas };
+        let cluster = &Cluster::default();
+        let at = |name, room, previous_replicas| Candidate {
+            name,
+            cluster,
+            tier: 0,
+            room,
+            previous_replicas,
+        };
         let mut all = [at("old", 0, Some(1)), at("older", 0, Some(2)), at("new", 9, None)];
         sort(&mut all);
         let two = SpreadConstraint { max_groups: 2, ..SpreadConstraint::default() };

@@ -1,0 +1,82 @@
+//! Requests to place a template anew, and the rules that wait for such a request. Pure.
+//!
+//! Earlier releases stored overflow affinities and spread by topology without applying them. A
+//! template that they placed ignores these fields until its placement changes or it is rebalanced.
+
+use kogge_client::object::annotation;
+use kogge_placement::{Placement, policy::SpreadConstraint};
+use serde_json::Value;
+
+use super::binding::{PLACEMENT_RULES, REBALANCED, has_placement, previous, triggered_at};
+
+/// The value of [`PLACEMENT_RULES`] since overflow affinities and spread by topology apply.
+pub(super) const CURRENT_RULES: &str = "2";
+
+fn is_requested(binding: &Value) -> bool {
+    triggered_at(binding).is_some_and(|it| annotation(binding, REBALANCED) != Some(it))
+}
+
+/// Whether the next decision is a rebalance. It waits while a suspension holds replicas in place.
+pub(super) fn is_due(binding: Option<&Value>) -> bool {
+    binding.is_some_and(|it| is_requested(it) && it["spec"]["suspension"].is_null())
+}
+
+fn has_newer_fields(placement: &Placement) -> bool {
+    !placement.spread_constraints.iter().all(SpreadConstraint::is_by_cluster)
+        || placement.cluster_affinities.iter().any(|it| !it.overflow_affinities.is_empty())
+}
+
+/// Whether an earlier release placed the template by this placement, and ignored a part of it.
+fn has_earlier_rules(binding: Option<&Value>, placement: &Placement) -> bool {
+    has_newer_fields(placement)
+        && binding.is_some_and(|it| annotation(it, PLACEMENT_RULES).is_none())
+        && has_placement(binding, placement)
+        && !previous(binding).is_empty()
+}
+
+/// Returns the part of a placement that an earlier release applied. `None` if all of it applies.
+pub(super) fn earlier_rules(binding: Option<&Value>, placement: &Placement) -> Option<Placement> {
+    if is_due(binding) || !has_earlier_rules(binding, placement) {
+        return None;
+    }
+    let mut earlier = placement.clone();
+    earlier.spread_constraints.retain(SpreadConstraint::is_by_cluster);
+    for group in &mut earlier.cluster_affinities {
+        group.overflow_affinities.clear();
+    }
+    Some(earlier)
+}
+
+/// The annotations of a binding that records `placement`. A rebalance that failed stays due.
+pub(super) fn annotations(
+    binding: Option<&Value>,
+    placement: &Placement,
+    is_placed: bool,
+) -> Vec<(&'static str, String)> {
+    let is_rebalanced = is_placed && is_due(binding);
+    let done = binding
+        .and_then(|it| if is_rebalanced { triggered_at(it) } else { annotation(it, REBALANCED) });
+    let mut all = Vec::from_iter(done.map(|it| (REBALANCED, it.to_owned())));
+    if has_newer_fields(placement) && (is_rebalanced || !has_earlier_rules(binding, placement)) {
+        all.push((PLACEMENT_RULES, CURRENT_RULES.to_owned()));
+    }
+    all
+}
+
+/// A line for the condition `Scheduled`, if a rebalance or a part of the placement waits.
+pub(super) fn explain(
+    binding: Option<&Value>,
+    placement: &Placement,
+    is_placed: bool,
+) -> Option<&'static str> {
+    if is_due(binding) {
+        return (!is_placed).then_some("a rebalance waits until the placement is possible");
+    }
+    if binding.is_some_and(is_requested) {
+        return Some("a rebalance waits until the policy's suspension ends");
+    }
+    has_earlier_rules(binding, placement).then_some(
+        "an earlier release placed it without overflowAffinities and spread it only by cluster; \
+         to apply the whole placement, change the placement or create a WorkloadRebalancer",
+    )
+}

@@ -2,6 +2,7 @@
 
 mod bench;
 mod ci;
+mod decide;
 mod kube;
 mod retry;
 mod run;
@@ -27,6 +28,7 @@ enum Task {
     Bench(bench::Args),
     Schemas(schemas::Args),
     Upstream(upstream::Args),
+    Decide(decide::Args),
     Soak(soak::Args),
     #[command(hide = true)]
     Retry(retry::Args),
@@ -42,6 +44,7 @@ fn main() -> ExitCode {
         Task::Bench(args) => bench::run(&args),
         Task::Schemas(args) => schemas::run(&args),
         Task::Upstream(args) => upstream::run(&args),
+        Task::Decide(args) => decide::run(&args),
         Task::Soak(args) => soak::run(&args),
         Task::Retry(args) => retry::run(&args),
     };

@@ -24,6 +24,7 @@ mod works;
 pub use controllers::{
     cluster::{ENDPOINT, Record as EndpointRecord, member_client},
     federation::{ACCOUNT, clean_member},
+    placement::replay::{InvalidCase, replay},
 };
 pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
 pub use hub::{Hub, Options, StartError};

@@ -7,8 +7,8 @@ use tracing_subscriber::{filter::Targets, prelude::*};
 
 use crate::{
     commands::{
-        agent, apply, completion, console, failover, get, gossip, hub, identity, init, join,
-        kubeconfig, man, sim, token, unjoin, up, why,
+        agent, apply, completion, console, decide, failover, get, gossip, hub, identity, init,
+        join, kubeconfig, man, sim, token, unjoin, up, why,
     },
     examples,
 };
@@ -70,6 +70,8 @@ enum Command {
     Completion(completion::Args),
     #[command(after_long_help = examples::MAN)]
     Man(man::Args),
+    #[command(hide = true)]
+    Decide(decide::Args),
 }
 
 impl Cli {
@@ -132,6 +134,7 @@ impl Cli {
             Command::Failover(args) => failover::run(args, out).await,
             Command::Sim(args) => sim::run(args, out).await,
             Command::Completion(args) => completion::run(args, Self::command(), out),
+            Command::Decide(args) => decide::run(args, out),
             Command::Man(args) => man::run(args, Self::command(), out),
         }
     }

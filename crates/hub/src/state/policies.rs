@@ -232,7 +232,7 @@ pub(crate) fn ignored(kind: &str, object: &Value) -> Vec<String> {
     kogge_api::upstream::unsupported(kind, object).into_iter().map(str::to_owned).collect()
 }
 
-fn policy(object: &Value) -> Option<Policy> {
+pub(crate) fn policy(object: &Value) -> Option<Policy> {
     let mut spec: PolicySpec = serde_json::from_value(object.get("spec")?.clone()).ok()?;
     spec.ignored = ignored(kogge_client::object::text(object, "/kind"), object);
     let namespace = kogge_client::object::namespace(object);
@@ -243,7 +243,7 @@ fn policy(object: &Value) -> Option<Policy> {
     })
 }
 
-fn cluster(object: Value) -> Option<Cluster> {
+pub(crate) fn cluster(object: Value) -> Option<Cluster> {
     let it: fleet::Cluster = serde_json::from_value(object).ok()?;
     let ready = find_condition(&it.status.conditions, "Ready");
     let apis = it.status.api_enablements.iter().map(|group| {

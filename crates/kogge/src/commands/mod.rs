@@ -4,6 +4,7 @@ pub mod agent;
 pub mod apply;
 pub mod completion;
 pub mod console;
+pub mod decide;
 pub mod failover;
 pub mod get;
 pub mod gossip;

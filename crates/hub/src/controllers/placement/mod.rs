@@ -3,7 +3,8 @@
 //! Reading order: `place` calls the planner (`kogge-placement`), and [`decide`] turns its answer
 //! into writes. `unselected` does so for templates that no policy selects any more. `binding`
 //! builds the record, and `explain` its messages. This file reads and writes around them.
-//! `rebalance` handles requests to place a template anew. `preview` decides without writing.
+//! `rebalance` handles requests to place a template anew. `preview` and `replay` decide without
+//! writing.
 
 mod available_replicas;
 mod binding;
@@ -12,6 +13,7 @@ mod explain;
 mod place;
 mod preview;
 mod rebalance;
+pub(crate) mod replay;
 mod suspended;
 #[cfg(test)]
 mod tests;

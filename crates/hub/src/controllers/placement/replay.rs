@@ -1,0 +1,183 @@
+//! Runs the controller's decision on Karmada's objects, without a hub. Pure.
+//!
+//! docs/internals/placement.md describes the input and the output. Scripts depend on both.
+
+use std::{collections::BTreeMap, fmt::Display, sync::Arc};
+
+use kogge_agent::link::FreeCapacity;
+use kogge_api::{find_condition, fleet, work::ResourceBinding};
+use kogge_client::object::{annotation, text};
+use kogge_model::Resources;
+use kogge_placement::{Cluster, Placement, Policy, PolicyIndex, PolicySpec, audit};
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+
+use super::{
+    available_replicas,
+    binding::{PLACEMENT_RULES, group},
+    decide::{Effect, Observed, decide},
+    preview::preview,
+    rebalance::CURRENT_RULES,
+};
+use crate::state::{
+    bindings::{AFFINITY_NAME, claim},
+    policies,
+};
+
+/// Karmada's annotation with the placement of the last decision.
+const APPLIED_PLACEMENT: &str = "policy.karmada.io/applied-placement";
+
+#[derive(Debug, thiserror::Error)]
+#[error("{field}: {reason}")]
+pub struct InvalidCase {
+    field: String,
+    reason: String,
+}
+
+#[derive(Deserialize)]
+struct Case {
+    template: Value,
+    policy: Value,
+    clusters: Vec<Value>,
+    binding: Option<Value>,
+}
+
+/// Returns the decision for `{template, policy, clusters, binding}`.
+pub fn replay(case: &Value) -> Result<Value, InvalidCase> {
+    let seen = observe(parse("case", case)?)?;
+    let plan = decide(&seen);
+    let before = group(seen.binding.as_ref());
+    let group = plan.effects.iter().fold(before, |before, effect| match effect {
+        Effect::CreateBinding { annotations, .. } | Effect::UpdateBinding { annotations, .. } => {
+            annotations.get(AFFINITY_NAME).map(String::as_str)
+        }
+        _ => before,
+    });
+    let mut output = json!(preview(&seen));
+    output["affinityName"] = json!(group);
+    output["reason"] = plan.decision.as_ref().map_or("NoPolicy", |it| &it.reason).into();
+    Ok(output)
+}
+
+fn observe(case: Case) -> Result<Observed, InvalidCase> {
+    let template = case.template;
+    if ["/apiVersion", "/kind"].iter().any(|it| text(&template, it).is_empty()) {
+        return Err(invalid("template", "apiVersion and kind are required"));
+    }
+    let binding = case.binding.as_ref().map(binding).transpose()?;
+    let index = PolicyIndex::new(vec![policy(&case.policy)?]);
+    let claim = binding.as_ref().and_then(|it| claim(it, &template));
+    let (policy, passed_over) = policies::follow(&index, &template, claim);
+    let requirements = available_replicas::requirements(&template);
+    let (mut clusters, mut available_replicas) = (Vec::new(), BTreeMap::new());
+    for (i, object) in case.clusters.into_iter().enumerate() {
+        let field = format!("clusters[{i}]");
+        let room = room(&field, &object, &requirements)?;
+        let cluster = cluster(&field, object)?;
+        if available_replicas.insert(cluster.name.clone(), room).is_some() {
+            return Err(invalid(field, format!("duplicate name {:?}", cluster.name)));
+        }
+        clusters.push(cluster);
+    }
+    let (template, clusters) = (Some(template), Arc::new(clusters));
+    Ok(Observed { template, policy, passed_over, clusters, available_replicas, binding })
+}
+
+fn policy(object: &Value) -> Result<Policy, InvalidCase> {
+    let spec: PolicySpec = parse("policy.spec", &object["spec"])?;
+    if let Some(it) = audit::contradictions(&spec).first() {
+        return Err(invalid(format!("policy.{}", it.field), &it.message));
+    }
+    policies::policy(object).ok_or_else(|| invalid("policy", "not a propagation policy"))
+}
+
+fn cluster(field: &str, mut object: Value) -> Result<Cluster, InvalidCase> {
+    // Go writes an unset sync mode as an empty string. Placement does not read it.
+    if let Some(Value::Object(spec)) = object.get_mut("spec") {
+        spec.remove("syncMode");
+    }
+    let typed: fleet::Cluster = parse(field, &object)?;
+    let mut cluster = policies::cluster(object).ok_or_else(|| invalid(field, "not a Cluster"))?;
+    cluster.ready |= find_condition(&typed.status.conditions, "Ready").is_none();
+    Ok(cluster)
+}
+
+/// Counts the replicas that fit. A Cluster lists no nodes, so its summary counts as one node.
+fn room(field: &str, cluster: &Value, one: &Resources) -> Result<u32, InvalidCase> {
+    let summary = &cluster["status"]["resourceSummary"];
+    let read = |part: &str| {
+        let field = format!("{field}.status.resourceSummary.{part}");
+        Resources::from_value(&summary[part]).map_err(|error| invalid(field, error))
+    };
+    let mut free = read("allocatable")?;
+    free.subtract(&read("allocated")?);
+    free.subtract(&read("allocating")?);
+    let nodes = [FreeCapacity { free, nodes: 1 }];
+    Ok(available_replicas::count(summary.is_object().then_some(&nodes[..]), one))
+}
+
+/// Moves Karmada's record of the last decision to the fields in which the hub keeps it.
+fn binding(object: &Value) -> Result<Value, InvalidCase> {
+    let mut binding: ResourceBinding = parse("binding", object)?;
+    let applied = annotation(object, APPLIED_PLACEMENT).map(serde_json::from_str::<Placement>);
+    let field = format!("binding.metadata.annotations[{APPLIED_PLACEMENT}]");
+    let applied = applied.transpose().map_err(|error| invalid(field, error))?;
+    binding.spec.placement = applied.map(|it| json!(it));
+    let scheduled = binding.status.last_scheduled_time;
+    binding.spec.reschedule_triggered_at.take_if(|at| scheduled.is_none_or(|it| *at <= it));
+    let annotations = &mut binding.metadata.annotations;
+    annotations.insert(PLACEMENT_RULES.to_owned(), CURRENT_RULES.to_owned());
+    let group = object["status"]["schedulerObservingAffinityName"].as_str();
+    let group = group.unwrap_or(&binding.status.scheduler_observed_affinity_name);
+    if !group.is_empty() {
+        annotations.insert(AFFINITY_NAME.to_owned(), group.to_owned());
+    }
+    Ok(json!(binding))
+}
+
+fn parse<T: DeserializeOwned>(field: &str, value: &Value) -> Result<T, InvalidCase> {
+    serde_path_to_error::deserialize(value).map_err(|error| {
+        invalid(format!("{field}.{}", error.path()).trim_end_matches('.'), error.inner())
+    })
+}
+
+fn invalid(field: impl Into<String>, reason: impl Display) -> InvalidCase {
+    InvalidCase { field: field.into(), reason: reason.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn case() -> Value {
+        serde_json::from_str(include_str!("../../../testdata/overflow.json")).unwrap()
+    }
+
+    #[test]
+    fn output_keeps_its_form() {
+        let want = json!({"scheduled": true, "reason": "Success", "affinityName": "own",
+            "clusters": [{"name": "a", "replicas": 2}, {"name": "b", "replicas": 3}],
+            "message": "PropagationPolicy default/web: placed on 2 of 2 clusters: a 2, b 3"});
+        assert_eq!(replay(&case()).unwrap(), want);
+    }
+
+    #[test]
+    fn karmadas_binding_stays_until_a_later_request_for_a_rebalance() {
+        let mut case = case();
+        let applied = case["policy"]["spec"]["placement"].to_string();
+        let (placed, at) = (json!([{"name": "b", "replicas": 5}]), "2026-01-01T00:00:00Z");
+        case["binding"] = json!({"metadata": {"annotations": {APPLIED_PLACEMENT: applied}},
+            "spec": {"clusters": placed, "rescheduleTriggeredAt": at},
+            "status": {"lastScheduledTime": at, "schedulerObservingAffinityName": "own"}});
+        assert_eq!(replay(&case).unwrap()["clusters"], placed);
+        case["binding"]["spec"]["rescheduleTriggeredAt"] = "2026-01-01T00:00:01Z".into();
+        assert_eq!(replay(&case).unwrap()["clusters"][0], json!({"name": "a", "replicas": 2}));
+    }
+
+    #[test]
+    fn error_names_the_field() {
+        let mut case = case();
+        case["clusters"][1]["spec"]["region"] = 7.into();
+        assert_eq!(replay(&case).unwrap_err().field, "clusters[1].spec.region");
+    }
+}

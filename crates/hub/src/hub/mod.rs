@@ -23,6 +23,7 @@ use crate::{
     access::{ClusterApis, proxy},
     admission::{HUB_USER, HubAdmission, Started},
     connectors::ClusterConnectors,
+    controllers::placement::upgrade::record_spread,
     engine::{
         context::{Context, Shared},
         events::{self, Recorder},
@@ -113,6 +114,7 @@ impl Hub {
         let server = ApiServer::start(options.store, config).await?;
         let client = kogge_client::from_service(server.local(User::system(HUB_USER)));
         upgrade::record(&client, &options.tenancy.policies.reserved).await?;
+        record_spread(&client).await?;
         let tenants = Tenants::start(options.tenancy, &server, &cache, &client).await;
         let (events, recorded) = Recorder::new();
         let hub: Shared = Arc::new(Context {

@@ -18,6 +18,7 @@ mod suspended;
 #[cfg(test)]
 mod tests;
 mod unselected;
+pub(crate) mod upgrade;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

@@ -1,0 +1,66 @@
+//! Keeps workloads in place whose policy got a `spreadByLabel` in an earlier release.
+//!
+//! Those releases could not write such a constraint into a binding. It would now count as a change
+//! of the placement. Once the binding has it, it waits like the other rules in `rebalance`.
+
+use std::collections::BTreeMap;
+
+use kogge_client::{
+    Client, Error, ObjectKey,
+    object::{name, namespace, text},
+};
+use serde_json::{Value, json};
+
+use super::{BINDING_VERSION, suspended::policy_key};
+use crate::state::{
+    policies,
+    upgrades::{is_done, mark_done},
+};
+
+const DONE: &str = "kogge.dev/spread-recorded";
+
+/// Must run before the controller starts.
+pub(crate) async fn record_spread(client: &Client) -> Result<(), Error> {
+    if is_done(client, DONE).await? {
+        return Ok(());
+    }
+    let mut patches = BTreeMap::new();
+    for kind in ["PropagationPolicy", "ClusterPropagationPolicy"] {
+        let resource = client.resource("policy.karmada.io/v1alpha1", kind).await?;
+        for it in client.list(&resource, "", "").await? {
+            let key = ObjectKey::new(policies::GROUP, kind, namespace(&it), name(&it));
+            patches.extend(binding_patch(&it).map(|patch| (key, patch)));
+        }
+    }
+    for kind in ["ResourceBinding", "ClusterResourceBinding"] {
+        let resource = client.resource(BINDING_VERSION, kind).await?;
+        for it in client.list(&resource, "", "").await? {
+            let Some(patch) = policy_key(&it).and_then(|key| patches.get(&key)) else { continue };
+            match client.merge(&resource, namespace(&it), name(&it), None, patch).await {
+                Err(error) if !error.is_not_found() => return Err(error),
+                _ => {}
+            }
+        }
+    }
+    mark_done(client, DONE).await
+}
+
+/// The bindings of a lazy policy keep their own placement until their templates change.
+fn binding_patch(policy: &Value) -> Option<Value> {
+    let all = policy.pointer("/spec/placement/spreadConstraints")?.as_array()?;
+    let has_label = all.iter().any(|it| !text(it, "/spreadByLabel").is_empty());
+    let is_lazy = policy["spec"]["activationPreference"] == "Lazy";
+    (has_label && !is_lazy).then(|| json!({"spec": {"placement": {"spreadConstraints": all}}}))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_spread_by_label_is_copied_to_bindings() {
+        let by = |key: &str| json!({"spec": {"placement": {"spreadConstraints": [{key: "zone"}]}}});
+        assert_eq!(binding_patch(&by("spreadByLabel")), Some(by("spreadByLabel")));
+        assert_eq!(binding_patch(&by("spreadByField")), None);
+    }
+}

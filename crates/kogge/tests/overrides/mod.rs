@@ -73,7 +73,7 @@ fn follow_guide(hub: &Kubectl) {
         match line.trim_start_matches("kubectl ") {
             "apply -f edge.yaml" => hub.send("apply", block("yaml\n")),
             line if line.starts_with("rollout") => {
-                drop(hub.line(&format!("{line} --timeout=1m")).ok())
+                drop(hub.line(&format!("{line} --timeout=1m")).ok());
             }
             line => drop(hub.line(line).ok()),
         }

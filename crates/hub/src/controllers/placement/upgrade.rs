@@ -1,6 +1,6 @@
 //! Keeps workloads in place whose policy got a `spreadByLabel` in an earlier release.
 //!
-//! Those releases could not write such a constraint into a binding. It would now count as a change
+//! That release could not write such a constraint into a binding. It would now count as a change
 //! of the placement. Once the binding has it, it waits like the other rules in `rebalance`.
 
 use std::collections::BTreeMap;

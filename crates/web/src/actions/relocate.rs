@@ -129,6 +129,11 @@ fn new_policy(workload: &Value, old: &Value) -> Value {
             spec[field] = value.clone();
         }
     }
+    if old["kind"] == "PropagationPolicy"
+        && let Some(names) = old["spec"].get("dependentOverrides")
+    {
+        spec["dependentOverrides"] = names.clone();
+    }
     let name = format!("{}-{}-moved", key.name, key.kind.to_lowercase());
     json!({"apiVersion": kinds::policies().api_version(), "kind": "PropagationPolicy",
         "metadata": {"name": name, "namespace": key.namespace}, "spec": spec})

@@ -165,7 +165,7 @@ fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Marku
     html! {
         div.matrix {
             (parts::table(
-                ["Workload", "Status", "Desired image"].iter().chain(clusters),
+                ["Workload", "Status", "Image"].iter().chain(clusters),
                 rows,
             ))
         }

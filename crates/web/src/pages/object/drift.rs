@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join_all, try_join};
 use kogge_client::{ObjectKey, object::items};
 use kogge_sync::strip::strip;
 use maud::{Markup, html};
@@ -26,18 +26,9 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
     let mut shares = it.shares(visit);
     shares.sort_by_key(|it| it.report.applied);
     let page = Paged::of(&visit.params, "clusters", &shares, 6);
-    let results =
-        join_all(page.items.iter().map(|share| timeout(WAIT, compare(visit, it, share)))).await;
+    let results = join_all(page.items.iter().map(|share| compare(visit, it, share))).await;
     let body = html! {
-        @for (share, result) in page.items.iter().zip(results) {
-            (cluster(
-                share,
-                result
-                    .unwrap_or_else(|_| Err(
-                        Problem::unavailable("the cluster does not answer"),
-                    )),
-            ))
-        }
+        @for (share, result) in page.items.iter().zip(results) { (cluster(share, result)) }
         @if shares.is_empty() { (parts::empty("It runs on none of these clusters.", "")) }
         footer { "Only the desired fields count. Fields that others add on a cluster stay there." }
     };
@@ -73,30 +64,39 @@ async fn compare(visit: &Visit, it: &Subject, share: &Share) -> Result<Option<Ma
     if share.is_unknown {
         return Err(Problem::unavailable("the hub has no current report from this cluster"));
     }
-    let (mut desired, live) =
-        tokio::try_join!(desired(visit, it, share), live(visit, &it.key, share.cluster()))?;
-    // The share also covers replicas that belong to an autoscaler on the cluster.
-    if let (Some(field), Some(replicas)) = (desired.pointer_mut("/spec/replicas"), share.desired) {
+    let both =
+        try_join(work(visit, &it.key, share.cluster()), live(visit, &it.key, share.cluster()));
+    let silent = |_| Problem::unavailable("the cluster does not answer");
+    let (work, live) = timeout(WAIT, Box::pin(both)).await.map_err(silent)??;
+    let is_template = work.is_none();
+    let mut desired = work.unwrap_or_else(|| strip(it.object.clone()));
+    // A healthy share also covers replicas that belong to an autoscaler on the cluster.
+    let replicas = share.desired.filter(|_| is_template || share.tone() == Tone::Good);
+    if let (Some(field), Some(replicas)) = (desired.pointer_mut("/spec/replicas"), replicas) {
         *field = replicas.into();
     }
     let live = if live.is_null() { live } else { project(&live, &desired) };
-    Ok(yaml::difference(&live, &desired))
+    let noted = |lines| {
+        html! {
+            (lines)
+            @if is_template { footer { "The desired state here is the template, without overrides." } }
+        }
+    };
+    Ok(yaml::difference(&live, &desired).map(noted))
 }
 
-/// Returns the cluster's work. Users who may not read works get the template.
-async fn desired(visit: &Visit, it: &Subject, share: &Share) -> Result<Value> {
-    if visit.rights("").await?.allow("list", &kinds::works(), "") {
-        let path = api::path(&kinds::works(), &format!("karmada-es-{}", share.cluster()), "");
-        let works: Value = api::get(visit.client(), &path).await?;
-        // A suspended work has the version that the cluster keeps, and not the newest one.
-        let works =
-            items(&works, "/items").iter().filter(|it| it["spec"]["suspendDispatching"] != true);
-        let mut manifests = works.flat_map(|it| items(it, "/spec/workload/manifests"));
-        if let Some(manifest) = manifests.find(|manifest| ObjectKey::of(manifest) == it.key) {
-            return Ok(manifest.clone());
-        }
+/// Returns the object that the hub sends to a cluster, if the user may read works.
+async fn work(visit: &Visit, key: &ObjectKey, cluster: &str) -> Result<Option<Value>> {
+    if !visit.rights("").await?.allow("list", &kinds::works(), "") {
+        return Ok(None);
     }
-    Ok(strip(it.object.clone()))
+    let path = api::path(&kinds::works(), &format!("karmada-es-{cluster}"), "");
+    let works: Value = api::get(visit.client(), &path).await?;
+    // A suspended work has the version that the cluster keeps, and not the newest one.
+    let works =
+        items(&works, "/items").iter().filter(|it| it["spec"]["suspendDispatching"] != true);
+    let mut manifests = works.flat_map(|it| items(it, "/spec/workload/manifests"));
+    Ok(manifests.find(|it| ObjectKey::of(it) == *key).cloned())
 }
 
 /// Null if the cluster lacks the object.

@@ -45,11 +45,14 @@ pub fn strip_defaults(resource: &Resource, stored: &Value, internal: &str) -> Va
     without_defaults(resource.kind_named(), ty, &object, found)
 }
 
-/// Returns an object as the API server would store it. Fails if a field has the wrong type.
+/// Returns an object as the API server would store it. Fails for unknown fields and wrong types.
 pub fn with_defaults(resource: &Resource, object: &Value) -> Result<Value, Failure> {
     let mut whole = object.clone();
     if let Some(ty) = resource.ty() {
-        intake::intake(resource.kind_named(), ty, &mut whole)?;
+        let unknown = intake::intake(resource.kind_named(), ty, &mut whole)?;
+        if !unknown.is_empty() {
+            return Err(Failure::bad_request(unknown.join(", ")));
+        }
     }
     Ok(whole)
 }

@@ -97,7 +97,7 @@ impl fmt::Display for Omitted {
                 "the other clusters already run all replicas; it can get some when replicas are \
                  added",
             ),
-            Self::NoSpreadValue(key) => write!(f, "it has no {key}, by which the policy spreads"),
+            Self::NoSpreadValue(key) => write!(f, "the policy spreads by {key}, and it has none"),
             Self::OtherSpreadGroup(group) => {
                 write!(f, "the policy's spread constraints did not choose its {group}")
             }

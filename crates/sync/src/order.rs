@@ -18,6 +18,9 @@ const STAGES: &[&[(&str, &str)]] = &[
         ("snapshot.storage.k8s.io", "VolumeSnapshotClass"),
         ("networking.k8s.io", "IngressClass"),
         ("gateway.networking.k8s.io", "GatewayClass"),
+        // An object must not reach a cluster before its overrides.
+        ("policy.karmada.io", "ClusterOverridePolicy"),
+        ("policy.karmada.io", "OverridePolicy"),
     ],
     &[
         ("", "ResourceQuota"),
@@ -94,6 +97,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn overrides_come_before_the_objects_that_they_change() {
+        let overrides = stage("policy.karmada.io", "OverridePolicy");
+        assert!(stage("", "Namespace") < overrides && overrides < stage("", "ResourceQuota"));
+    }
 
     #[test]
     fn dependencies_come_first_and_admission_webhooks_last() {

@@ -34,6 +34,8 @@ pub(super) fn review(
         if request.object["spec"] == request.old["spec"] {
             return Ok(warnings);
         }
+    } else if object::annotation(&request.old, INACTIVE).is_some() {
+        warnings.push(format!("without {INACTIVE}, this policy now changes objects on clusters"));
     }
     let spec = read(request.object.get("spec")).map_err(|it| invalid(request, vec![it]))?;
     let policy = overrides::policy(&request.object, spec);

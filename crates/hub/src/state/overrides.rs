@@ -1,4 +1,4 @@
-//! An index of the override policies that are in effect.
+//! An index of the override policies.
 
 use std::collections::BTreeMap;
 
@@ -22,9 +22,12 @@ pub(crate) struct Overrides(BTreeMap<String, BTreeMap<String, OverridePolicy>>);
 impl Overrides {
     pub fn new(stored: impl Iterator<Item = Value>) -> Self {
         let mut all = Self::default();
-        let active = stored.filter(|it| object::annotation(it, INACTIVE).is_none());
-        let read =
-            active.filter_map(|it| Some(policy(&it, OverrideSpec::deserialize(&it["spec"]).ok()?)));
+        // An inactive policy has no rules here, but still satisfies `dependentOverrides`.
+        let spec = |it: &Value| match object::annotation(it, INACTIVE) {
+            Some(_) => Some(OverrideSpec::default()),
+            None => OverrideSpec::deserialize(&it["spec"]).ok(),
+        };
+        let read = stored.filter_map(|it| Some(policy(&it, spec(&it)?)));
         // The hub refuses policies with faults, but an older release may have stored one.
         for it in read.filter(|it| it.faults().is_empty()) {
             let scope = all.0.entry(it.namespace.clone().unwrap_or_default()).or_default();
@@ -41,7 +44,8 @@ impl Overrides {
     pub fn candidates(&self, key: &ObjectKey) -> Vec<&OverridePolicy> {
         let own = self.0.get(&key.namespace).filter(|_| !key.namespace.is_empty());
         let in_scope = self.0.get("").into_iter().chain(own).flat_map(BTreeMap::values);
-        in_scope.filter(|it| it.may_select(&key.kind, &key.name)).collect()
+        let active = in_scope.filter(|it| it.spec != OverrideSpec::default());
+        active.filter(|it| it.may_select(&key.kind, &key.name)).collect()
     }
 
     /// Records which `dependentOverrides` of a propagation policy are missing.

@@ -61,7 +61,12 @@ impl TemplateClaims {
     pub fn keeps(&self, cluster: &str, key: &ObjectKey) -> bool {
         let is_suspended = self.suspension.as_ref().is_some_and(|it| it.holds(cluster));
         let is_here = self.claims.is_empty() || self.claims.contains_key(cluster);
-        is_suspended || self.outdated.contains(cluster) || (is_here && self.kept.contains(key))
+        // The copy that should replace this one may be missing, since its override failed.
+        let is_unreplaced = !self.outdated.is_empty() && !is_here;
+        is_suspended
+            || is_unreplaced
+            || self.outdated.contains(cluster)
+            || (is_here && self.kept.contains(key))
     }
 }
 

@@ -46,7 +46,7 @@ pub(crate) struct OverrideInput<'a> {
     pub overrides: &'a Overrides,
     /// Sorted by name.
     pub clusters: &'a [Cluster],
-    /// Returns an object with its defaults. Fails if a field has the wrong type.
+    /// Returns an object with its defaults. Fails for unknown fields and wrong types.
     pub with_defaults: &'a dyn Fn(&Value) -> Result<Value, String>,
 }
 
@@ -144,7 +144,7 @@ impl OverrideInput<'_> {
         let defaulted = (self.with_defaults)(&object);
         let object = if key.group.is_empty() && key.kind == "Secret" {
             // Defaulting moves `stringData` into `data`. Its error may quote a value.
-            defaulted.map_err(|_| "a field has the wrong type, or a value in data is not base64")?
+            defaulted.map_err(|_| "a field is invalid, or a value in data is not base64")?
         } else {
             defaulted.map(|_| object)?
         };

@@ -118,7 +118,35 @@ fn overrides_reach_dependencies_within_the_rights_of_their_author() {
     hub.line("-n shop delete overridepolicy login").ok();
     hub.shows(binding, "waits for OverridePolicy login");
     two.shows(user, "YQ==");
+    failed_override_keeps_the_old_copy(&hub);
     check_rights(&hub);
+}
+
+fn failed_override_keeps_the_old_copy(hub: &Kubectl) {
+    let place = |cluster: &str| {
+        let spec = format!(
+            "resourceSelectors: [{{apiVersion: apps/v1, kind: Deployment}}], \
+             dependentOverrides: [typo], \
+             placement: {{clusterAffinity: {{clusterNames: [{cluster}]}}}}"
+        );
+        hub.send("apply", &policy("PropagationPolicy", "lone", &spec));
+    };
+    let typo = add("apps/v1", "Deployment", "/spec/replicaz", "1");
+    hub.send("apply", &policy("OverridePolicy", "typo", &typo));
+    hub.line("annotate overridepolicy typo kogge.dev/inactive=test").ok();
+    place("member1");
+    hub.line("create deployment lone --image=nginx:1").ok();
+    hub.member("member1").shows("get deployments", "lone");
+    hub.line("annotate overridepolicy typo kogge.dev/inactive-").warns("now changes objects");
+    place("member2");
+    hub.shows(
+        "get rb lone-deployment -o jsonpath={..appliedMessage}",
+        "default/typo: unknown field",
+    );
+    assert!(hub.line("get works -n karmada-es-member1").ok().contains("lone"));
+    hub.line("annotate overridepolicy typo kogge.dev/inactive=test").ok();
+    hub.member("member2").shows("get deployments", "lone");
+    hub.member("member1").wait_gone(&["get", "deployment", "lone"]);
 }
 
 fn check_rights(hub: &Kubectl) {

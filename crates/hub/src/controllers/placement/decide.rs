@@ -123,6 +123,9 @@ fn write(
     let mut applied = older.unwrap_or_else(|| policy.clone());
     // A suspension moves nothing, so it does not wait for a change of the template either.
     applied.spec.suspension.clone_from(&policy.spec.suspension);
+    if !policy.spec.missing_overrides.is_empty() {
+        applied.spec.preserve_resources_on_deletion = policy.spec.preserve_resources_on_deletion;
+    }
     let mut targets = decided.targets.clone();
     // If no group has capacity, the one in use stays.
     let in_use = if is_placed { decided.group.as_deref() } else { group(binding) };

@@ -67,7 +67,7 @@ fn cluster_counts_for_each_of_its_zones() {
 #[test]
 fn reasons_name_the_topology() {
     let got = fleet(json!({}), &[("region", 2, 2), ("cluster", 2, 2)]).decide(Some(1));
-    insta::assert_snapshot!(got.omitted["bare"], @"it has no region, by which the policy spreads");
+    insta::assert_snapshot!(got.omitted["bare"], @"the policy spreads by region, and it has none");
     insta::assert_snapshot!(got.omitted["cn1"], @"the policy's spread constraints did not choose its region (cn)");
     assert_eq!(got.omitted["eu1"], Omitted::SpreadEnough);
     let got = fleet(json!({}), &[("rack", 4, 4)]).decide(Some(1));

@@ -7,7 +7,7 @@ const { chromium } = createRequire(import.meta.url)(process.env.PLAYWRIGHT);
 export const launch = () =>
   chromium.launch({
     executablePath: process.env.CHROMIUM,
-    args: ["--disable-gpu", "--disable-quic"],
+    args: ["--disable-gpu", "--disable-quic", "--disable-lcd-text"],
   });
 
 /** Opens `url` with cookies of its own. `page.faults` has the errors and the external requests. */

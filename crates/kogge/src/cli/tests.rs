@@ -116,13 +116,16 @@ fn help_of_up() {
     Starts a hub, simulated clusters, and a Git repository that is synced to all of them. Nothing else
     has to be installed. Ctrl-C stops everything; the next `kogge up` continues with its data.
 
-    Usage: kogge up [OPTIONS]
+    Usage: kogge-dist up [OPTIONS]
 
     Options:
           --members <MEMBERS>
-              Number of simulated clusters
+              Number of simulated clusters. With more than 100, only the first 50 gossip
 
               [default: 3]
+
+          --demo
+              Also apply a shop with several workloads and policies, to explore the console
 
           --data-dir <DIR>
               Directory for all data [default: $XDG_DATA_HOME/kogge]
@@ -168,6 +171,7 @@ fn help_of_up() {
 
     Examples:
       kogge up                        A hub and three simulated clusters
+      kogge up --demo                 With more workloads, to explore the console
       kogge up --members 10           Ten clusters
       kogge up --fresh                Delete the fleet of earlier runs and start again
     ");

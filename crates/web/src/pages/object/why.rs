@@ -97,7 +97,7 @@ pub(super) async fn picture(
     };
     let body = html! {
         (root.root())
-        @for line in &why.wrong { (parts::notice(Tone::Bad, shorten(line, 600))) }
+        @for line in &why.wrong { (parts::notice(Tone::Bad, shorten(line, 200))) }
         @for line in why.failover.iter().chain(&why.waits_for) {
             (parts::notice(Tone::Warn, shorten(line, 600)))
         }

@@ -116,7 +116,7 @@ fn help_of_up() {
     Starts a hub, simulated clusters, and a Git repository that is synced to all of them. Nothing else
     has to be installed. Ctrl-C stops everything; the next `kogge up` continues with its data.
 
-    Usage: kogge-dist up [OPTIONS]
+    Usage: kogge up [OPTIONS]
 
     Options:
           --members <MEMBERS>

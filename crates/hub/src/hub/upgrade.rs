@@ -20,7 +20,7 @@ use crate::{
         policies,
         reserved::{ALLOW_OVERWRITE, RESERVED},
         unplaced::UNPLACED,
-        upgrades::{annotate, is_done, mark_done, namespaces},
+        upgrades::{annotate, is_done, list, mark_done, namespaces},
     },
 };
 
@@ -43,7 +43,7 @@ async fn record_overrides(client: &Client) -> Result<(), Error> {
     let annotation = json!({INACTIVE: "stored by a release that did not apply overrides"});
     for kind in overrides::KINDS {
         let resource = client.resource("policy.karmada.io/v1alpha1", kind).await?;
-        for policy in client.list(&resource, "", "").await? {
+        for policy in list(client, &resource).await? {
             let (namespace, name) = (object::namespace(&policy), object::name(&policy));
             annotate(client, &resource, (namespace, name), &annotation).await?;
             tracing::warn!(
@@ -74,7 +74,7 @@ async fn record_rights(client: &Client, reserved: &[String]) -> Result<(), Error
     }
     record_endpoints(client).await?;
     let policies = client.resource("policy.karmada.io/v1alpha1", "PropagationPolicy").await?;
-    let policies = client.list(&policies, "", "").await?;
+    let policies = list(client, &policies).await?;
     for (namespace, annotations) in exceptions(&policies, reserved) {
         annotate(client, &namespaces(), ("", &namespace), &json!(annotations)).await?;
     }

@@ -1,7 +1,9 @@
 //! Marks steps of an upgrade as done, so that each is done once for a store.
 
-use kogge_client::{Client, Error, Resource, object};
-use serde_json::{Value, json};
+use kogge_apiserver::depth;
+use kogge_client::{Client, Error, Fault, Resource, object};
+use serde::Deserialize;
+use serde_json::{Value, json, value::RawValue};
 
 /// The Namespace whose annotations are the marks. Nobody can delete it.
 const MARKED_NAMESPACE: &str = "kube-system";
@@ -15,6 +17,19 @@ pub(crate) async fn is_done(client: &Client, mark: &str) -> Result<bool, Error> 
 /// Marks a step of an upgrade, so that no later start repeats it.
 pub(crate) async fn mark_done(client: &Client, mark: &str) -> Result<(), Error> {
     annotate(client, &namespaces(), ("", MARKED_NAMESPACE), &json!({mark: "true"})).await
+}
+
+/// Lists all objects of a kind, also those that an older release stored with too many levels.
+pub(crate) async fn list(client: &Client, resource: &Resource) -> Result<Vec<Value>, Error> {
+    #[derive(Deserialize)]
+    struct List {
+        items: Vec<Box<RawValue>>,
+    }
+    let target = resource.path("", None);
+    let list = serde_json::from_str::<List>(&client.raw(&target).await?);
+    let list =
+        list.map_err(|it| Error { verb: "list", target, fault: Fault::Server(it.to_string()) })?;
+    Ok(list.items.iter().map(|it| depth::read(it.get().as_bytes())).collect())
 }
 
 pub(crate) fn namespaces() -> Resource {

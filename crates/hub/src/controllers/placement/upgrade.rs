@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::{BINDING_VERSION, suspended::policy_key};
 use crate::state::{
     policies,
-    upgrades::{is_done, mark_done},
+    upgrades::{is_done, list, mark_done},
 };
 
 const DONE: &str = "kogge.dev/spread-recorded";
@@ -27,14 +27,14 @@ pub(crate) async fn record_spread(client: &Client) -> Result<(), Error> {
     let mut patches = BTreeMap::new();
     for kind in ["PropagationPolicy", "ClusterPropagationPolicy"] {
         let resource = client.resource("policy.karmada.io/v1alpha1", kind).await?;
-        for it in client.list(&resource, "", "").await? {
+        for it in list(client, &resource).await? {
             let key = ObjectKey::new(policies::GROUP, kind, namespace(&it), name(&it));
             patches.extend(binding_patch(&it).map(|patch| (key, patch)));
         }
     }
     for kind in ["ResourceBinding", "ClusterResourceBinding"] {
         let resource = client.resource(BINDING_VERSION, kind).await?;
-        for it in client.list(&resource, "", "").await? {
+        for it in list(client, &resource).await? {
             let Some(patch) = policy_key(&it).and_then(|key| patches.get(&key)) else { continue };
             match client.merge(&resource, namespace(&it), name(&it), None, patch).await {
                 Err(error) if !error.is_not_found() => return Err(error),

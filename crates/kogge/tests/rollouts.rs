@@ -2,7 +2,6 @@
 
 mod common;
 mod lines;
-mod overrides;
 
 use common::{Kubectl, up_with};
 use kogge_testkit::kubectl::{self, Version};

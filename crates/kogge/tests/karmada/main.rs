@@ -1,0 +1,8 @@
+//! Policies and Karmada's other kinds on simulated clusters, with the built binary and kubectl.
+
+#[path = "../common/mod.rs"]
+mod common;
+#[path = "../lines/mod.rs"]
+mod lines;
+
+mod overrides;

@@ -83,7 +83,7 @@ test("a moved workload takes its ConfigMap along", async () => {
   const resourceSelectors = [{ apiVersion: "*", kind: "*" }];
   const spec = { resourceSelectors, placement: { clusterAffinity: { clusterNames: ["member1"] } } };
   const metadata = { namespace: "lone", name: "all" };
-  await fleet.apply({
+  const rollout = JSON.stringify({
     apiVersion: "policy.karmada.io/v1alpha1",
     kind: "PropagationPolicy",
     metadata,
@@ -171,6 +171,28 @@ test("an approval covers only the deletions that it showed", async () => {
   await fleet.kubectl("get configmap flag-11 -n my-project");
   await confirm();
   await fleet.prints("get configmap/flag-11 service/web -n my-project --ignore-not-found", "");
+});
+
+test("a stage is approved", async () => {
+  const rollout = JSON.stringify({
+    apiVersion: "kogge.dev/v1alpha1",
+    kind: "StagedRollout",
+    metadata: { name: "stages", namespace: "default" },
+    spec: {
+      resourceSelectors: [{ apiVersion: "v1", kind: "ConfigMap", name: "staged" }],
+      stages: [{ name: "all", approval: true }],
+    },
+  });
+  await fleet.kubectl("apply -f -", rollout);
+  const phase = (text) => fleet.prints("get stagedrollout stages -ojsonpath={.status.phase}", text);
+  await phase("Complete");
+  await fleet.kubectl("create configmap staged");
+  await phase("WaitingForApproval");
+  await page.goto("/ui/");
+  await page.locator(".holds li", { hasText: "stage all" }).getByText("Review").click();
+  await shows(page, "main", "configmap/staged");
+  await confirm();
+  await phase("Complete");
 });
 
 test("a held failover is approved", async () => {

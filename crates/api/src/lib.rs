@@ -18,6 +18,7 @@ pub mod flux;
 pub mod nodes;
 pub mod policy;
 pub mod rebalancer;
+pub mod rollout;
 pub mod upstream;
 pub mod work;
 
@@ -30,8 +31,16 @@ pub use row::{Column, ColumnType, Row};
 
 /// Returns all kinds that the hub serves in addition to those of Kubernetes.
 pub fn rows() -> Vec<Row> {
-    [fleet::rows(), policy::rows(), work::rows(), flux::rows(), nodes::rows(), rebalancer::rows()]
-        .concat()
+    [
+        fleet::rows(),
+        policy::rows(),
+        work::rows(),
+        flux::rows(),
+        nodes::rows(),
+        rebalancer::rows(),
+        rollout::rows(),
+    ]
+    .concat()
 }
 
 #[cfg(test)]

@@ -27,6 +27,8 @@ fn hub_serves_these_kinds() {
     autoscaling/v1beta2 ClusterAutoscaler clusterautoscalers cluster
     kogge.dev/v1alpha1 NodeGroup nodegroups cluster
     apps.karmada.io/v1alpha1 WorkloadRebalancer workloadrebalancers cluster
+    kogge.dev/v1alpha1 StagedRollout stagedrollouts namespaced
+    kogge.dev/v1alpha1 ClusterStagedRollout clusterstagedrollouts cluster
     ");
 }
 

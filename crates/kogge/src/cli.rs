@@ -8,7 +8,7 @@ use tracing_subscriber::{filter::Targets, prelude::*};
 use crate::{
     commands::{
         agent, apply, completion, console, decide, failover, get, gossip, hub, identity, init,
-        join, kubeconfig, man, sim, token, unjoin, up, why,
+        join, kubeconfig, man, rollout, sim, token, unjoin, up, why,
     },
     examples,
 };
@@ -50,6 +50,8 @@ enum Command {
     #[command(after_long_help = examples::APPLY)]
     Apply(apply::Args),
     Why(why::Args),
+    #[command(after_long_help = examples::ROLLOUT)]
+    Rollout(rollout::Args),
     #[command(after_long_help = examples::CONSOLE)]
     Console(console::Args),
     #[command(after_long_help = examples::GET)]
@@ -125,6 +127,7 @@ impl Cli {
             Command::Init(args) => init::run(args, out),
             Command::Apply(args) => apply::run(args, out).await,
             Command::Why(args) => why::run(args, out).await,
+            Command::Rollout(args) => rollout::run(args, out).await,
             Command::Console(args) => console::run(args, out).await,
             Command::Get(args) => get::run(args, out).await,
             Command::Kubeconfig(args) => kubeconfig::run(args, out).await,

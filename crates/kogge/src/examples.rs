@@ -92,6 +92,13 @@ Examples:
   kogge unjoin eu-1
   kogge unjoin eu-1 --force       The cluster no longer exists";
 
+pub const ROLLOUT: &str = "\
+Examples:
+  kogge rollout status web        The newest changes, and the revision of each stage
+  kogge rollout status web -w     Wait for the end of the rollout
+  kogge rollout approve web       Begin the next stage
+  kogge rollout undo web          Roll back on all clusters";
+
 pub const FAILOVER: &str = "\
 Examples:
   kogge failover status           Failed clusters, and what happens to their workloads

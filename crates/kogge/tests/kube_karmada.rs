@@ -8,6 +8,8 @@ mod clusters;
 mod common;
 mod lines;
 mod pulled;
+#[path = "karmada/stages_guide.rs"]
+mod stages_guide;
 
 use std::env;
 
@@ -21,7 +23,7 @@ const NAMES: [&str; 2] = ["member1", "member2"];
 /// The arguments are kubectl for the hub and for each cluster.
 type Scenario = fn(&Kubectl, &[Kubectl; 2]);
 
-const SCENARIOS: &[(&str, Scenario)] = &[];
+const SCENARIOS: &[(&str, Scenario)] = &[("stages", stages_guide::follow)];
 
 #[test]
 fn policies_work_on_real_clusters() {

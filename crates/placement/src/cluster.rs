@@ -33,6 +33,11 @@ pub struct Taint {
 }
 
 impl Cluster {
+    /// Whether the cluster was declared dead.
+    pub fn is_dead(&self) -> bool {
+        self.taints.iter().any(|it| it.key == UNREACHABLE && it.effect == "NoExecute")
+    }
+
     /// Returns the values of a field that a `fieldSelector` can use.
     pub(crate) fn field(&self, key: &str) -> Vec<&str> {
         let one = |it: &'_ str| !it.is_empty();

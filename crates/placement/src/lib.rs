@@ -4,7 +4,7 @@
 //! and `spread` (the clusters), `webster` and `divide` (the replicas), `decide` (the whole
 //! decision), `dependencies` (ConfigMaps and other objects that a template needs), `failover`
 //! (moves off failed clusters), `audit` (mistakes in a policy).
-//! `overrides` changes a template for each cluster.
+//! `overrides` changes a template for each cluster, and `stages` orders the clusters of a rollout.
 //! The invariants are in docs/internals/placement.md.
 
 pub mod audit;
@@ -19,6 +19,7 @@ pub mod policy;
 pub mod select;
 mod selector;
 mod spread;
+pub mod stages;
 pub mod webster;
 
 pub use cluster::Cluster;

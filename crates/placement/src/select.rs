@@ -239,7 +239,7 @@ fn selects(policy: &Policy, template: &Template<'_>) -> bool {
         })
 }
 
-pub(crate) fn matched_by(selector: &ResourceSelector, template: &Template<'_>) -> Option<Match> {
+fn matched_by(selector: &ResourceSelector, template: &Template<'_>) -> Option<Match> {
     if !selector.namespace.is_empty() && selector.namespace != template.namespace {
         return None;
     }
@@ -272,6 +272,19 @@ fn may_match_any(template: &Template<'_>) -> bool {
         || (template.kind == "Namespace" && template.name.starts_with("kube-"));
     let own = matches!(template.kind, "Event" | "Lease" | "ClusterAutoscaler");
     !of_kubernetes && !own && !HUB_GROUPS.contains(&group)
+}
+
+/// The most specific match among selectors. An empty list selects every object.
+pub(crate) fn best_match(selectors: &[ResourceSelector], object: &Template<'_>) -> Option<Match> {
+    let of_kind = selectors
+        .iter()
+        .filter(|it| fits(&it.api_version, object.api_version) && fits(&it.kind, object.kind));
+    let best = of_kind.filter_map(|it| matched_by(it, object)).min();
+    best.or(selectors.is_empty().then_some(Match::All))
+}
+
+pub(crate) fn fits(selector: &str, value: &str) -> bool {
+    selector == value || selector == ANY
 }
 
 #[cfg(test)]

@@ -24,6 +24,11 @@ pub fn bindings(namespaced: bool) -> Resource {
     Resource { namespaced, ..regular("work.karmada.io", "v1alpha2", kind) }
 }
 
+pub fn rollouts(namespaced: bool) -> Resource {
+    let kind = if namespaced { "StagedRollout" } else { "ClusterStagedRollout" };
+    Resource { namespaced, ..regular("kogge.dev", "v1alpha1", kind) }
+}
+
 pub fn works() -> Resource {
     regular("work.karmada.io", "v1alpha1", "Work")
 }

@@ -29,7 +29,7 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("agent", &["api", "files", "client", "net"]),
     ("sim", &["api", "apiserver", "client", "store"]),
     ("hub", &["agent", "api", "apiserver", "files", "git", "client", "net", "store"]),
-    ("web", &["client", "net", "why"]),
+    ("web", &["api", "client", "net", "why"]),
     ("testkit", &[]),
 ];
 

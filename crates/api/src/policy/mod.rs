@@ -77,7 +77,7 @@ fn columns(kind: &str) -> Vec<Column> {
 }
 
 /// The schema of `resourceSelectors`, which select a policy's templates.
-fn resource_selectors(about: &str) -> Schema {
+pub(crate) fn resource_selectors(about: &str) -> Schema {
     list(
         about,
         object(

@@ -113,6 +113,9 @@ pub struct TargetCluster {
     pub replicas: Option<u32>,
 }
 
+/// The reason of an eviction task for a workload that was unhealthy.
+pub const APPLICATION_FAILURE: &str = "ApplicationFailure";
+
 /// A move off a failed cluster. While the task exists, the template is not placed there.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

@@ -5,8 +5,9 @@ mod binding;
 mod manifest;
 
 pub use binding::{
-    AggregatedStatusItem, BindingSpec, BindingStatus, EvictionTask, ObjectReference,
-    ReplicaRequirements, ResourceBinding, SuspendedClusters, Suspension, TargetCluster,
+    APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, EvictionTask,
+    ObjectReference, ReplicaRequirements, ResourceBinding, SuspendedClusters, Suspension,
+    TargetCluster,
 };
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
 

@@ -11,6 +11,7 @@ mod namespace;
 mod overrides;
 mod pod;
 pub(crate) mod policy;
+mod rollout;
 mod secrets;
 mod template;
 
@@ -36,6 +37,7 @@ use crate::{
         cache::{Cache, GroupKind},
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, CLUSTER_GROUP},
         policies::{self, Policies},
+        rollouts::is_rollout,
     },
 };
 
@@ -89,6 +91,14 @@ impl Admission for HubAdmission {
                 "{kind} is read-only, since the hub computes it; change the policy instead"
             );
             return Err(Failure::forbidden(message));
+        }
+        if is_rollout(&id.0, &id.1) {
+            let hub = self.hub.get();
+            return rollout::review(
+                request,
+                &self.policies,
+                hub.as_ref().map(|it| it.written.server()),
+            );
         }
         if !request.subresource.is_empty() {
             return Ok(Vec::new());

@@ -5,7 +5,7 @@
 
 use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
 use kogge_client::object;
-use kogge_placement::overrides::OverridePolicy;
+use kogge_placement::policy::ResourceSelector;
 
 use super::{
     invalid,
@@ -44,7 +44,8 @@ pub(super) fn review(
         return Err(invalid(request, faults.into_iter().map(cause).collect()));
     }
     if let Some(server) = server.filter(|_| !request.user.is_master()) {
-        check_rights(request, &policy, server)?;
+        let power = format!("{policy} can change every field");
+        check_rights(request, &policy.spec.resource_selectors, &power, server)?;
     }
     warnings.extend(policy.warnings(&policies.clusters()));
     if let Some(namespace) = policy.namespace.filter(|it| policies.is_reserved(it)) {
@@ -56,20 +57,22 @@ pub(super) fn review(
     Ok(warnings)
 }
 
-fn check_rights(
+/// Checks that the author may write every kind that the selectors name. `power` is the reason.
+pub(super) fn check_rights(
     request: &AdmissionRequest,
-    policy: &OverridePolicy,
+    selectors: &[ResourceSelector],
+    power: &str,
     server: &ApiServer,
 ) -> Result<(), Failure> {
-    let selectors = &policy.spec.resource_selectors;
+    let namespace = Some(object::namespace(&request.object).to_owned()).filter(|it| !it.is_empty());
     let kinds = selectors.iter().map(|it| (it.api_version.as_str(), it.kind.as_str()));
     let kinds = kinds.chain(selectors.is_empty().then_some(("*", "*")));
     let needed = kinds.flat_map(|(api_version, kind)| needed_rights(server, api_version, kind));
-    let mut needed = needed.map(|it| RequestInfo { namespace: policy.namespace.clone(), ..it });
+    let mut needed = needed.map(|it| RequestInfo { namespace: namespace.clone(), ..it });
     let Some(missing) = needed.find(|it| !server.allows(&request.user, it)) else { return Ok(()) };
     let RequestInfo { verb, group, resource, .. } = missing;
     Err(Failure::forbidden(format!(
-        "{policy} can change every field of the objects that it selects, but {} may not {verb} \
+        "{power} of the objects that it selects, but {} may not {verb} \
          {resource:?} in API group {group:?}; list only kinds that you may write in \
          spec.resourceSelectors",
         request.user.name

@@ -9,6 +9,7 @@ pub(crate) mod history;
 pub(crate) mod kustomization;
 pub(crate) mod placement;
 pub(crate) mod rebalancer;
+pub(crate) mod rollout;
 pub(crate) mod signing;
 pub(crate) mod source;
 pub(crate) mod status;

@@ -12,7 +12,7 @@ use crate::{
     engine::events::Recorder,
     state::{
         cache::Cache, departures::Departures, node_history::NodeHistories, recovery::Recovery,
-        revisions::Revisions,
+        revisions::Revisions, rollouts::Rollouts,
     },
     tenancy::Tenants,
     works::{Works, written::Written},
@@ -29,6 +29,7 @@ pub(crate) struct Context {
     pub departures: Departures,
     pub node_histories: NodeHistories,
     pub revisions: Revisions,
+    pub rollouts: Rollouts,
     pub connectors: ClusterConnectors,
     pub apis: ClusterApis,
     pub written: Written,

@@ -10,8 +10,8 @@ use crate::{
         autoscaler::AutoscalerController, cluster::ClusterController, failover::FailoverController,
         federation::FederationController, history::HistoryController,
         kustomization::KustomizationController, placement::PlacementController,
-        rebalancer::RebalancerController, signing::SigningController, source::SourceController,
-        status::StatusController, works::WorksController,
+        rebalancer::RebalancerController, rollout::RolloutController, signing::SigningController,
+        source::SourceController, status::StatusController, works::WorksController,
     },
     engine::{
         context::Shared,
@@ -88,6 +88,7 @@ impl Controllers {
         let failover =
             FailoverController::new(hub(), policies(), reports(), fleet_health, failover_statuses);
         let failover = start.add(failover);
+        start.add(RolloutController::new(hub(), policies(), reports()));
         start.add(HistoryController::new(hub()));
         start.add(RebalancerController::new(hub()));
         start.add(SourceController::new(hub(), git.clone()));

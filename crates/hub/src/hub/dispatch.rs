@@ -21,6 +21,7 @@ use crate::{
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, cluster_key, is_cluster},
         overrides::{Overrides, may_affect},
         policies::Policies,
+        rollouts::is_rollout,
     },
 };
 
@@ -92,8 +93,11 @@ impl Dispatch {
             }
         }
         self.policies.read(&self.hub.cache);
-        if !self.hub.works.is_all_rendered() && self.has_dialling_agents() {
-            // Clusters that the hub dials also wait for the first agent that dials the hub.
+        self.hub.rollouts.read(&self.hub.cache);
+        // Clusters that the hub dials also wait for the first agent that dials the hub. With a
+        // staged rollout, a shared dependency has its right version only after all claims are made.
+        let waits = self.has_dialling_agents() || !self.hub.rollouts.all().is_empty();
+        if !self.hub.works.is_all_rendered() && waits {
             self.hub.works.hold();
         }
         for key in listed {
@@ -111,6 +115,7 @@ impl Dispatch {
             }
         }
         self.enqueue_overridden(&change.key, &overrides, cluster.as_ref());
+        self.enqueue_staged(change);
         self.controllers.enqueue_affected(change);
         if is_cluster(&change.key) {
             match change.object {
@@ -149,6 +154,21 @@ impl Dispatch {
             if changed.iter().any(|it| may_affect(it, &template)) {
                 self.controllers.works.enqueue(template);
             }
+        }
+    }
+
+    /// Enqueues the templates that may get another revision of their staged rollout.
+    fn enqueue_staged(&self, change: &Changed) {
+        let (rollouts, key) = (&self.hub.rollouts, &change.key);
+        let templates = if is_rollout(&key.group, &key.kind) {
+            rollouts.refresh(&self.hub.cache, key)
+        } else if is_cluster(key) && !change.is_status_only() {
+            rollouts.all().iter().flat_map(|it| it.objects().cloned()).collect()
+        } else {
+            return;
+        };
+        for template in templates {
+            self.controllers.works.enqueue(template);
         }
     }
 

@@ -13,5 +13,6 @@ pub(crate) mod policies;
 pub(crate) mod recovery;
 pub(crate) mod reserved;
 pub(crate) mod revisions;
+pub(crate) mod rollouts;
 pub(crate) mod unplaced;
 pub(crate) mod upgrades;

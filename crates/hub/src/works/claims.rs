@@ -36,6 +36,25 @@ pub(crate) struct TemplateClaims {
     pub outdated: BTreeSet<String>,
     /// New copies wait for an old one to end.
     pub awaits_old_copy: bool,
+    pub staging: Option<Arc<Staging>>,
+}
+
+/// The state of a template in its staged rollout.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Staging {
+    pub rollout: ObjectKey,
+    /// By cluster.
+    pub copies: BTreeMap<String, StagedCopy>,
+    pub evictions: Vec<EvictionTask>,
+}
+
+#[derive(Debug, PartialEq)]
+pub(crate) struct StagedCopy {
+    pub revision: u32,
+    /// The template, its namespace and its dependencies.
+    pub objects: Vec<ObjectKey>,
+    /// The reason why the copy differs from the hub's present objects.
+    pub waits: Option<String>,
 }
 
 /// A template with its placement, at one instant.

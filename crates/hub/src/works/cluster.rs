@@ -14,12 +14,18 @@ use tokio::sync::mpsc;
 #[derive(Default)]
 pub(super) struct ClusterWorks {
     /// The claimed works, by object and then by template.
-    pub objects: BTreeMap<ObjectKey, BTreeMap<ObjectKey, Arc<Work>>>,
+    pub objects: BTreeMap<ObjectKey, BTreeMap<ObjectKey, ClaimedWork>>,
     pub autoscalers: BTreeMap<String, Value>,
     pub listeners: Vec<mpsc::UnboundedSender<Desired>>,
     /// Objects that were released while no agent listened.
     pub released: BTreeSet<ObjectKey>,
     pub completeness: Completeness,
+}
+
+pub(super) struct ClaimedWork {
+    work: Arc<Work>,
+    /// The work comes from a revision of a staged rollout.
+    is_staged: bool,
 }
 
 /// The way to remove an object that no template claims any more.
@@ -43,7 +49,7 @@ pub(super) enum Completeness {
 }
 
 impl ClusterWorks {
-    pub fn claim(&mut self, template: &ObjectKey, work: &Arc<Work>) {
+    pub fn claim(&mut self, template: &ObjectKey, work: &Arc<Work>, is_staged: bool) {
         let key = &work.key;
         self.released.remove(key);
         let claims = self.objects.entry(key.clone()).or_default();
@@ -52,11 +58,11 @@ impl ClusterWorks {
             // The cluster keeps its last work. That also holds for an agent that ignores the
             // suspension.
             Some(last) if work.handling.suspended => {
-                Arc::new(Work { handling: work.handling.clone(), ..(**last).clone() })
+                Arc::new(Work { handling: work.handling.clone(), ..(*last.work).clone() })
             }
             _ => work.clone(),
         };
-        claims.insert(template.clone(), work);
+        claims.insert(template.clone(), ClaimedWork { work, is_staged });
         let now = winner(key, claims).cloned();
         self.notify_if_changed(before.as_ref(), now);
     }
@@ -112,13 +118,15 @@ impl ClusterWorks {
 
 /// Returns the strongest claim. The object's own comes first. Among dependents, as in Karmada, one
 /// that may change the object comes first, then one that takes it over, then one that preserves it.
+/// A dependent in a staged rollout precedes others, which would bring it untested changes.
 pub(super) fn winner<'a>(
     key: &ObjectKey,
-    claims: &'a BTreeMap<ObjectKey, Arc<Work>>,
+    claims: &'a BTreeMap<ObjectKey, ClaimedWork>,
 ) -> Option<&'a Arc<Work>> {
-    let weakness = |work: &Work| {
-        let Work { mode, handling, .. } = work;
-        (*mode == Mode::Ensure, handling.suspended, *mode != Mode::Overwrite, !handling.preserved)
+    let weakness = |it: &&ClaimedWork| {
+        let Work { mode, handling, .. } = &*it.work;
+        let is_passive = (*mode == Mode::Ensure, handling.suspended);
+        (is_passive, !it.is_staged, *mode != Mode::Overwrite, !handling.preserved)
     };
-    claims.get(key).or_else(|| claims.values().min_by_key(|it| weakness(it)))
+    claims.get(key).or_else(|| claims.values().min_by_key(weakness)).map(|it| &it.work)
 }

@@ -5,12 +5,13 @@
 //! workloads name), the strongest claim wins. Reading order: this file keeps the claims, and
 //! `cluster` those of one cluster. `claims` computes the claims of one template for
 //! `controllers/works`, [`render`] builds one work, and `overridden` applies override policies to
-//! it. `view` shows works as Karmada does.
+//! it. `staged` selects the revisions of a staged rollout. `view` shows works as Karmada does.
 
 pub(crate) mod claims;
 mod cluster;
 pub(crate) mod overridden;
 pub(crate) mod render;
+pub(crate) mod staged;
 mod view;
 pub(crate) mod written;
 
@@ -26,11 +27,12 @@ use kogge_model::locks;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-pub(crate) use self::{claims::TemplateClaims, view::WorksView};
 use self::{
+    claims::Staging,
     cluster::{ClusterWorks, Completeness, Removal, winner},
     overridden::{Overridden, OverriddenWorks},
 };
+pub(crate) use self::{claims::TemplateClaims, view::WorksView};
 
 #[derive(Clone)]
 pub(crate) struct Works {
@@ -48,6 +50,8 @@ struct Inner {
     claimed: BTreeMap<ObjectKey, BTreeSet<(String, ObjectKey)>>,
     /// The results of override policies, by template.
     overridden: BTreeMap<ObjectKey, OverriddenWorks>,
+    /// By template.
+    stagings: BTreeMap<ObjectKey, Arc<Staging>>,
     /// Templates whose copies stay after their deletion.
     preserved: BTreeSet<ObjectKey>,
     /// Every binding has been rendered once.
@@ -74,11 +78,13 @@ impl Works {
     /// propagation policy of that deletion.
     pub fn set(&self, template: &ObjectKey, wanted: TemplateClaims, deleted: Option<Propagation>) {
         let mut inner = self.lock();
-        let mut now = BTreeSet::new();
+        inner.stagings.remove(template);
+        inner.stagings.extend(wanted.staging.clone().map(|it| (template.clone(), it)));
+        let (mut now, is_staged) = (BTreeSet::new(), wanted.staging.is_some());
         for (cluster, works) in &wanted.claims {
             for work in works {
                 now.insert((cluster.clone(), work.key.clone()));
-                inner.clusters.entry(cluster.clone()).or_default().claim(template, work);
+                inner.clusters.entry(cluster.clone()).or_default().claim(template, work, is_staged);
             }
         }
         let before = inner.claimed.remove(template).unwrap_or_default();
@@ -266,18 +272,23 @@ impl Works {
         futures::stream::iter(first).chain(changes).boxed()
     }
 
+    pub fn staging(&self, template: &ObjectKey) -> Option<Arc<Staging>> {
+        self.lock().stagings.get(template).cloned()
+    }
+
+    /// The work of an object on a cluster.
+    pub fn get(&self, cluster: &str, key: &ObjectKey) -> Option<Arc<Work>> {
+        winner(key, self.lock().clusters.get(cluster)?.objects.get(key)?).cloned()
+    }
+
     /// The hash of an object's newest version for a cluster.
     pub fn hash(&self, cluster: &str, key: &ObjectKey) -> Option<String> {
-        let inner = self.lock();
-        let claims = inner.clusters.get(cluster)?.objects.get(key)?;
-        winner(key, claims).map(|work| work.hash.clone())
+        self.get(cluster, key).map(|work| work.hash.clone())
     }
 
     /// Whether a cluster's own autoscaler sets the replicas of a workload.
     pub fn is_autoscaled(&self, cluster: &str, key: &ObjectKey) -> bool {
-        let inner = self.lock();
-        let claims = inner.clusters.get(cluster).and_then(|it| it.objects.get(key));
-        let work = claims.and_then(|it| winner(key, it));
+        let work = self.get(cluster, key);
         work.is_some_and(|it| it.handling.initial.iter().any(|field| field == "replicas"))
     }
 

@@ -164,7 +164,7 @@ fn failed(work: &Work, why: &str) -> Overridden {
 
 /// The result has no content, so even an agent that ignores suspensions cannot apply the object
 /// without its overrides.
-fn held(work: &Work) -> Arc<Work> {
+pub(super) fn held(work: &Work) -> Arc<Work> {
     let empty = Arc::unwrap_or_clone(render::held(&work.key, &work.api_version));
     let handling = Handling { suspended: true, ..work.handling.clone() };
     Arc::new(Work { mode: work.mode, handling, ..empty })

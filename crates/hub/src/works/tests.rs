@@ -136,14 +136,17 @@ fn volume_claim_stays_after_its_workload_while_the_hub_has_it() {
 fn strongest_claim_wins() {
     let render = |mode| render::render(&template(), mode, &render::Variant::default());
     let named = |name: &str| ObjectKey::new("apps", "Deployment", "default", name);
-    let mut claims =
-        BTreeMap::from([(named("a"), render(Mode::Ensure)), (named("b"), render(Mode::Abort))]);
-    let mode = |claims: &_| winner(&key(), claims).map(|it| it.mode);
-    assert_eq!(mode(&claims), Some(Mode::Abort));
-    claims.insert(named("c"), render(Mode::Overwrite));
-    assert_eq!(mode(&claims), Some(Mode::Overwrite));
-    claims.insert(key(), render(Mode::Abort));
-    assert_eq!(mode(&claims), Some(Mode::Abort));
+    let mut cluster = ClusterWorks::default();
+    for (template, mode, is_staged, want) in [
+        (named("a"), Mode::Ensure, false, Mode::Ensure),
+        (named("b"), Mode::Abort, false, Mode::Abort),
+        (named("c"), Mode::Overwrite, false, Mode::Overwrite),
+        (named("d"), Mode::Abort, true, Mode::Abort),
+        (key(), Mode::Ensure, false, Mode::Ensure),
+    ] {
+        cluster.claim(&template, &render(mode), is_staged);
+        assert_eq!(cluster.winners().next().map(|it| it.mode), Some(want));
+    }
 }
 
 #[test]

@@ -180,7 +180,7 @@ fn is_true(object: &Value, kind: &str) -> bool {
     condition(object, kind).is_some_and(|it| it["status"] == "True")
 }
 
-fn table(rows: &[[String; 4]]) -> String {
+pub(super) fn table(rows: &[[String; 4]]) -> String {
     let width = |column: usize| rows.iter().map(|it| it[column].len()).max().unwrap_or(0);
     let widths = [width(0), width(1), width(2)];
     let line = |it: &[String; 4]| {

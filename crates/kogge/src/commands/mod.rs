@@ -14,6 +14,7 @@ pub mod init;
 pub mod join;
 pub mod kubeconfig;
 pub mod man;
+pub mod rollout;
 pub mod sim;
 pub mod token;
 pub mod unjoin;

@@ -6,3 +6,5 @@ mod common;
 mod lines;
 
 mod overrides;
+mod stages;
+mod stages_guide;

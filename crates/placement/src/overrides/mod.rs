@@ -23,7 +23,7 @@ use crate::{
     cluster::Cluster,
     filter::matches,
     policy::ResourceSelector,
-    select::{Match, Template, matched_by},
+    select::{Match, Template, best_match, fits},
 };
 
 #[derive(Clone, Debug, PartialEq)]
@@ -59,14 +59,12 @@ impl OverridePolicy {
         rules.map(|it| it.0).collect()
     }
 
+    pub fn selects(&self, object: &Template<'_>) -> bool {
+        self.best_match(object).is_some()
+    }
+
     fn best_match(&self, object: &Template<'_>) -> Option<Match> {
-        let selectors = &self.spec.resource_selectors;
-        let of_kind = selectors
-            .iter()
-            .filter(|it| fits(&it.api_version, object.api_version) && fits(&it.kind, object.kind));
-        let best = of_kind.filter_map(|it| matched_by(it, object)).min();
-        best.or(selectors.is_empty().then_some(Match::All))
-            .filter(|_| self.covers(object.namespace))
+        best_match(&self.spec.resource_selectors, object).filter(|_| self.covers(object.namespace))
     }
 }
 
@@ -77,10 +75,6 @@ impl fmt::Display for OverridePolicy {
             None => write!(f, "ClusterOverridePolicy {}", self.name),
         }
     }
-}
-
-fn fits(selector: &str, value: &str) -> bool {
-    selector == value || selector == "*"
 }
 
 /// Returns the object for a cluster, and the applied policies in order. `defaulted` is the object

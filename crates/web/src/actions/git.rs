@@ -1,8 +1,9 @@
 //! Sync now, suspend and resume, as the `flux` command does them, and approvals.
 
+use kogge_api::rollout::RolloutRequest;
 use kogge_client::object;
 use maud::{Markup, html};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     Action,
@@ -87,6 +88,7 @@ pub(super) fn approve(request: &Request<'_>) -> Plan {
         ("removal", _) => {
             "These clusters leave the fleet. Their workloads keep running without kogge."
         }
+        ("stage", _) => "The clusters of the stage get the newest revision.",
         (_, "Cluster") => {
             "The agent deletes the objects that the hub no longer places on this cluster."
         }
@@ -94,17 +96,28 @@ pub(super) fn approve(request: &Request<'_>) -> Plan {
     };
     let annotation = format!("kogge.dev/approve-{}", hold.subject);
     // This value and the version keep the approval from applying to a later hold.
-    let value = object["status"]["history"][0]["metadata"]["approval"].as_str().unwrap_or("true");
+    let (value, mut warnings) = (&approval(&hold, &object["status"]), vec![hold.message]);
+    let changes = object::items(object, "/status/changes").iter().filter_map(Value::as_str);
+    warnings.extend(changes.map(str::to_owned));
     let metadata = json!({"resourceVersion": object::resource_version(object),
         "annotations": {&annotation: value}});
     Plan {
         summary: summary.to_owned(),
-        warnings: vec![hold.message],
+        warnings,
         effects: held_objects(&GitObject::of(object)),
         writes: vec![Write::merge(key, json!({"metadata": metadata}))],
         command: format!("kubectl annotate {} {annotation}={}", arguments(key), quote(value)),
         ..Plan::default()
     }
+}
+
+/// The value of the annotation that approves a hold.
+fn approval(hold: &Hold, status: &Value) -> String {
+    if hold.subject == "stage" {
+        let status = serde_json::from_value(status.clone()).unwrap_or_default();
+        return RolloutRequest::Approve.value(&status);
+    }
+    status["history"][0]["metadata"]["approval"].as_str().unwrap_or("true").to_owned()
 }
 
 fn held_objects(kustomization: &GitObject) -> Markup {

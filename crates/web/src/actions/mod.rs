@@ -71,7 +71,13 @@ impl Action {
             Self::Sync | Self::Suspend | Self::Resume => {
                 vec![kinds::kustomizations(), kinds::repositories()]
             }
-            Self::Approve => vec![kinds::kustomizations(), kinds::clusters(), kinds::federations()],
+            Self::Approve => vec![
+                kinds::kustomizations(),
+                kinds::clusters(),
+                kinds::federations(),
+                kinds::rollouts(true),
+                kinds::rollouts(false),
+            ],
         };
         resources.iter().any(|it| kinds::is(key, it))
     }

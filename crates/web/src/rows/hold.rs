@@ -16,8 +16,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
     pub key: ObjectKey,
-    /// `deletions`, `failover` or `removal`. The annotation `kogge.dev/approve-SUBJECT` approves
-    /// it.
+    /// `deletions`, `failover`, `removal` or `stage`. The annotation `kogge.dev/approve-SUBJECT`
+    /// approves it.
     pub subject: &'static str,
     pub message: String,
 }
@@ -30,6 +30,7 @@ impl Hold {
                 ("FailoverHeld", "True", _) => "failover",
                 ("DeletionsHeld", "True", _) | ("Ready", _, "PruneHeld") => "deletions",
                 ("Ready", _, "RemovalHeld") => "removal",
+                ("Ready", _, "WaitingForApproval") => "stage",
                 _ => return None,
             };
             Some(Self { key: ObjectKey::of(object), subject, message: text(it, "/message").into() })
@@ -39,12 +40,15 @@ impl Hold {
 
     /// Returns the holds of all objects that the user may list.
     pub async fn all(visit: &Visit) -> Result<Vec<Self>> {
-        let (clusters, kustomizations, federations) = tokio::try_join!(
+        let (clusters, kustomizations, federations, rollouts, cluster_rollouts) = tokio::try_join!(
             visit.visible::<Cluster>(Query::all(kinds::clusters())),
             visit.visible::<GitObject>(Query::all(kinds::kustomizations())),
             visit.visible::<Value>(Query::all(kinds::federations())),
+            visit.visible::<Value>(Query::all(kinds::rollouts(true))),
+            visit.visible::<Value>(Query::all(kinds::rollouts(false))),
         )?;
-        let mut holds: Vec<Self> = federations.iter().flat_map(|it| Self::all_of(it)).collect();
+        let objects = federations.iter().chain(rollouts.iter()).chain(cluster_rollouts.iter());
+        let mut holds: Vec<Self> = objects.flat_map(|it| Self::all_of(it)).collect();
         holds.extend(kustomizations.iter().flat_map(|it| it.holds.clone()));
         holds.extend(clusters.iter().flat_map(|it| it.holds.clone()));
         Ok(holds)

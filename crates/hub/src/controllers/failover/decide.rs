@@ -9,7 +9,7 @@ use kogge_api::{
     Condition,
     ConditionStatus::{self, False, True},
     find_condition, fleet, set_condition,
-    work::{EvictionTask, ResourceBinding},
+    work::{APPLICATION_FAILURE, EvictionTask, ResourceBinding},
 };
 use kogge_client::{ObjectKey, object};
 use kogge_placement::{
@@ -45,9 +45,8 @@ const CONNECTING: &str = "Connecting";
 
 /// Reason and producer of a task, as in Karmada.
 const CLUSTER: (&str, &str) = ("TaintUntolerated", "TaintManager");
-const APPLICATION_REASON: &str = "ApplicationFailure";
 const APPLICATION: (&str, &str) =
-    (APPLICATION_REASON, "resource-binding-application-failover-controller");
+    (APPLICATION_FAILURE, "resource-binding-application-failover-controller");
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Effect {
@@ -262,7 +261,11 @@ pub(super) fn placed(
 fn task(it: &EvictionTask) -> Task {
     Task {
         from: it.from_cluster.clone(),
-        failed: if it.reason == APPLICATION_REASON { Failed::Application } else { Failed::Cluster },
+        failed: if it.reason == APPLICATION_FAILURE {
+            Failed::Application
+        } else {
+            Failed::Cluster
+        },
         since: it.creation_timestamp.map_or(0, Timestamp::as_millisecond),
         purge: serde_json::from_value(it.purge_mode.clone().into()).unwrap_or_default(),
         grace: it.grace_period_seconds.map(|it| Millis::from(it) * 1_000),

@@ -183,7 +183,8 @@ impl Controller for PlacementController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let seen = observe(&self.hub, &self.policies, &self.reports, key);
-        if seen.template.is_none() && self.holds_deletion(seen.binding.as_ref()) {
+        let is_staged = || seen.binding.is_some() && self.hub.rollouts.of(key, None).is_some();
+        if seen.template.is_none() && (self.holds_deletion(seen.binding.as_ref()) || is_staged()) {
             return Ok(Some(SUSPENSION_CHECK));
         }
         let plan = decide(&seen);

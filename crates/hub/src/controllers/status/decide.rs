@@ -146,7 +146,10 @@ fn is_observed(target: &Target) -> bool {
         .as_ref()
         .and_then(|it| object::number(it, "/observedGeneration"))
         .is_none_or(|it| report.applied_generation <= it);
-    is_applied(target) && report.applied_generation <= report.generation && seen_by_controller
+    is_applied(target)
+        && target.rollout_wait.is_none()
+        && report.applied_generation <= report.generation
+        && seen_by_controller
 }
 
 fn binding_status(seen: &Observed, binding: &ResourceBinding) -> BindingStatus {

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use kogge_agent::link::Outcome;
 use kogge_api::work::{ResourceBinding, TargetCluster};
 use kogge_client::ObjectKey;
-use kogge_placement::{Cluster, failover::UNREACHABLE};
 use kogge_sync::status::has_ended;
 use serde::Deserialize;
 use serde_json::Value;
@@ -88,6 +87,7 @@ impl StatusController {
         // A cluster that left reports nothing more. Only the end of a Job or Pod stays true.
         let before = before.filter(|it| contact != Contact::Left || has_ended(&template.kind, it));
         let overridden = self.hub.works.overridden(cluster, template);
+        let staging = self.hub.works.staging(template);
         let own = overridden.iter().find(|it| it.work.key == *template);
         let manifest = own.and_then(|it| serde_json::from_slice::<Value>(&it.work.manifest).ok());
         Target {
@@ -103,6 +103,7 @@ impl StatusController {
             override_failure: overridden.iter().rev().find_map(|it| it.failure.clone()),
             is_autoscaled: self.hub.works.is_autoscaled(cluster, template),
             is_suspended: false,
+            rollout_wait: staging.and_then(|it| it.copies.get(cluster)?.waits.clone()),
         }
     }
 
@@ -116,7 +117,7 @@ impl StatusController {
             _ => "the cluster does not answer".to_owned(),
         };
         match cluster {
-            it if is_dead(it) => Contact::Dead(why()),
+            it if it.is_dead() => Contact::Dead(why()),
             it if it.ready => Contact::Ready,
             _ => Contact::Silent(why()),
         }
@@ -129,10 +130,6 @@ impl StatusController {
         let there = all.map(|it| it.1).filter(|it| is_placed_on(it, cluster));
         there.filter_map(|it| bindings::template_of(&it.value())).collect()
     }
-}
-
-fn is_dead(cluster: &Cluster) -> bool {
-    cluster.taints.iter().any(|it| it.key == UNREACHABLE && it.effect == "NoExecute")
 }
 
 /// Parses only the clusters of a binding, since a fleet has many bindings.

@@ -41,7 +41,13 @@ pub(super) fn item(
     live: &Value,
     now: Timestamp,
 ) -> AggregatedStatusItem {
-    let (health, rating) = assess(key, target, live, now);
+    let (mut health, rating) = assess(key, target, live, now);
+    let is_withheld = target.contact == Contact::Ready && target.report.outcome.is_none();
+    if let Some(why) = &target.rollout_wait
+        && (health.state == State::Current || is_withheld)
+    {
+        health = Health::new(State::Pending, why);
+    }
     let status = target.report.status.clone();
     AggregatedStatusItem {
         cluster_name: target.cluster.clone(),
@@ -171,7 +177,8 @@ fn shortened(key: &ObjectKey, mut status: Value) -> Value {
 /// Returns whether every cluster has the newest version, or which clusters refuse it and why.
 pub(super) fn fully_applied(targets: &[Target]) -> Condition {
     const MAX_REFUSALS: usize = 5;
-    let missing: Vec<&Target> = targets.iter().filter(|it| !is_complete(it)).collect();
+    let missing: Vec<&Target> =
+        targets.iter().filter(|it| !is_complete(it) || it.rollout_wait.is_some()).collect();
     let all = targets.len();
     if targets.is_empty() {
         return Condition::new("FullyApplied", Unknown, "NoCluster", "no cluster is chosen");

@@ -29,6 +29,7 @@ use crate::{
         TemplateClaims,
         claims::{Placed, claims, claims_of_deleted, is_data},
         overridden::{self, OverriddenWorks, OverrideInput},
+        staged::{self, Content, Rendered, StagingInput},
     },
 };
 
@@ -85,29 +86,63 @@ impl WorksController {
         kept
     }
 
+    /// Renders the hub's present objects.
     fn claims(
         &self,
         template: &Value,
         binding: &BindingSpec,
         dependencies: &[ObjectKey],
-    ) -> (TemplateClaims, OverriddenWorks) {
-        let key = ObjectKey::of(template);
+    ) -> Rendered {
+        let found = dependencies.iter().filter_map(|it| self.hub.cache.value(it));
+        let content = Content {
+            template: self.hub.written.of(template),
+            dependencies: found.map(|it| self.hub.written.of(&it)).collect(),
+            overrides: &self.policies.overrides(),
+        };
+        self.render(&content, binding, self.takes_over(template))
+    }
+
+    /// Gives each cluster the revision of its stage, if the template is in a staged rollout.
+    fn stage(
+        &self,
+        key: &ObjectKey,
+        template: Option<&Value>,
+        binding: &BindingSpec,
+        rendered: &mut Rendered,
+    ) {
+        let rollout = self.hub.rollouts.of(key, template).filter(|it| it.status.revision != 0);
+        let Some(rollout) = rollout else { return };
+        let written = template.map(|it| self.hub.written.of(it));
+        let takes_over = template.is_some_and(|it| self.takes_over(it));
+        let input = StagingInput {
+            key,
+            template: written.as_ref(),
+            binding,
+            rollout: &rollout,
+            clusters: &self.policies.clusters(),
+            has_binding: &|it| self.hub.cache.get(&bindings::key_for(it)).is_some(),
+            render: &|it| self.render(it, binding, takes_over),
+        };
+        staged::apply(&input, rendered);
+    }
+
+    fn render(&self, content: &Content<'_>, binding: &BindingSpec, takes_over: bool) -> Rendered {
+        let key = ObjectKey::of(&content.template);
         let namespace = namespace_of(&key);
         let on_hub = namespace.as_ref().and_then(|it| self.hub.cache.value(it));
         let on_hub = on_hub.map(|it| self.hub.written.of(&it));
-        let found = dependencies.iter().filter_map(|it| self.hub.cache.value(it));
         let placed = Placed {
-            template: &self.hub.written.of(template),
+            template: &content.template,
             binding,
             namespace: namespace.as_ref().map(|it| (it.name.as_str(), on_hub.as_ref())),
-            dependencies: &found.map(|it| self.hub.written.of(&it)).collect::<Vec<_>>(),
+            dependencies: &content.dependencies,
             autoscaled: &self.autoscaled(&key),
             awaits_old_copy: self.awaits_old_copy(&key, binding),
-            takes_over: self.takes_over(template),
+            takes_over,
         };
         let input = OverrideInput {
             placed: &placed,
-            overrides: &self.policies.overrides(),
+            overrides: content.overrides,
             clusters: &self.policies.clusters(),
             with_defaults: &|it| self.hub.written.with_defaults(it),
         };
@@ -260,16 +295,22 @@ impl Controller for WorksController {
         let propagation = self.deletions.propagation(key, template.as_ref(), binding.is_some());
         let leaves_pods = propagation == Propagation::Orphan;
         let kept = self.record_dependencies(key, &dependencies, leaves_pods);
-        let (wanted, overridden) = match (&template, &binding) {
+        let mut rendered = match (&template, &binding) {
             (Some(template), Some(binding)) => self.claims(template, binding, &dependencies),
             (None, Some(binding)) => (claims_of_deleted(key, binding), OverriddenWorks::new()),
             (_, None) => (TemplateClaims::default(), OverriddenWorks::new()),
         };
+        rendered.0.kept = kept;
+        if let Some(binding) = &binding {
+            self.stage(key, template.as_ref(), binding, &mut rendered);
+        }
+        let (wanted, overridden) = rendered;
+        let is_restaged = wanted.staging != self.hub.works.staging(key);
         let again = wanted.awaits_old_copy.then_some(REMOVAL_INTERVAL);
         // A template that is being deleted waits for its finalizers on the hub only.
         let deleted = template.is_none().then_some(propagation);
-        self.hub.works.set(key, TemplateClaims { kept, ..wanted }, deleted);
-        if self.hub.works.set_overridden(key, overridden) {
+        self.hub.works.set(key, wanted, deleted);
+        if self.hub.works.set_overridden(key, overridden) || is_restaged {
             self.reports.notify_placement(key);
         }
         Ok(again)

@@ -41,6 +41,7 @@ fn target(cluster: &str, outcome: Outcome, status: Option<Value>) -> Target {
         refused: Vec::new(),
         is_autoscaled: false,
         is_suspended: false,
+        rollout_wait: None,
         overridden_spec: None,
         override_failure: None,
         is_stored: false,

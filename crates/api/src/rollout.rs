@@ -1,0 +1,216 @@
+//! `StagedRollout`: changes of a group of templates reach the clusters stage by stage.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::Condition;
+use crate::fleet::affinity_schema;
+use crate::policy::resource_selectors;
+use crate::row::{Column, Row};
+use crate::schema::{
+    Schema, boolean, conditions, count, duration, integer, list, object, one_of, root, text, time,
+};
+
+pub const GROUP: &str = "kogge.dev";
+pub const API_VERSION: &str = "kogge.dev/v1alpha1";
+pub const KIND: &str = "StagedRollout";
+pub const CLUSTER_KIND: &str = "ClusterStagedRollout";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RolloutStatus {
+    pub observed_generation: i64,
+    pub phase: Phase,
+    /// The newest revision. Revisions count from 1, and 0 stands for none.
+    pub revision: u32,
+    pub stable_revision: u32,
+    pub previous_revision: u32,
+    pub changes: Vec<String>,
+    pub stages: Vec<StageStatus>,
+    pub progress: Option<Progress>,
+    pub conditions: Vec<Condition>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Phase {
+    #[default]
+    Progressing,
+    Soaking,
+    WaitingForApproval,
+    Stopped,
+    Undone,
+    Complete,
+}
+
+impl Phase {
+    /// Whether only a user's change or request ends the phase.
+    pub fn is_final(self) -> bool {
+        matches!(self, Self::Stopped | Self::Undone | Self::Complete)
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StageStatus {
+    pub name: String,
+    pub revision: u32,
+    pub clusters: usize,
+}
+
+/// The state of the last stage that has received the newest revision.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Progress {
+    pub stage: String,
+    pub healthy: bool,
+    pub since: Timestamp,
+    pub relapses: u32,
+}
+
+/// A user's request. It is an annotation with the revision in its value, so it never applies to a
+/// later revision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RolloutRequest {
+    /// Lets the next stage begin.
+    Approve,
+    /// Passes the current stage, without its health gate and its soak time.
+    Promote,
+    /// Starts again at the first stage.
+    Retry,
+    /// Gives all stages the revision from before.
+    Undo,
+}
+
+impl RolloutRequest {
+    pub const ALL: [Self; 4] = [Self::Approve, Self::Promote, Self::Retry, Self::Undo];
+
+    pub fn annotation(self) -> &'static str {
+        match self {
+            Self::Approve => "kogge.dev/approve-stage",
+            Self::Promote => "kogge.dev/promote-stage",
+            Self::Retry => "kogge.dev/retry-revision",
+            Self::Undo => "kogge.dev/undo-revision",
+        }
+    }
+
+    /// The value of the annotation for this status: `REVISION` or `REVISION/STAGE`.
+    pub fn value(self, status: &RolloutStatus) -> String {
+        let index = match self {
+            Self::Approve => Some(status.reached()),
+            Self::Promote => status.reached().checked_sub(1),
+            Self::Retry | Self::Undo => None,
+        };
+        match index.and_then(|it| status.stages.get(it)) {
+            Some(stage) => format!("{}/{}", status.revision, stage.name),
+            None => status.revision.to_string(),
+        }
+    }
+
+    /// Returns why the request does not fit this status.
+    pub fn refusal(self, status: &RolloutStatus) -> Option<&'static str> {
+        use Phase::{Complete, Stopped, Undone, WaitingForApproval};
+        match (self, status.phase) {
+            _ if status.revision == 0 => Some("the rollout has no revision yet"),
+            (Self::Approve, WaitingForApproval) | (Self::Retry, Stopped | Undone) => None,
+            (Self::Approve, _) => Some("no stage waits for an approval"),
+            (Self::Retry, _) => Some("the rollout is neither stopped nor undone"),
+            (Self::Promote, WaitingForApproval) => Some("the next stage needs an approval"),
+            (Self::Promote, Undone | Complete) => Some("no stage is in progress"),
+            (Self::Undo, Undone) => Some("the newest revision is undone already"),
+            (Self::Undo, Complete) if status.previous_revision == 0 => Some(
+                "there is no earlier revision, or some of its objects were deleted; apply the \
+                 earlier manifests",
+            ),
+            (Self::Promote | Self::Undo, _) => None,
+        }
+    }
+}
+
+impl RolloutStatus {
+    /// The number of stages, from the first one on, that have the newest revision.
+    pub fn reached(&self) -> usize {
+        self.stages.iter().take_while(|it| it.revision == self.revision).count()
+    }
+
+    /// The revision of a stage. A stage that was just added has the stable one.
+    pub fn revision_of(&self, stage: &str) -> u32 {
+        let found = self.stages.iter().find(|it| it.name == stage);
+        found.map_or(self.stable_revision, |it| it.revision)
+    }
+}
+
+pub(crate) fn rows() -> Vec<Row> {
+    let about = "Sends changes of a group of objects to the clusters stage by stage.";
+    let namespaced = Row {
+        group: GROUP,
+        version: "v1alpha1",
+        kind: KIND,
+        plural: "stagedrollouts",
+        singular: "stagedrollout",
+        short_names: &[],
+        categories: &["fleet"],
+        namespaced: true,
+        has_status: true,
+        read_only: false,
+        schema: root(about, [("spec", spec()), ("status", status())]).required(&["spec"]).build(),
+        columns: vec![
+            Column::integer("Revision", ".status.revision"),
+            Column::text("Phase", ".status.phase"),
+            Column::age(),
+            Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
+        ],
+    };
+    let cluster_wide = Row {
+        kind: CLUSTER_KIND,
+        plural: "clusterstagedrollouts",
+        singular: "clusterstagedrollout",
+        namespaced: false,
+        ..namespaced.clone()
+    };
+    vec![namespaced, cluster_wide]
+}
+
+fn spec() -> Schema {
+    let stage = [
+        ("name", text("Name of the stage.").pattern("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")),
+        ("targetCluster", affinity_schema("Clusters of the stage. By default all others.")),
+        ("approval", boolean("The stage begins only after an approval.")),
+        ("timeout", duration("Time to become healthy. Then the rollout stops.").default("10m")),
+        ("soak", duration("Time that the stage must stay healthy before the next one begins.")),
+    ];
+    let stages = "Stages in order. A cluster belongs to the first one that matches it. Clusters \
+                  that match none form a last stage, named others.";
+    let selectors = "Objects that roll out together, with their dependencies. By default all.";
+    let fields = [
+        ("resourceSelectors", resource_selectors(selectors)),
+        ("stages", list(stages, object("A stage.", stage).required(&["name"])).at_least_one()),
+    ];
+    object("The objects and the stages.", fields).required(&["stages"])
+}
+
+fn status() -> Schema {
+    let stage = [
+        ("name", text("Name of the stage.")),
+        ("revision", count("Revision that its clusters get.")),
+        ("clusters", count("Number of its clusters.")),
+    ];
+    let progress = [
+        ("stage", text("Name of the stage.")),
+        ("healthy", boolean("Whether the stage is healthy.")),
+        ("since", time("Time when the stage began, or when its health changed.")),
+        ("relapses", count("Number of times that the stage became unhealthy during its soak.")),
+    ];
+    let phases = ["Progressing", "Soaking", "WaitingForApproval", "Stopped", "Undone", "Complete"];
+    let fields = [
+        ("observedGeneration", integer("Generation that this status describes.")),
+        ("phase", one_of("State of the newest revision.", &phases)),
+        ("revision", count("Newest revision: the objects as they are on the hub.")),
+        ("stableRevision", count("Last revision that has passed all stages.")),
+        ("previousRevision", count("Revision that an undo restores after completion, or 0.")),
+        ("changes", list("Changes of the newest revision.", text("An object and its change."))),
+        ("stages", list("Revision of each stage.", object("A stage.", stage))),
+        ("progress", object("Last stage that has received the newest revision.", progress)),
+        ("conditions", conditions()),
+    ];
+    object("The revisions and their progress. Only the hub writes it.", fields)
+}

@@ -1,0 +1,107 @@
+//! Checks staged rollouts, and the requests in their annotations.
+
+use kogge_api::{
+    parse_duration,
+    rollout::{Phase, RolloutRequest, RolloutStatus},
+};
+use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
+use kogge_client::{ObjectKey, object};
+use kogge_placement::{audit::Finding, stages::RolloutSpec};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::{
+    HUB_USER, invalid,
+    overrides::check_rights,
+    policy::{cause, read},
+};
+use crate::state::{policies::Policies, rollouts::may_be_staged};
+
+/// `server` is `None` while the hub starts. Only the hub itself writes then.
+pub(super) fn review(
+    request: &mut AdmissionRequest,
+    policies: &Policies,
+    server: Option<&ApiServer>,
+) -> Result<Vec<String>, Failure> {
+    if !request.subresource.is_empty() {
+        let refusal = || Failure::forbidden("only the hub writes a rollout's status".to_owned());
+        return (request.user.name == HUB_USER).then(Vec::new).ok_or_else(refusal);
+    }
+    let status = RolloutStatus::deserialize(&request.old["status"]).unwrap_or_default();
+    match request.operation {
+        Operation::Delete if status.phase == Phase::Complete => return Ok(Vec::new()),
+        Operation::Delete => {
+            return Ok(vec!["all clusters now get the objects as they are on the hub".to_owned()]);
+        }
+        Operation::Create => remove_requests(&mut request.object),
+        Operation::Update => {}
+    }
+    let spec: RolloutSpec =
+        read(request.object.get("spec")).map_err(|it| invalid(request, vec![it]))?;
+    let mut faults = spec.faults(object::namespace(&request.object));
+    faults.extend(bad_durations(&spec));
+    faults.extend(RolloutRequest::ALL.iter().filter_map(|it| bad_request(request, *it, &status)));
+    if !faults.is_empty() {
+        return Err(invalid(request, faults.into_iter().map(cause).collect()));
+    }
+    if request.object["spec"] == request.old["spec"] {
+        return Ok(Vec::new());
+    }
+    if let Some(server) = server.filter(|_| !request.user.is_master()) {
+        let power = "a staged rollout can hold back and undo changes";
+        check_rights(request, &spec.resource_selectors, power, server)?;
+    }
+    Ok(warnings(&spec, policies))
+}
+
+/// A copy of a rollout counts its revisions from 1 again, so old requests would apply to new ones.
+fn remove_requests(rollout: &mut Value) {
+    if let Some(Value::Object(annotations)) = rollout.pointer_mut("/metadata/annotations") {
+        for request in RolloutRequest::ALL {
+            annotations.remove(request.annotation());
+        }
+    }
+}
+
+fn bad_request(
+    write: &AdmissionRequest,
+    request: RolloutRequest,
+    status: &RolloutStatus,
+) -> Option<Finding> {
+    let [before, now] =
+        [&write.old, &write.object].map(|it| object::annotation(it, request.annotation()));
+    let (value, expected) = (now.filter(|_| now != before)?, request.value(status));
+    let outdated = (value != expected).then(|| format!("the rollout is at {expected}"));
+    let why = request.refusal(status).map(str::to_owned).or(outdated)?;
+    Some(Finding::new(format!("metadata.annotations[{}]", request.annotation()), why))
+}
+
+fn bad_durations(spec: &RolloutSpec) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for (i, it) in spec.stages.iter().enumerate() {
+        if parse_duration(&it.timeout).is_none_or(|it| it.is_zero()) {
+            let why = "must be a time above zero, such as 10m";
+            found.push(Finding::new(format!("spec.stages[{i}].timeout"), why));
+        }
+        if !it.soak.is_empty() && parse_duration(&it.soak).is_none() {
+            found.push(Finding::new(format!("spec.stages[{i}].soak"), "is too long"));
+        }
+    }
+    found
+}
+
+fn warnings(spec: &RolloutSpec, policies: &Policies) -> Vec<String> {
+    let (clusters, mut found) = (policies.clusters(), Vec::new());
+    for (i, it) in spec.stages.iter().enumerate() {
+        if !clusters.iter().any(|cluster| spec.stage_of(cluster) == Some(i)) {
+            found.push(format!("stage {} has no cluster, so changes pass it untested", it.name));
+        }
+    }
+    for (i, it) in spec.resource_selectors.iter().enumerate() {
+        let group = it.api_version.split_once('/').map_or("", |it| it.0);
+        if !may_be_staged(&ObjectKey::new(group, &it.kind, "", "")) {
+            found.push(format!("spec.resourceSelectors[{i}]: a {} is never staged", it.kind));
+        }
+    }
+    found
+}

@@ -1,0 +1,227 @@
+//! The rules of a staged rollout: its status and its health in, the next status out. Pure.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use kogge_api::{
+    Condition, format_duration, parse_duration,
+    rollout::{Phase, Progress, RolloutRequest, RolloutStatus, StageStatus},
+    set_condition,
+};
+use kogge_placement::stages::Stage;
+
+use super::gate::{Gate, Rating};
+use crate::state::rollouts::{Rollout, revision::Revision};
+
+/// The default of a Deployment's `progressDeadlineSeconds`.
+const DEFAULT_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// A failure in the first moments of a stage may be left from the revision before, or may end when
+/// the other objects arrive.
+const FAILURE_GRACE: Duration = Duration::from_secs(30);
+
+/// A workload that crashes again and again is never unhealthy for a whole timeout.
+const MAX_RELAPSES: u32 = 3;
+
+const MAX_LISTED_CHANGES: usize = 20;
+
+pub(super) struct Observed<'a> {
+    pub rollout: &'a Rollout,
+    /// `None` if the hub's objects equal the newest revision.
+    pub change: Option<Change>,
+    /// One for each stage.
+    pub cluster_counts: Vec<usize>,
+    /// One for each of the first stages, as far as they have the newest revision.
+    pub gates: Vec<Gate>,
+    /// The hub still has the templates of the stable revision.
+    pub can_restore_stable: bool,
+    pub now: Timestamp,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Change {
+    /// The objects are the first revision, or equal the stable one again. They need no test.
+    Proven,
+    /// The differences from the stable revision.
+    Untested(Vec<String>),
+}
+
+impl Change {
+    pub fn of(rollout: &Rollout, present: &Revision) -> Option<Self> {
+        let status = &rollout.status;
+        let since = |number| rollout.revision(number).map(|it| present.changes_since(it));
+        if since(status.revision).is_some_and(|it| it.is_empty()) {
+            return None;
+        }
+        let changes = since(status.stable_revision);
+        if status.revision == 0 || changes.as_ref().is_some_and(Vec::is_empty) {
+            return Some(Self::Proven);
+        }
+        let changes = changes.unwrap_or_default();
+        let listed = changes.iter().take(MAX_LISTED_CHANGES);
+        let more = changes.len().saturating_sub(MAX_LISTED_CHANGES);
+        let more = (0 < more).then(|| format!("and {more} more"));
+        Some(Self::Untested(listed.map(|(key, how)| format!("{key} {how}")).chain(more).collect()))
+    }
+}
+
+/// The next phase, and its explanation.
+type Step = (Phase, String);
+
+pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
+    let Rollout { spec, status: before, metadata, .. } = seen.rollout;
+    let stages = spec.stages.iter().zip(&seen.cluster_counts).map(|(it, &clusters)| StageStatus {
+        name: it.name.clone(),
+        revision: before.revision_of(&it.name),
+        clusters,
+    });
+    let mut status = RolloutStatus { stages: stages.collect(), ..before.clone() };
+    if let Some((phase, message)) = step(seen, &mut status) {
+        let reason = format!("{phase:?}");
+        let condition = |kind, holds: bool| Condition::new(kind, holds, &reason, &message);
+        status.phase = phase;
+        set_condition(
+            &mut status.conditions,
+            condition("Ready", phase == Phase::Complete),
+            seen.now,
+        );
+        status.conditions.retain(|it| it.kind != "Stalled");
+        if phase == Phase::Stopped {
+            set_condition(&mut status.conditions, condition("Stalled", true), seen.now);
+        }
+    }
+    status.observed_generation = metadata.generation;
+    status
+}
+
+/// `None` keeps the phase.
+fn step(seen: &Observed<'_>, status: &mut RolloutStatus) -> Option<Step> {
+    let asks = |it: RolloutRequest| it.refusal(status).is_none() && is_requested(seen, status, it);
+    let (undo, retry) = (asks(RolloutRequest::Undo), asks(RolloutRequest::Retry));
+    let is_stopped = status.phase.is_final() && !asks(RolloutRequest::Promote);
+    // An undo also counts if the objects have changed since the request.
+    let undone = undo.then(|| restore(status));
+    if seen.change.is_none() && !retry {
+        return undone.or_else(|| (!is_stopped).then(|| advance(seen, status)));
+    }
+    status.revision += 1;
+    status.progress = None;
+    match &seen.change {
+        Some(Change::Proven) => {
+            status.changes.clear();
+            return Some(complete(status));
+        }
+        Some(Change::Untested(changes)) => status.changes.clone_from(changes),
+        None => {}
+    }
+    Some(advance(seen, status))
+}
+
+fn is_requested(seen: &Observed<'_>, status: &RolloutStatus, request: RolloutRequest) -> bool {
+    seen.rollout.metadata.annotations.get(request.annotation()) == Some(&request.value(status))
+}
+
+/// Checks the current stage. If it has passed, begins the next one.
+fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
+    let (stages, reached) = (&seen.rollout.spec.stages, status.reached());
+    let revision = status.revision;
+    if let Some(index) = reached.checked_sub(1)
+        && !is_requested(seen, status, RolloutRequest::Promote)
+    {
+        let stage = &stages[index];
+        let progress = status.progress.take().filter(|it| it.stage == stage.name);
+        let progress = status.progress.insert(progress.unwrap_or_else(|| begin(stage, seen.now)));
+        if let Some((phase, state)) = check(stage, &gate_of(seen, index), progress, seen.now) {
+            return (phase, format!("revision {revision}: stage {} {state}", stage.name));
+        }
+    }
+    let Some(next) = stages.get(reached) else {
+        status.previous_revision = if seen.can_restore_stable { status.stable_revision } else { 0 };
+        return complete(status);
+    };
+    let name = &next.name;
+    if next.approval && !is_requested(seen, status, RolloutRequest::Approve) {
+        let message = format!("revision {revision}: stage {name} waits for an approval");
+        return (Phase::WaitingForApproval, message);
+    }
+    status.stages[reached].revision = revision;
+    status.progress = Some(begin(next, seen.now));
+    (Phase::Progressing, format!("revision {revision}: stage {name} has begun"))
+}
+
+fn begin(stage: &Stage, now: Timestamp) -> Progress {
+    Progress { stage: stage.name.clone(), since: now, ..Progress::default() }
+}
+
+/// The gate of a stage. Earlier stages have to stay healthy too, unless a user has promoted them.
+fn gate_of(seen: &Observed<'_>, index: usize) -> Gate {
+    let Rollout { spec, status, metadata, .. } = seen.rollout;
+    let promoted = metadata.annotations.get(RolloutRequest::Promote.annotation());
+    let is_promoted = |it: &Stage| promoted == Some(&format!("{}/{}", status.revision, it.name));
+    let first = spec.stages.iter().position(is_promoted).map_or(0, |it| it + 1);
+    let earlier = seen.gates.iter().take(index).skip(first);
+    let own = seen.gates.get(index).cloned().unwrap_or_else(Gate::unreported);
+    earlier.filter(|it| Rating::Unhealthy <= it.rating).cloned().fold(own, Gate::max)
+}
+
+/// Updates the progress of a stage. Returns `None` if the stage has passed.
+fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) -> Option<Step> {
+    let (rating, why) = (gate.rating, &gate.reason);
+    let healthy = match rating {
+        Rating::Empty => return None,
+        Rating::Healthy => true,
+        Rating::Unhealthy | Rating::Failed => false,
+        Rating::Skipped | Rating::Unknown | Rating::Changing => progress.healthy,
+    };
+    if healthy != progress.healthy {
+        progress.relapses += u32::from(!healthy);
+        (progress.healthy, progress.since) = (healthy, now);
+    }
+    let elapsed = Duration::try_from(now.duration_since(progress.since)).unwrap_or_default();
+    let soak = parse_duration(&stage.soak).unwrap_or_default();
+    let timeout = parse_duration(&stage.timeout).unwrap_or(DEFAULT_TIMEOUT);
+    Some(match rating {
+        Rating::Skipped | Rating::Unknown => (Phase::Progressing, format!("waits: {why}")),
+        _ if healthy && elapsed < soak => {
+            (Phase::Soaking, format!("is healthy, and soaks for {}", stage.soak))
+        }
+        Rating::Healthy => {
+            // An approval may take days, and rare relapses in that time must not add up.
+            progress.relapses = 0;
+            return None;
+        }
+        _ if MAX_RELAPSES <= progress.relapses => {
+            (Phase::Stopped, format!("became unhealthy {MAX_RELAPSES} times: {why}"))
+        }
+        Rating::Failed if FAILURE_GRACE.min(timeout) <= elapsed => {
+            (Phase::Stopped, format!("has failed: {why}"))
+        }
+        _ if !healthy && timeout <= elapsed => {
+            (Phase::Stopped, format!("is not healthy after {}: {why}", format_duration(timeout)))
+        }
+        _ => (Phase::Progressing, format!("waits: {why}")),
+    })
+}
+
+fn complete(status: &mut RolloutStatus) -> Step {
+    assign_to_all(status, status.revision);
+    (Phase::Complete, format!("revision {} is on all stages", status.revision))
+}
+
+fn restore(status: &mut RolloutStatus) -> Step {
+    let earlier = match status.phase {
+        Phase::Complete => std::mem::take(&mut status.previous_revision),
+        _ => status.stable_revision,
+    };
+    assign_to_all(status, earlier);
+    let undone = status.revision;
+    (Phase::Undone, format!("revision {undone} was undone; all stages get revision {earlier}"))
+}
+
+fn assign_to_all(status: &mut RolloutStatus, revision: u32) {
+    for stage in &mut status.stages {
+        stage.revision = revision;
+    }
+    status.stable_revision = revision;
+    status.progress = None;
+}

@@ -1,0 +1,143 @@
+//! The health gate: rates the newest revision on the clusters of each stage.
+
+use jiff::Timestamp;
+use kogge_agent::link::{Outcome, Work};
+use kogge_api::work::APPLICATION_FAILURE;
+use kogge_client::ObjectKey;
+use kogge_placement::Cluster;
+use kogge_sync::health::{self, State};
+use serde_json::Value;
+
+use super::RolloutController;
+use crate::{
+    reports::ObjectReport,
+    state::{bindings, rollouts::Rollout},
+};
+
+/// The longest reason, in characters. A cluster's refusal may list every field.
+const MAX_REASON_CHARS: usize = 300;
+
+/// A stage has the greatest rating of its objects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rating {
+    /// The stage runs none of the objects.
+    #[default]
+    Empty,
+    /// The cluster is dead or suspended. Other clusters of the stage decide.
+    Skipped,
+    Healthy,
+    /// The workload serves, and replaces or adds pods.
+    Changing,
+    /// The hub has no current report.
+    Unknown,
+    Unhealthy,
+    /// The object will not become healthy by itself.
+    Failed,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Gate {
+    pub rating: Rating,
+    pub reason: String,
+}
+
+impl Gate {
+    pub fn new(rating: Rating, reason: &str) -> Self {
+        Self { rating, reason: reason.chars().take(MAX_REASON_CHARS).collect() }
+    }
+
+    pub fn unreported() -> Self {
+        Self::new(Rating::Unknown, "no report yet")
+    }
+
+    fn about(self, key: &ObjectKey, cluster: &str) -> Self {
+        Self { reason: format!("{key} on {cluster}: {}", self.reason), ..self }
+    }
+}
+
+impl RolloutController {
+    /// Rates the first stages, as far as they have the newest revision.
+    pub(super) fn gates(&self, rollout: &Rollout, clusters: &[Vec<&Cluster>]) -> Vec<Gate> {
+        let status = &rollout.status;
+        let Some(newest) = rollout.revision(status.revision) else { return Vec::new() };
+        let is_placed = |it: &&ObjectKey| self.hub.cache.get(&bindings::key_for(it)).is_some();
+        let templates: Vec<&ObjectKey> = newest.objects.keys().filter(is_placed).collect();
+        let of_cluster = |cluster: &&Cluster| {
+            templates.iter().map(|it| self.rate_template(rollout, it, cluster)).max()
+        };
+        let stages = rollout.spec.stages.iter().zip(clusters);
+        let reached = stages.take_while(|it| status.revision_of(&it.0.name) == status.revision);
+        reached.map(|it| it.1.iter().filter_map(of_cluster).max().unwrap_or_default()).collect()
+    }
+
+    fn rate_template(&self, rollout: &Rollout, key: &ObjectKey, cluster: &Cluster) -> Gate {
+        let (works, name) = (&self.hub.works, &cluster.name);
+        let rated = |rating, reason: &str| Gate::new(rating, reason).about(key, name);
+        if cluster.is_dead() {
+            return Gate::new(Rating::Skipped, &format!("cluster {name} is dead"));
+        }
+        let Some(staging) = works.staging(key) else { return Gate::unreported().about(key, name) };
+        let Some(copy) = staging.copies.get(name).filter(|_| staging.rollout == rollout.key) else {
+            return Gate::default();
+        };
+        if let Some(task) = staging.evictions.iter().find(|it| it.from_cluster == *name) {
+            let has_failed = task.reason == APPLICATION_FAILURE;
+            let rating = if has_failed { Rating::Failed } else { Rating::Skipped };
+            return rated(rating, &format!("moved away {}", task.message));
+        }
+        if !cluster.ready {
+            return Gate::new(Rating::Unknown, &format!("cluster {name} is not ready"));
+        }
+        if copy.revision != rollout.status.revision {
+            return Gate::unreported().about(key, name);
+        }
+        if let Some(why) = works.overridden(name, key).iter().find_map(|it| it.failure.as_ref()) {
+            return rated(Rating::Failed, why);
+        }
+        let rate_object = |key: &ObjectKey| {
+            let report = self.reports.object_on(key, name).unwrap_or_default();
+            Some(rate(&*works.get(name, key)?, report, (self.hub.now)()).about(key, name))
+        };
+        let own = rate_object(key).unwrap_or_default();
+        if own.rating == Rating::Skipped {
+            return own;
+        }
+        let dependencies = copy.objects.iter().filter(|it| *it != key && it.kind != "Namespace");
+        dependencies.filter_map(rate_object).fold(own, Gate::max)
+    }
+}
+
+/// Rates one object on one cluster.
+pub(super) fn rate(work: &Work, report: ObjectReport, now: Timestamp) -> Gate {
+    if work.handling.suspended {
+        return Gate::new(Rating::Skipped, "its policy suspends changes there");
+    }
+    match report.outcome.filter(|_| report.hash == work.hash) {
+        None => return Gate::unreported(),
+        Some(Outcome::Conflict(why) | Outcome::Failed(why)) => {
+            return Gate::new(Rating::Failed, &why);
+        }
+        Some(Outcome::Applied) => {}
+    }
+    let mut live: Value = serde_json::from_slice(&work.manifest).unwrap_or_default();
+    let Some(status) = report.status else {
+        // For most kinds a cluster reports only that they exist.
+        let is_workload = work.key.group == "apps";
+        return if is_workload { Gate::unreported() } else { Gate::new(Rating::Healthy, "") };
+    };
+    let sets_replicas = live["spec"]["replicas"].is_u64() && work.handling.initial.is_empty();
+    if work.key.group == "apps" && (report.scaled || !sets_replicas) {
+        live["spec"]["replicas"] = status["replicas"].as_u64().unwrap_or(0).into();
+    }
+    // The status may be older than the applied object.
+    live["metadata"]["generation"] = report.generation.max(report.applied_generation).into();
+    live["status"] = status;
+    let found = health::health(&live, now);
+    let rating = match found.state {
+        State::Current | State::Pending => Rating::Healthy,
+        State::InProgress if health::is_serving(&live) => Rating::Changing,
+        State::Failed => Rating::Failed,
+        _ => Rating::Unhealthy,
+    };
+    Gate::new(rating, &found.message)
+}

@@ -1,0 +1,177 @@
+//! Runs staged rollouts: stores a revision for each change, and assigns it to one stage after the
+//! other. `works/staged` renders the assigned revisions.
+//!
+//! Reading order: `snapshot` builds a revision, `gate` rates the health of stages, and [`decide`]
+//! holds the rules. This file reads and writes around them. The invariants are in
+//! docs/internals/rollouts.md.
+
+mod decide;
+mod gate;
+mod snapshot;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeSet, sync::Mutex, time::Duration};
+
+use kogge_agent::SYSTEM_NAMESPACE;
+use kogge_api::rollout::{API_VERSION, Phase, RolloutStatus};
+use kogge_client::{DeleteOptions, Error, ObjectKey, object};
+use kogge_model::locks;
+use serde_json::json;
+
+use self::decide::{Change, Observed, decide};
+use crate::{
+    engine::{
+        context::Shared,
+        events::Event,
+        runner::{Controller, Requeue},
+    },
+    reports::Reports,
+    state::{
+        bindings,
+        cache::Changed,
+        kinds::is_cluster,
+        policies::{self, Policies},
+        rollouts::{self, Rollout, is_rollout, revision::Revision, storage},
+    },
+};
+
+/// The time between two health checks of a rollout in progress.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) struct RolloutController {
+    hub: Shared,
+    policies: Policies,
+    reports: Reports,
+    /// The rollouts whose objects may differ from their newest revision.
+    outdated: Mutex<BTreeSet<ObjectKey>>,
+}
+
+impl RolloutController {
+    pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
+        Self { hub, policies, reports, outdated: Mutex::default() }
+    }
+
+    /// `present` has the hub's objects as they are now, if they may have changed.
+    fn observe<'a>(&self, rollout: &'a Rollout, present: Option<&Revision>) -> Observed<'a> {
+        let mut clusters = vec![Vec::new(); rollout.spec.stages.len()];
+        let fleet = self.policies.clusters();
+        for cluster in fleet.iter() {
+            if let Some(stage) = rollout.spec.stage_of(cluster) {
+                clusters[stage].push(cluster);
+            }
+        }
+        let is_checked = !rollout.status.phase.is_final();
+        let stable = rollout.revision(rollout.status.stable_revision);
+        let is_whole = |it: &Revision| {
+            it.objects.iter().all(|(key, it)| it.is_dependency || self.hub.cache.get(key).is_some())
+        };
+        Observed {
+            rollout,
+            change: present.and_then(|it| Change::of(rollout, it)),
+            cluster_counts: clusters.iter().map(Vec::len).collect(),
+            gates: if is_checked { self.gates(rollout, &clusters) } else { Vec::new() },
+            can_restore_stable: stable.is_some_and(is_whole),
+            now: (self.hub.now)(),
+        }
+    }
+
+    /// Deletes the revisions that the status does not refer to, also those of an interrupted run.
+    async fn prune(&self, key: &ObjectKey, rollout: Option<&Rollout>) -> Result<(), Error> {
+        let in_use = rollout.map(|it| rollouts::numbers(&it.status)).unwrap_or_default();
+        let (secrets, options) =
+            (self.hub.resource("v1", "Secret").await?, DeleteOptions::default());
+        for it in storage::find(&self.hub.cache, key, |it| !in_use.contains(&it)) {
+            let name = object::name(&it);
+            match self.hub.client.delete(&secrets, SYSTEM_NAMESPACE, name, &options).await {
+                Err(error) if error.is_not_found() => {}
+                deleted => deleted?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Stores a new revision before the status that refers to it.
+    async fn apply(
+        &self,
+        rollout: &Rollout,
+        status: &RolloutStatus,
+        present: Option<&Revision>,
+    ) -> Result<(), Error> {
+        let (client, key, before) = (&self.hub.client, &rollout.key, &rollout.status);
+        let content = present.or(rollout.revision(before.revision));
+        if let Some(content) = content.filter(|_| status.revision != before.revision) {
+            let secrets = self.hub.resource("v1", "Secret").await?;
+            for secret in storage::secrets(key, status.revision, content) {
+                client.create(&secrets, &secret).await?;
+            }
+        }
+        let resource = self.hub.resource(API_VERSION, &key.kind).await?;
+        let version = json!({"resourceVersion": rollout.metadata.resource_version});
+        let patch = json!({"metadata": version, "status": status});
+        let written =
+            client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch).await?;
+        self.hub.revisions.reached(&written).await;
+        let step = |it: &RolloutStatus| (it.revision, it.reached(), it.phase);
+        if let Some(ready) = status.conditions.first().filter(|_| step(status) != step(before)) {
+            let (warning, ready) = (status.phase == Phase::Stopped, ready.clone());
+            self.hub.events.record(Event::about(&written, warning, ready.reason, ready.message));
+        }
+        Ok(())
+    }
+}
+
+impl Controller for RolloutController {
+    const NAME: &'static str = "rollout";
+    const PAUSED_IN_RECOVERY: bool = true;
+    /// The objects of one `kubectl apply` or one commit should become one revision.
+    const DEBOUNCE: Duration = Duration::from_millis(300);
+
+    /// Records the rollouts whose objects may have changed.
+    fn index(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        let is_input = rollouts::may_be_staged(key)
+            || bindings::is_binding(key)
+            || key.kind == "Namespace"
+            || key.group == policies::GROUP
+            || is_rollout(&key.group, &key.kind);
+        if !is_input || change.is_status_only() {
+            return Vec::new();
+        }
+        let is_in_scope = |it: &ObjectKey| {
+            it.namespace.is_empty() || ["", it.namespace.as_str()].contains(&key.namespace.as_str())
+        };
+        let all = self.hub.rollouts.all().into_iter().map(|it| it.key.clone());
+        let affected: Vec<ObjectKey> = all.filter(is_in_scope).collect();
+        locks::lock(&self.outdated).extend(affected.clone());
+        affected
+    }
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        if is_rollout(&key.group, &key.kind) {
+            vec![key.clone()]
+        } else if is_cluster(key) && !change.is_status_only() {
+            self.hub.rollouts.all().iter().map(|it| it.key.clone()).collect()
+        } else if key.kind == "Secret" && key.namespace == SYSTEM_NAMESPACE {
+            change.object.iter().filter_map(|it| storage::rollout_of(&it.value())).collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        self.prune(key, self.hub.rollouts.get(key).as_deref()).await?;
+        let is_outdated = locks::lock(&self.outdated).remove(key);
+        let Some(rollout) = self.hub.rollouts.get(key) else { return Ok(None) };
+        let is_outdated = is_outdated || rollout.status.revision == 0;
+        let present = is_outdated.then(|| self.snapshot(&rollout));
+        let status = decide(&self.observe(&rollout, present.as_ref()));
+        if status != rollout.status {
+            self.apply(&rollout, &status, present.as_ref()).await.inspect_err(|_| {
+                locks::lock(&self.outdated).insert(key.clone());
+            })?;
+        }
+        Ok((!status.phase.is_final()).then_some(CHECK_INTERVAL))
+    }
+}

@@ -1,0 +1,93 @@
+//! Builds a revision from the hub's present objects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_client::{ObjectKey, object::items};
+use kogge_placement::overrides::OverridePolicy;
+use serde_json::{Value, json};
+
+use super::RolloutController;
+use crate::state::{
+    bindings, overrides, policies,
+    rollouts::{
+        Rollout,
+        revision::{Revision, Version},
+    },
+};
+
+impl RolloutController {
+    pub(super) fn snapshot(&self, rollout: &Rollout) -> Revision {
+        let cache = &self.hub.cache;
+        let (templates, dependencies) = self.members(rollout);
+        let newest = rollout.revision(rollout.status.revision);
+        let (mut objects, mut policies) = (BTreeMap::new(), BTreeSet::new());
+        for key in templates.union(&dependencies) {
+            let Some(stored) = cache.value(key) else { continue };
+            let binding = cache.get(&bindings::key_for(key));
+            let mut version = Version::of(self.hub.written.of(&stored));
+            version.is_dependency = dependencies.contains(key);
+            version.has_binding = binding.is_some();
+            version.is_new = match newest.and_then(|it| it.objects.get(key)) {
+                Some(known) => known.is_new,
+                None => binding.is_some_and(|it| !self.has_copies(key, &it.value())),
+            };
+            objects.insert(key.clone(), version);
+            policies.extend(self.overrides_of(&stored));
+        }
+        let namespaces: BTreeSet<&String> = objects.keys().map(|it| &it.namespace).collect();
+        for name in namespaces {
+            let namespace = cache.value(&ObjectKey::new("", "Namespace", "", name));
+            policies.extend(namespace.iter().flat_map(|it| self.overrides_of(it)));
+        }
+        let policies = policies.into_iter().filter_map(|key| {
+            let metadata = json!({"namespace": key.namespace, "name": key.name});
+            let policy = json!({"metadata": metadata, "spec": cache.value(&key)?["spec"]});
+            Some((key, Version::of(policy)))
+        });
+        Revision::new(objects, policies.collect())
+    }
+
+    /// The placed templates of a rollout, and their placed dependencies.
+    fn members(&self, rollout: &Rollout) -> (BTreeSet<ObjectKey>, BTreeSet<ObjectKey>) {
+        let cache = &self.hub.cache;
+        let binding = |key: &ObjectKey| cache.get(&bindings::key_for(key));
+        let (mut templates, mut dependencies) = (BTreeSet::new(), BTreeSet::new());
+        for key in cache.templates().into_iter().filter(|it| rollout.covers(it)) {
+            let Some((own_binding, template)) = binding(&key).zip(cache.value(&key)) else {
+                continue;
+            };
+            let owner = || self.hub.rollouts.of(&key, Some(&template));
+            if rollout.selects(&template) && owner().is_some_and(|it| it.key == rollout.key) {
+                let places_all = own_binding.value()["spec"]["propagateDeps"] == true;
+                let needed = bindings::dependencies(&template).into_iter();
+                dependencies.extend(needed.filter(|it| places_all || binding(it).is_some()));
+                templates.insert(key);
+            }
+        }
+        (templates, dependencies)
+    }
+
+    /// Whether a cluster may have the template. The binding has the reports from before the hub's
+    /// start.
+    fn has_copies(&self, key: &ObjectKey, binding: &Value) -> bool {
+        let is_reported = |it: &Value| it["applied"] == true || it.get("status").is_some();
+        !self.reports.object(key).is_empty()
+            || items(binding, "/status/aggregatedStatus").iter().any(is_reported)
+    }
+
+    /// The override policies that may change an object.
+    fn overrides_of(&self, object: &Value) -> Vec<ObjectKey> {
+        let (all, labels) = (self.policies.overrides(), policies::labels(object));
+        let selects = |it: &OverridePolicy| it.selects(&policies::template(object, &labels));
+        let mut found = all.candidates(&ObjectKey::of(object));
+        // A ClusterOverridePolicy may add the label by which an OverridePolicy selects.
+        let may_get_labels = found.iter().any(|it| it.namespace.is_none() && selects(it));
+        found.retain(|it| selects(it) || (may_get_labels && it.namespace.is_some()));
+        let [cluster_wide, namespaced] = overrides::KINDS;
+        let key = |it: &OverridePolicy| match &it.namespace {
+            Some(namespace) => ObjectKey::new(policies::GROUP, namespaced, namespace, &it.name),
+            None => ObjectKey::new(policies::GROUP, cluster_wide, "", &it.name),
+        };
+        found.into_iter().map(key).collect()
+    }
+}

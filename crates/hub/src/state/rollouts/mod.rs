@@ -1,0 +1,140 @@
+//! An index of the staged rollouts, with the revisions that they refer to.
+
+pub(crate) mod revision;
+pub(crate) mod storage;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, RwLock},
+};
+
+use kogge_api::{
+    Object, ObjectMeta,
+    rollout::{CLUSTER_KIND, GROUP, KIND, RolloutStatus},
+};
+use kogge_client::ObjectKey;
+use kogge_model::locks;
+use kogge_placement::stages::RolloutSpec;
+use serde_json::Value;
+
+use self::revision::Revision;
+use crate::state::{bindings, cache::Cache, policies};
+
+pub(crate) struct Rollout {
+    pub key: ObjectKey,
+    pub metadata: ObjectMeta,
+    /// Every cluster has a stage in it.
+    pub spec: RolloutSpec,
+    pub status: RolloutStatus,
+    /// A revision is missing if somebody has deleted its Secrets.
+    pub revisions: BTreeMap<u32, Arc<Revision>>,
+}
+
+impl Rollout {
+    /// `before` is the rollout's last state. Its revisions are not read again.
+    fn read(cache: &Cache, key: &ObjectKey, before: Option<&Self>) -> Option<Self> {
+        let stored: Object<RolloutSpec, RolloutStatus> =
+            serde_json::from_value(cache.value(key)?).ok()?;
+        let Object { metadata, spec, status, .. } = stored;
+        let before = before.filter(|it| it.metadata.uid == metadata.uid);
+        let revisions = numbers(&status).into_iter().filter_map(|number| {
+            let known = before.and_then(|it| it.revisions.get(&number).cloned());
+            Some((number, known.or_else(|| storage::read(cache, key, number).map(Arc::new))?))
+        });
+        let revisions = revisions.collect();
+        Some(Self { key: key.clone(), metadata, spec: spec.with_others(), status, revisions })
+    }
+
+    pub fn revision(&self, number: u32) -> Option<&Revision> {
+        self.revisions.get(&number).map(Arc::as_ref)
+    }
+
+    /// Whether the rollout may select an object with this key.
+    pub fn covers(&self, key: &ObjectKey) -> bool {
+        ["", key.namespace.as_str()].contains(&self.key.namespace.as_str()) && may_be_staged(key)
+    }
+
+    pub fn selects(&self, template: &Value) -> bool {
+        self.covers(&ObjectKey::of(template))
+            && self.spec.selects(&policies::template(template, &policies::labels(template)))
+    }
+
+    /// The revisions that the stages run, and the stable one, which an undo restores.
+    fn in_use(&self) -> impl Iterator<Item = &Revision> {
+        let running = self.status.stages.iter().map(|it| it.revision);
+        running.chain([self.status.stable_revision]).filter_map(|it| self.revision(it))
+    }
+
+    /// The objects of all its revisions. A key may come several times.
+    pub fn objects(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.revisions.values().flat_map(|it| it.objects.keys())
+    }
+}
+
+/// The numbers of the revisions that a status refers to.
+pub(crate) fn numbers(status: &RolloutStatus) -> BTreeSet<u32> {
+    let named = [status.revision, status.stable_revision, status.previous_revision];
+    status.stages.iter().map(|it| it.revision).chain(named).filter(|it| *it != 0).collect()
+}
+
+/// Jobs and Pods run once and cannot be changed. Objects of every revision need their Namespace.
+pub(crate) fn may_be_staged(key: &ObjectKey) -> bool {
+    let kind = (key.group.as_str(), key.kind.as_str());
+    bindings::may_be_template(key) && !matches!(kind, ("batch", "Job") | ("", "Pod" | "Namespace"))
+}
+
+pub(crate) fn is_rollout(group: &str, kind: &str) -> bool {
+    group == GROUP && [KIND, CLUSTER_KIND].contains(&kind)
+}
+
+/// The order of the keys is the precedence: cluster-wide rollouts first, then by name.
+#[derive(Default)]
+pub(crate) struct Rollouts(RwLock<BTreeMap<ObjectKey, Arc<Rollout>>>);
+
+impl Rollouts {
+    /// Reads all rollouts from the cache.
+    pub fn read(&self, cache: &Cache) {
+        for key in cache.keys(|it| is_rollout(&it.0, &it.1)) {
+            self.refresh(cache, &key);
+        }
+    }
+
+    /// Reads a changed rollout. Returns the templates that may have other works now.
+    pub fn refresh(&self, cache: &Cache, key: &ObjectKey) -> BTreeSet<ObjectKey> {
+        let before = self.get(key);
+        let now = Rollout::read(cache, key, before.as_deref()).map(Arc::new);
+        match &now {
+            Some(it) => locks::write(&self.0).insert(key.clone(), it.clone()),
+            None => locks::write(&self.0).remove(key),
+        };
+        let effect = |it: &Arc<Rollout>| {
+            (it.spec.clone(), it.status.stages.clone(), it.status.revision, it.status.phase)
+        };
+        if before.as_ref().map(effect) == now.as_ref().map(effect) {
+            return BTreeSet::new();
+        }
+        let both = || before.iter().chain(&now);
+        let covered = cache.templates().into_iter().filter(|key| both().any(|it| it.covers(key)));
+        covered.chain(both().flat_map(|it| it.objects().cloned())).collect()
+    }
+
+    pub fn get(&self, key: &ObjectKey) -> Option<Arc<Rollout>> {
+        locks::read(&self.0).get(key).cloned()
+    }
+
+    pub fn all(&self) -> Vec<Arc<Rollout>> {
+        locks::read(&self.0).values().cloned().collect()
+    }
+
+    /// The rollout of a template, which is `None` if it was deleted. That is the first rollout that
+    /// selects it. Otherwise it is the first one that still runs it, or needs it as a dependency.
+    pub fn of(&self, key: &ObjectKey, template: Option<&Value>) -> Option<Arc<Rollout>> {
+        let all = locks::read(&self.0);
+        let covering = || all.values().filter(|it| it.covers(key));
+        let needs = |it: &Revision| {
+            it.objects.get(key).is_some_and(|found| found.is_dependency || template.is_none())
+        };
+        let selecting = template.and_then(|template| covering().find(|it| it.selects(template)));
+        selecting.or_else(|| covering().find(|it| it.in_use().any(needs))).cloned()
+    }
+}

@@ -1,0 +1,85 @@
+//! A revision of a staged rollout: its objects and their override policies, at one instant. Pure.
+
+use std::collections::BTreeMap;
+
+use kogge_client::ObjectKey;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::state::overrides::Overrides;
+
+#[derive(Default)]
+pub(crate) struct Revision {
+    pub objects: BTreeMap<ObjectKey, Version>,
+    pub policies: BTreeMap<ObjectKey, Version>,
+    /// The index of `policies`.
+    pub overrides: Overrides,
+}
+
+/// An object in a revision. Later releases must be able to read this form.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Version {
+    /// Canonical JSON without `spec.replicas`, since scaling starts no rollout.
+    content: String,
+    replicas: Option<u64>,
+    /// A workload of the revision refers to it.
+    pub is_dependency: bool,
+    pub has_binding: bool,
+    /// No cluster had it when it entered the rollout. So older revisions may delete it.
+    pub is_new: bool,
+}
+
+impl Version {
+    /// `object` is as its author wrote it.
+    pub fn of(mut object: Value) -> Self {
+        let replicas = object["spec"]["replicas"].as_u64();
+        if replicas.is_some()
+            && let Some(spec) = object["spec"].as_object_mut()
+        {
+            spec.remove("replicas");
+        }
+        let content = String::from_utf8_lossy(&kogge_sync::canonical::bytes(&object)).into_owned();
+        Self { content, replicas, ..Self::default() }
+    }
+
+    pub fn object(&self) -> Value {
+        self.with_replicas(self.replicas)
+    }
+
+    pub fn with_replicas(&self, replicas: Option<u64>) -> Value {
+        let mut object: Value = serde_json::from_str(&self.content).unwrap_or_default();
+        if let (Some(replicas), Some(Value::Object(spec))) = (replicas, object.get_mut("spec")) {
+            spec.insert("replicas".to_owned(), replicas.into());
+        }
+        object
+    }
+
+    pub fn has_replicas(&self) -> bool {
+        self.replicas.is_some()
+    }
+}
+
+impl Revision {
+    pub fn new(
+        objects: BTreeMap<ObjectKey, Version>,
+        policies: BTreeMap<ObjectKey, Version>,
+    ) -> Self {
+        let overrides = Overrides::new(policies.values().map(Version::object));
+        Self { objects, policies, overrides }
+    }
+
+    /// Returns the objects and policies that differ: `added`, `changed` or `removed`.
+    pub fn changes_since<'a>(&'a self, older: &'a Self) -> Vec<(&'a ObjectKey, &'static str)> {
+        let mut changes = Vec::new();
+        for (now, before) in [(&self.objects, &older.objects), (&self.policies, &older.policies)] {
+            changes.extend(now.iter().filter_map(|(key, it)| match before.get(key) {
+                Some(old) => (old.content != it.content).then_some((key, "changed")),
+                None => Some((key, "added")),
+            }));
+            let removed = before.keys().filter(|it| !now.contains_key(it));
+            changes.extend(removed.map(|it| (it, "removed")));
+        }
+        changes
+    }
+}

@@ -1,0 +1,152 @@
+//! Replaces the claims of a template with those of the revision that each cluster's stage runs.
+//!
+//! Only the content comes from the revision. Clusters and replicas come from the binding, so
+//! scaling and failover never wait for a rollout. Pure.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kogge_agent::link::Work;
+use kogge_api::{rollout::Phase, work::BindingSpec};
+use kogge_client::ObjectKey;
+use kogge_placement::Cluster;
+use serde_json::Value;
+
+use super::{
+    claims::{StagedCopy, Staging, TemplateClaims, is_data},
+    overridden::{OverriddenWorks, held},
+};
+use crate::state::{
+    bindings,
+    overrides::Overrides,
+    rollouts::{Rollout, revision::Revision},
+};
+
+pub(crate) type Rendered = (TemplateClaims, OverriddenWorks);
+
+/// The input of a template's works. The objects are as their authors wrote them.
+pub(crate) struct Content<'a> {
+    pub template: Value,
+    pub dependencies: Vec<Value>,
+    pub overrides: &'a Overrides,
+}
+
+pub(crate) struct StagingInput<'a> {
+    pub key: &'a ObjectKey,
+    /// As its author wrote it. `None` if it was deleted.
+    pub template: Option<&'a Value>,
+    pub binding: &'a BindingSpec,
+    pub rollout: &'a Rollout,
+    /// Sorted by name.
+    pub clusters: &'a [Cluster],
+    pub has_binding: &'a dyn Fn(&ObjectKey) -> bool,
+    pub render: &'a dyn Fn(&Content<'_>) -> Rendered,
+}
+
+/// `rendered` starts with the works of the hub's present objects.
+pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
+    let StagingInput { rollout, binding, .. } = input;
+    let (mut by_revision, mut copies) = (BTreeMap::new(), BTreeMap::new());
+    let evicted = binding.graceful_eviction_tasks.iter().map(|it| &it.from_cluster);
+    for name in binding.clusters.iter().map(|it| &it.name).chain(evicted) {
+        if copies.contains_key(name) {
+            continue;
+        }
+        let stage = input.stage_of(name);
+        let revision = stage.map_or(0, |it| rollout.status.revision_of(it));
+        let newest = rendered.0.claims.get(name).cloned().unwrap_or_default();
+        // An undo must not delete a volume claim that the newest revision has added.
+        rendered.0.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_data));
+        let staged = by_revision
+            .entry(revision)
+            .or_insert_with(|| Some((input.render)(&input.content(rollout.revision(revision)?)?)));
+        match staged {
+            Some(staged) => transfer(name, staged, rendered),
+            None => input.withhold(name, revision, rendered),
+        }
+        let works = rendered.0.claims.get(name).map_or(&[][..], Vec::as_slice);
+        let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
+        let copy = StagedCopy {
+            revision,
+            objects: works.iter().map(|it| it.key.clone()).collect(),
+            waits: stage.filter(|_| is_behind).map(|it| input.explain(it, revision)),
+        };
+        copies.insert(name.clone(), copy);
+    }
+    let evictions = binding.graceful_eviction_tasks.clone();
+    rendered.0.staging =
+        Some(Arc::new(Staging { rollout: rollout.key.clone(), copies, evictions }));
+}
+
+/// Moves the part of one cluster.
+fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
+    to.0.claims.extend(from.0.claims.remove_entry(cluster));
+    to.0.evicted.extend(from.0.evicted.remove_entry(cluster));
+    to.0.outdated.remove(cluster);
+    to.0.outdated.extend(from.0.outdated.take(cluster));
+    to.1.remove(cluster);
+    to.1.extend(from.1.remove_entry(cluster));
+}
+
+impl StagingInput<'_> {
+    /// `None` for a cluster that is leaving the fleet.
+    fn stage_of(&self, cluster: &str) -> Option<&str> {
+        let at = self.clusters.binary_search_by(|it| it.name.as_str().cmp(cluster)).ok()?;
+        let spec = &self.rollout.spec;
+        Some(&spec.stages[spec.stage_of(&self.clusters[at])?].name)
+    }
+
+    fn content<'a>(&self, revision: &'a Revision) -> Option<Content<'a>> {
+        let version = revision.objects.get(self.key)?;
+        let template = match (self.template, self.binding.replicas) {
+            (Some(it), _) => version.with_replicas(it["spec"]["replicas"].as_u64()),
+            (None, Some(last)) if version.has_replicas() || last != 1 => {
+                version.with_replicas(Some(last.into()))
+            }
+            (None, _) => version.object(),
+        };
+        let dependency = |key: &ObjectKey| {
+            let found = revision.objects.get(key)?;
+            // An undo also restores a generated ConfigMap that Git has pruned.
+            let is_pruned = found.has_binding && !(self.has_binding)(key);
+            (self.binding.propagate_deps || is_pruned).then(|| found.object())
+        };
+        let dependencies =
+            bindings::dependencies(&template).iter().filter_map(dependency).collect();
+        Some(Content { template, dependencies, overrides: &revision.overrides })
+    }
+
+    /// Changes the claims on a cluster whose revision lacks the template. The cluster keeps a copy
+    /// that it has, unless the rollout itself has created it.
+    fn withhold(&self, cluster: &str, revision: u32, (wanted, overridden): &mut Rendered) {
+        let rollout = self.rollout;
+        // Workloads outside of the rollout may need a dependency that is new in it.
+        if !self.template.is_some_and(|it| rollout.selects(it)) {
+            return;
+        }
+        let newest = rollout.revision(rollout.status.revision);
+        let is_new = newest.and_then(|it| it.objects.get(self.key)).is_some_and(|it| it.is_new);
+        let is_removed = is_new && rollout.revision(revision).is_some();
+        let withheld = |it: &Arc<Work>| {
+            let holds_data = is_data(&it.key)
+                || ["Namespace", "PersistentVolume", "CustomResourceDefinition"]
+                    .contains(&it.key.kind.as_str());
+            (holds_data || !is_removed).then(|| held(it))
+        };
+        if let Some(works) = wanted.claims.get_mut(cluster) {
+            *works = works.iter().filter_map(withheld).collect();
+        }
+        wanted.outdated.remove(cluster);
+        overridden.remove(cluster);
+    }
+
+    fn explain(&self, stage: &str, revision: u32) -> String {
+        let Rollout { key, status, .. } = self.rollout;
+        let state = match status.phase {
+            Phase::Stopped => "has stopped",
+            Phase::Undone => "was undone",
+            Phase::WaitingForApproval => "waits for an approval",
+            _ => "is in progress",
+        };
+        format!("{} {} {state}, and stage {stage} runs revision {revision}", key.kind, key.name)
+    }
+}

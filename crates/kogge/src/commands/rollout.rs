@@ -1,0 +1,205 @@
+//! `kogge rollout`: shows a staged rollout, and sends requests to it.
+
+use std::{io::Write, time::Duration};
+
+use anyhow::{Context as _, bail};
+use kogge_api::{
+    find_condition,
+    rollout::{API_VERSION, CLUSTER_KIND, KIND, Phase, RolloutRequest, RolloutStatus},
+};
+use kogge_client::{Client, Resource};
+use serde_json::json;
+
+use crate::{commands::failover::table, kubeconfig::Target};
+
+/// The hub takes less time than this to notice a change.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Show, approve and undo staged rollouts
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Show the changes of the newest revision, and the revision of each stage
+    Status {
+        #[command(flatten)]
+        rollout: RolloutName,
+        /// Print each step until the rollout ends. Fail if it stops or is undone
+        #[arg(short, long)]
+        watch: bool,
+    },
+    /// Begin the stage that waits for an approval
+    Approve(RequestArgs),
+    /// Give all stages the revision from before, at once
+    ///
+    /// The objects on the hub and in Git stay as they are. Their next change starts a new rollout.
+    Undo(RequestArgs),
+    /// Start a stopped or undone rollout again, at its first stage
+    Retry(RequestArgs),
+    /// Pass the current stage without its health gate and its soak time
+    Promote(RequestArgs),
+}
+
+#[derive(Debug, clap::Args)]
+struct RolloutName {
+    /// Name of the StagedRollout
+    name: String,
+    /// Namespace of the StagedRollout
+    #[arg(short, long, default_value = "default")]
+    namespace: String,
+    /// Use the ClusterStagedRollout of this name
+    #[arg(long, conflicts_with = "namespace")]
+    cluster_wide: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, clap::Args)]
+struct RequestArgs {
+    #[command(flatten)]
+    rollout: RolloutName,
+    /// Fail unless this is the newest revision
+    #[arg(long)]
+    revision: Option<u32>,
+}
+
+pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    match &args.command {
+        Command::Status { rollout, watch: true } => watch(rollout, out).await,
+        Command::Status { rollout, watch: false } => {
+            let status = rollout.status(&rollout.target.client().await?).await?;
+            Ok(out.write_all(show(&status, &rollout.arguments()).as_bytes())?)
+        }
+        Command::Approve(args) => send(args, RolloutRequest::Approve, out).await,
+        Command::Undo(args) => send(args, RolloutRequest::Undo, out).await,
+        Command::Retry(args) => send(args, RolloutRequest::Retry, out).await,
+        Command::Promote(args) => send(args, RolloutRequest::Promote, out).await,
+    }
+}
+
+impl RolloutName {
+    /// Returns the resource and the namespace.
+    async fn locate(&self, client: &Client) -> anyhow::Result<(Resource, &str)> {
+        let (kind, namespace) =
+            if self.cluster_wide { (CLUSTER_KIND, "") } else { (KIND, self.namespace.as_str()) };
+        Ok((client.resource(API_VERSION, kind).await?, namespace))
+    }
+
+    async fn status(&self, client: &Client) -> anyhow::Result<RolloutStatus> {
+        let (resource, namespace) = self.locate(client).await?;
+        let mut found = match client.get(&resource, namespace, &self.name).await {
+            Err(error) if error.is_not_found() => bail!(
+                "there is no rollout {}; to list them, run: kubectl get \
+                 stagedrollouts,clusterstagedrollouts -A",
+                self.arguments()
+            ),
+            found => found?,
+        };
+        let status: Option<RolloutStatus> = serde_json::from_value(found["status"].take())?;
+        Ok(status.unwrap_or_default())
+    }
+
+    fn arguments(&self) -> String {
+        match (self.cluster_wide, self.namespace.as_str()) {
+            (true, _) => format!("{} --cluster-wide", self.name),
+            (false, "default") => self.name.clone(),
+            (false, namespace) => format!("{} -n {namespace}", self.name),
+        }
+    }
+}
+
+async fn send(
+    args: &RequestArgs,
+    request: RolloutRequest,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    let rollout = &args.rollout;
+    let client = rollout.target.client().await?;
+    let status = rollout.status(&client).await?;
+    let revision = status.revision;
+    if args.revision.is_some_and(|it| it != revision) {
+        bail!("the newest revision is {revision}, so nothing was changed");
+    }
+    if let Some(why) = request.refusal(&status) {
+        bail!("{why} ({})", message(&status));
+    }
+    let value = request.value(&status);
+    let patch = json!({"metadata": {"annotations": {request.annotation(): value}}});
+    let (resource, namespace) = rollout.locate(&client).await?;
+    let written = client.merge(&resource, namespace, &rollout.name, None, &patch).await;
+    written.with_context(|| format!("could not change rollout {}", rollout.name))?;
+    let stage = value.split_once('/').map_or("", |it| it.1);
+    match request {
+        RolloutRequest::Approve => {
+            writeln!(out, "revision {revision} is approved for stage {stage}")
+        }
+        RolloutRequest::Promote => writeln!(out, "revision {revision} has passed stage {stage}"),
+        RolloutRequest::Retry => writeln!(out, "the rollout starts again at its first stage"),
+        RolloutRequest::Undo => writeln!(
+            out,
+            "revision {revision} is undone on the clusters; the hub keeps its changes until you \
+             revert or correct them"
+        ),
+    }?;
+    Ok(())
+}
+
+/// A final phase counts only when it comes twice, since a change may be about to end it.
+async fn watch(rollout: &RolloutName, out: &mut dyn Write) -> anyhow::Result<()> {
+    let (client, mut last) = (rollout.target.client().await?, String::new());
+    loop {
+        let status = rollout.status(&client).await?;
+        match (status.phase, message(&status) == last) {
+            (Phase::Complete, true) => return Ok(writeln!(out, "{last}")?),
+            (Phase::Stopped | Phase::Undone, true) => bail!("{last}"),
+            (phase, false) if !phase.is_final() => {
+                writeln!(out, "{}", message(&status))?;
+                out.flush()?;
+            }
+            _ => {}
+        }
+        message(&status).clone_into(&mut last);
+        tokio::time::sleep(WATCH_INTERVAL).await;
+    }
+}
+
+fn message(status: &RolloutStatus) -> &str {
+    let ready = find_condition(&status.conditions, "Ready");
+    ready.map_or("the rollout has no revision yet", |it| &it.message)
+}
+
+fn show(status: &RolloutStatus, arguments: &str) -> String {
+    let mut text = format!("{}\n", message(status));
+    for change in &status.changes {
+        text.push_str(&format!("  {change}\n"));
+    }
+    let mut rows = vec![["STAGE", "CLUSTERS", "REVISION", "STATE"].map(str::to_owned)];
+    rows.extend(status.stages.iter().enumerate().map(|(index, it)| {
+        [it.name.clone(), it.clusters.to_string(), it.revision.to_string(), state(status, index)]
+    }));
+    text.push_str(&format!("\n{}", table(&rows)));
+    let (purpose, command) = match status.phase {
+        Phase::WaitingForApproval => ("go on", "approve"),
+        Phase::Stopped => ("roll back", "undo"),
+        _ => return text,
+    };
+    let revision = status.revision;
+    format!("{text}\nTo {purpose}: kogge rollout {command} {arguments} --revision {revision}\n")
+}
+
+fn state(status: &RolloutStatus, stage: usize) -> String {
+    let current = match status.phase {
+        Phase::Complete | Phase::Undone => stage,
+        Phase::WaitingForApproval => status.reached(),
+        _ => status.reached().saturating_sub(1),
+    };
+    match stage.cmp(&current) {
+        std::cmp::Ordering::Less => "Passed".to_owned(),
+        std::cmp::Ordering::Equal => format!("{:?}", status.phase),
+        std::cmp::Ordering::Greater => "Pending".to_owned(),
+    }
+}

@@ -1,0 +1,149 @@
+//! Staged rollouts of changes by kubectl, by policy and by Git.
+
+use std::{fs, path::Path, process::Command};
+
+use crate::{
+    common::{Kubectl, up_with},
+    stages_guide,
+};
+
+const ROLLOUT: &str = "
+apiVersion: kogge.dev/v1alpha1
+kind: StagedRollout
+metadata: {name: web}
+spec:
+  resourceSelectors: [{apiVersion: apps/v1, kind: Deployment}]
+  stages:
+  - {name: canary, targetCluster: {clusterNames: [member1]}}
+  - {name: rest, approval: true}";
+
+const OVERRIDE: &str = "
+apiVersion: policy.karmada.io/v1alpha1
+kind: OverridePolicy
+metadata: {name: tag}
+spec:
+  overriders: {imageOverrider: [{component: Tag, operator: replace, value: '2'}]}";
+
+const SYNC: &str = "
+apiVersion: source.toolkit.fluxcd.io/v1
+kind: GitRepository
+metadata: {name: app, namespace: kogge-system}
+spec: {interval: 1s, url: 'file://REPOSITORY', ref: {branch: main}}
+---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: app, namespace: kogge-system}
+spec: {interval: 1s, prune: true, sourceRef: {kind: GitRepository, name: app}}";
+
+const WEB: &str = "get deploy web -o jsonpath=<{.spec.replicas},{..image}>";
+const NAMES: &str = "get deploy,cm -l app -o jsonpath=<{.items[*].metadata.name}>";
+const STATUS: &str = "get stagedrollout web";
+const TWO: [&str; 2] = ["--members", "2"];
+
+fn application(name: &str, settings: &str) -> String {
+    format!(
+        "apiVersion: v1
+kind: ConfigMap
+metadata: {{name: {settings}, namespace: default, labels: {{app: a}}}}
+data: {{color: red}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: {name}, namespace: default, labels: {{app: a}}}}
+spec:
+  selector: {{matchLabels: {{app: {name}}}}}
+  template:
+    metadata: {{labels: {{app: {name}}}}}
+    spec:
+      containers: [{{name: web, image: 'web:1', envFrom: [{{configMapRef: {{name: {settings}}}}}]}}]
+"
+    )
+}
+
+fn commit(repository: &Path, manifests: &str) {
+    fs::create_dir_all(repository).expect("a directory");
+    fs::write(repository.join("app.yaml"), manifests).expect("written");
+    for line in ["init -qb main", "add .", "-c user.name=a -c user.email=a@b commit -qm change"] {
+        let status = Command::new("git").current_dir(repository).args(line.split(' ')).status();
+        assert!(status.expect("git runs").success());
+    }
+}
+
+#[test]
+fn unhealthy_change_stops_at_the_first_stage() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let _running = up_with(&data, &TWO, &[]);
+    stages_guide::follow(&hub, &[hub.member("member1"), hub.member("member2")]);
+}
+
+#[test]
+fn waiting_stage_keeps_its_revision_through_restart_drift_and_scaling() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let (canary, rest) = (hub.member("member1"), hub.member("member2"));
+    let running = up_with(&data, &TWO, &[]);
+    hub.send("apply", &application("web", "settings"));
+    hub.send("apply", ROLLOUT);
+    hub.shows(STATUS, "1 Complete");
+    hub.send("apply", OVERRIDE);
+    hub.shows(STATUS, "2 WaitingForApproval");
+    hub.line(r#"patch cm settings -p {"data":{"color":"blue"}}"#).ok();
+    hub.shows(STATUS, "3 WaitingForApproval");
+    canary.shows("get cm settings -o yaml", "blue");
+    hub.shows("get resourcebinding web-deployment -o yaml", "waits for an approval");
+    assert!(hub.kogge("why deploy/web").ok().contains("stage rest runs revision 1"));
+    let settings = rest.line("get cm settings -o yaml").ok();
+    drop(running);
+
+    let _running = up_with(&data, &TWO, &[]);
+    rest.line("delete deploy web").ok();
+    hub.line("scale deploy/web --replicas=2").ok();
+    rest.shows(WEB, "<2,web:1>");
+    canary.shows(WEB, "<2,web:2>");
+    assert!(settings.contains("color: red"));
+    assert_eq!(rest.line("get cm settings -o yaml").ok(), settings);
+    hub.shows("get resourcebinding web-deployment -o jsonpath={..availableReplicas}", "2 2");
+    hub.shows(STATUS, "3 WaitingForApproval");
+    hub.line("rollout status deploy/web --timeout=1s").fails("timed out");
+    hub.line("annotate stagedrollout web kogge.dev/approve-stage=2/rest").fails("is at 3/rest");
+    hub.line("patch stagedrollout web --subresource=status --type=merge -p {}")
+        .fails("only the hub");
+    hub.kogge("rollout approve web").ok();
+    rest.shows(WEB, "<2,web:2>");
+    hub.line("delete stagedrollout web").ok();
+    let stored = "--field-selector type=kogge.dev/rollout-revision -o jsonpath={.items}";
+    hub.shows(&format!("get secrets -n kogge-system {stored}"), "[]");
+}
+
+#[test]
+fn commit_adds_and_deletes_objects_in_stages() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let (data, repository) = (dir.path().join("fleet"), dir.path().join("app"));
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let (canary, rest) = (hub.member("member1"), hub.member("member2"));
+    let _running = up_with(&data, &TWO, &[]);
+    commit(&repository, &application("web", "a"));
+    hub.send("apply", &SYNC.replace("REPOSITORY", &repository.to_string_lossy()));
+    rest.shows(NAMES, "<web a>");
+    hub.send("apply", &ROLLOUT.replace("resourceSelectors", "#"));
+    hub.shows(STATUS, "1 Complete");
+
+    commit(&repository, &application("front", "b"));
+    canary.shows(NAMES, "<front b>");
+    hub.shows(STATUS, "WaitingForApproval");
+    assert_eq!(rest.line(NAMES).ok(), "<web a>");
+    hub.kogge("rollout undo web").ok();
+    canary.shows(NAMES, "<web a>");
+
+    commit(&repository, &application("web", "c"));
+    canary.shows(NAMES, "<web c>");
+    hub.shows(STATUS, "WaitingForApproval");
+    hub.kogge("rollout approve web").ok();
+    rest.shows(NAMES, "<web c>");
+    hub.wait_gone(&["get", "resourcebinding", "a-configmap"]);
+    hub.kogge("rollout undo web").ok();
+    rest.shows(NAMES, "<web a>");
+}

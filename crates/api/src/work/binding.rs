@@ -163,6 +163,16 @@ pub struct BindingStatus {
     pub conditions: Vec<Condition>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub aggregated_status: Vec<AggregatedStatusItem>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kept_objects: Vec<KeptObject>,
+}
+
+/// An object that a cluster keeps while an override fails. A restarted hub could not compute it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct KeptObject {
+    pub cluster_name: String,
+    pub resource: ObjectReference,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -289,6 +299,7 @@ fn status() -> Schema {
         ("health", text("Healthy, Unhealthy or Unknown.")),
         ("state", text("Progress: Current, InProgress, Pending, Failed, Terminating or Unknown.")),
     ];
+    let kept = [("clusterName", text("Name of the cluster.")), ("resource", resource())];
     object(
         "State of the object on its clusters.",
         [
@@ -303,6 +314,10 @@ fn status() -> Schema {
             ("lastScheduledTime", time("Time of the last placement.")),
             ("conditions", conditions()),
             ("aggregatedStatus", list("Report of each cluster.", object("A report.", item))),
+            (
+                "keptObjects",
+                list("Old objects that stay while an override fails.", object("An object.", kept)),
+            ),
         ],
     )
 }

@@ -6,8 +6,8 @@ mod manifest;
 
 pub use binding::{
     APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, EvictionTask,
-    ObjectReference, ReplicaRequirements, ResourceBinding, SuspendedClusters, Suspension,
-    TargetCluster,
+    KeptObject, ObjectReference, ReplicaRequirements, ResourceBinding, SuspendedClusters,
+    Suspension, TargetCluster,
 };
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
 

@@ -9,6 +9,7 @@
 
 pub(crate) mod claims;
 mod cluster;
+mod kept;
 pub(crate) mod overridden;
 pub(crate) mod render;
 pub(crate) mod staged;
@@ -48,6 +49,8 @@ struct Inner {
     evicted: BTreeMap<ObjectKey, BTreeMap<String, BTreeSet<ObjectKey>>>,
     /// The clusters and objects that each template claims.
     claimed: BTreeMap<ObjectKey, BTreeSet<(String, ObjectKey)>>,
+    /// The part of `claimed` that stays only while an override fails.
+    kept: BTreeMap<ObjectKey, Vec<(String, ObjectKey)>>,
     /// The results of override policies, by template.
     overridden: BTreeMap<ObjectKey, OverriddenWorks>,
     /// By template.
@@ -78,6 +81,7 @@ impl Works {
     /// propagation policy of that deletion.
     pub fn set(&self, template: &ObjectKey, wanted: TemplateClaims, deleted: Option<Propagation>) {
         let mut inner = self.lock();
+        inner.kept.remove(template);
         inner.stagings.remove(template);
         inner.stagings.extend(wanted.staging.clone().map(|it| (template.clone(), it)));
         let (mut now, is_staged) = (BTreeSet::new(), wanted.staging.is_some());
@@ -96,6 +100,13 @@ impl Works {
                 continue;
             }
             if wanted.keeps(&cluster, &key) {
+                if !wanted.outdated.is_empty() {
+                    inner
+                        .kept
+                        .entry(template.clone())
+                        .or_default()
+                        .push((cluster.clone(), key.clone()));
+                }
                 now.insert((cluster, key));
                 continue;
             }

@@ -169,3 +169,30 @@ fn check_rights(hub: &Kubectl) {
     hub.member("member2").shows("-n shop get deploy web -o yaml", "maxSurge: 25%");
     create(&scale).warns("namespace shop is reserved");
 }
+
+#[test]
+fn unreplaced_copy_survives_a_restart() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let (one, start) = (hub.member("member1"), || up_with(&data, &["--members", "2"], &[]));
+    let running = start();
+    let spec = "resourceSelectors: [{apiVersion: apps/v1, kind: Deployment}], \
+                placement: {clusterAffinity: {clusterNames: [member1]}}";
+    hub.send("apply", &policy("PropagationPolicy", "web", spec));
+    hub.send("apply", &policy("OverridePolicy", "bad", &add("apps/v1", "Deployment", "/a/b", "1")));
+    hub.line("create deployment web --image=nginx").ok();
+    hub.line("create configmap marker").ok();
+    one.shows("get deploy/web cm/marker -o name", "deployment.apps/web configmap/marker");
+    hub.send("apply", &policy("PropagationPolicy", "web", &spec.replace("member1", "member2")));
+    hub.shows("get resourcebinding web-deployment -o jsonpath={.status.keptObjects}", "member1");
+    drop(running);
+
+    let _running = start();
+    // The agent deletes the marker only when its set is complete.
+    hub.line("delete configmap marker").ok();
+    one.wait_gone(&["get", "configmap", "marker"]);
+    one.line(WEB).ok();
+    hub.line("delete overridepolicy bad").ok();
+    one.wait_gone(&["get", "deployment", "web"]);
+}

@@ -6,7 +6,7 @@
 use jiff::Timestamp;
 use kogge_api::{
     Condition, find_condition, set_condition,
-    work::{BindingStatus, ResourceBinding},
+    work::{BindingStatus, KeptObject, ResourceBinding},
 };
 use kogge_client::{ObjectKey, object};
 use kogge_sync::{
@@ -42,6 +42,8 @@ pub(super) struct Observed {
     pub is_selected: bool,
     /// The clusters of the binding.
     pub targets: Vec<Target>,
+    /// `None` leaves the stored list as it is.
+    pub kept: Option<Vec<KeptObject>>,
     pub decision: Option<PlacementStatus>,
     /// The state of its failover, while a failed cluster affects it.
     pub failover: Option<FailoverStatus>,
@@ -183,6 +185,9 @@ fn binding_status(seen: &Observed, binding: &ResourceBinding) -> BindingStatus {
     let key = ObjectKey::of(&seen.template);
     let items = seen.targets.iter().map(|it| report::item(&key, it, &expected.live(it), seen.now));
     status.aggregated_status = items.collect();
+    if let Some(kept) = &seen.kept {
+        status.kept_objects.clone_from(kept);
+    }
     set_condition(&mut status.conditions, report::fully_applied(&seen.targets), seen.now);
     status
 }

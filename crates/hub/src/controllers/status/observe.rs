@@ -44,6 +44,7 @@ impl StatusController {
         Some(Observed {
             now: (self.hub.now)(),
             targets,
+            kept: self.hub.works.kept(template),
             decision: self.placement_statuses.get(template),
             failover: self.failover_statuses.get(template),
             is_selected: binding.is_none() && self.policies.select(&object).is_some(),

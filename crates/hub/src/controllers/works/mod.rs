@@ -167,12 +167,12 @@ impl WorksController {
         let autoscalers: Vec<ObjectKey> =
             locks::lock(&self.autoscalers).referrers(key).cloned().collect();
         let bindings = autoscalers.iter().filter_map(|it| self.binding(it));
-        bindings.flat_map(|it| it.clusters).map(|it| it.name).collect()
+        bindings.flat_map(|it| it.spec.clusters).map(|it| it.name).collect()
     }
 
-    fn binding(&self, template: &ObjectKey) -> Option<BindingSpec> {
+    fn binding(&self, template: &ObjectKey) -> Option<ResourceBinding> {
         let found = self.hub.cache.value(&bindings::key_for(template))?;
-        Some(serde_json::from_value::<ResourceBinding>(found).ok()?.spec)
+        serde_json::from_value(found).ok()
     }
 
     /// Whether a copy with `purgeMode: Directly` still runs on a cluster that answers. It has to
@@ -287,7 +287,7 @@ impl Controller for WorksController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
         let template = self.hub.cache.value(key);
-        let binding = self.binding(key);
+        let (binding, status) = self.binding(key).map(|it| (it.spec, it.status)).unzip();
         let places_dependencies = binding.as_ref().is_some_and(|it| it.propagate_deps);
         let dependencies =
             template.as_ref().filter(|_| places_dependencies).map(bindings::dependencies);
@@ -309,6 +309,7 @@ impl Controller for WorksController {
         let again = wanted.awaits_old_copy.then_some(REMOVAL_INTERVAL);
         // A template that is being deleted waits for its finalizers on the hub only.
         let deleted = template.is_none().then_some(propagation);
+        self.hub.works.restore_kept(key, &status.unwrap_or_default().kept_objects, &wanted);
         self.hub.works.set(key, wanted, deleted);
         if self.hub.works.set_overridden(key, overridden) || is_restaged {
             self.reports.notify_placement(key);

@@ -63,6 +63,7 @@ fn seen(template: Value, targets: Vec<Target>) -> Observed {
         targets,
         decision: None,
         failover: None,
+        kept: None,
     }
 }
 

@@ -1,0 +1,63 @@
+//! Old objects that clusters keep while an override fails.
+//!
+//! No template claims them any more. So the binding's status lists them, and a restarted hub claims
+//! them from that list.
+
+use std::sync::Arc;
+
+use kogge_agent::link::{Mode, Work};
+use kogge_api::work::{KeptObject, ObjectReference};
+use kogge_client::ObjectKey;
+
+use super::{TemplateClaims, Works, render};
+
+impl Works {
+    /// `None` while the hub may not have rendered the template.
+    pub fn kept(&self, template: &ObjectKey) -> Option<Vec<KeptObject>> {
+        let kept = {
+            let inner = self.lock();
+            let is_rendered = inner.all_rendered || inner.claimed.contains_key(template);
+            is_rendered.then(|| inner.kept.get(template).cloned().unwrap_or_default())?
+        };
+        let entry = |(cluster_name, key): (String, ObjectKey)| {
+            let api_version = self.get(&cluster_name, &key)?.api_version.clone();
+            let ObjectKey { kind, namespace, name, .. } = key;
+            let resource = ObjectReference {
+                api_version,
+                kind,
+                namespace,
+                name,
+                ..ObjectReference::default()
+            };
+            Some(KeptObject { cluster_name, resource })
+        };
+        Some(kept.into_iter().filter_map(entry).collect())
+    }
+
+    /// Restores the earlier claims of a template that has none yet, as far as `wanted` keeps them.
+    pub fn restore_kept(&self, template: &ObjectKey, kept: &[KeptObject], wanted: &TemplateClaims) {
+        let mut inner = self.lock();
+        if inner.claimed.contains_key(template) {
+            return;
+        }
+        for KeptObject { cluster_name, resource } in kept {
+            let group = resource.api_version.split_once('/').map_or("", |it| it.0);
+            let key = ObjectKey::new(group, &resource.kind, &resource.namespace, &resource.name);
+            if wanted.keeps(cluster_name, &key) {
+                // With this mode, any claim of another template is stronger.
+                let held = Arc::unwrap_or_clone(render::held(&key, &resource.api_version));
+                let work = Arc::new(Work { mode: Mode::Ensure, ..held });
+                inner
+                    .clusters
+                    .entry(cluster_name.clone())
+                    .or_default()
+                    .claim(template, &work, false);
+                inner
+                    .claimed
+                    .entry(template.clone())
+                    .or_default()
+                    .insert((cluster_name.clone(), key));
+            }
+        }
+    }
+}

@@ -6,7 +6,11 @@
 
 mod created;
 
-use std::{collections::BTreeMap, io::Write, path::PathBuf};
+use std::{
+    collections::BTreeMap,
+    io::Write,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -31,7 +35,7 @@ const TOKEN_SECONDS: u32 = 365 * 24 * 3600;
 const OLDEST_MINOR: u32 = 29;
 
 /// The properties by which policies select a cluster.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct Facts {
     /// Region, for policies that select clusters or spread replicas by region
     #[arg(long)]
@@ -71,42 +75,70 @@ pub struct Args {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let hub = args.target.client().await?;
-    let context = args.cluster_context.as_deref();
-    let file = kubeconfig::direct(&args.cluster_kubeconfig, context)?;
-    let address = address(&file, context)?;
-    let cluster = kubeconfig::from_file(&file, context).await?;
-    let uid = check(&cluster).await?;
-    refuse_duplicate(&hub, &args.name, &uid).await?;
-    let kinds = Kinds::discover(&hub).await?;
-    let object = cluster_object(args, &address, &uid);
-    let dry_run = Apply { dry_run: true, ..APPLY };
-    hub.apply(&kinds.clusters, &object, dry_run).await.context("the hub rejects the cluster")?;
-    if !args.take_over {
-        refuse_foreign(&hub, &cluster, &args.name).await?;
-    }
-
-    let mut created = CreatedObjects::default();
-    let joined = async {
-        let token = create_account(&cluster, &kinds, &mut created).await?;
-        let secret = secret_object(&args.name, &address, &token);
-        write_cluster(&hub, &kinds, &secret, &object, &mut created).await?;
-        if args.take_over { release(&cluster).await } else { Ok(()) }
-    };
-    if let Err(error) = joined.await {
-        return Err(match created.delete().await {
-            Ok(()) => error,
-            Err(second) => {
-                let cause = second.chain();
-                anyhow!("{error:#}; objects that this join created could not be deleted: {cause}")
-            }
-        });
-    }
+    let (cluster, address) =
+        connect(&args.cluster_kubeconfig, args.cluster_context.as_deref()).await?;
+    let join = Join { name: args.name.clone(), cluster, address, take_over: args.take_over };
+    let object = join.check(&hub, &args.facts).await?;
+    join.write(&hub, &object).await?;
     writeln!(out, "{} joined the fleet", args.name)?;
     eprintln!(
         "To allow logs and exec for the hub's administrators, run this on the cluster:\n  kubectl \
          create clusterrolebinding fleet-admins --clusterrole=cluster-admin --group={CLUSTER_ADMINS}"
     );
     Ok(())
+}
+
+/// Returns a client for a context of a cluster's kubeconfig, and the address for the hub.
+pub async fn connect(path: &Path, context: Option<&str>) -> anyhow::Result<(Client, Address)> {
+    let file = kubeconfig::direct(path, context)?;
+    let address = address(&file, context)?;
+    Ok((kubeconfig::from_file(&file, context).await?, address))
+}
+
+/// A cluster that is about to join.
+pub struct Join {
+    pub name: String,
+    /// A client with the rights of cluster-admin.
+    pub cluster: Client,
+    pub address: Address,
+    pub take_over: bool,
+}
+
+impl Join {
+    /// Runs all checks and writes nothing. Returns the Cluster object for [`Self::write`].
+    pub async fn check(&self, hub: &Client, facts: &Facts) -> anyhow::Result<Value> {
+        let uid = check(&self.cluster).await?;
+        refuse_duplicate(hub, &self.name, &uid).await?;
+        let kinds = Kinds::discover(hub).await?;
+        let object = cluster_object(&self.name, facts, &self.address, &uid);
+        let dry_run = Apply { dry_run: true, ..APPLY };
+        hub.apply(&kinds.clusters, &object, dry_run)
+            .await
+            .context("the hub rejects the cluster")?;
+        if !self.take_over {
+            refuse_foreign(hub, &self.cluster, &self.name).await?;
+        }
+        Ok(object)
+    }
+
+    pub async fn write(&self, hub: &Client, object: &Value) -> anyhow::Result<()> {
+        let kinds = Kinds::discover(hub).await?;
+        let mut created = CreatedObjects::default();
+        let joined = async {
+            let token = create_account(&self.cluster, &kinds, &mut created).await?;
+            let secret = secret_object(&self.name, &self.address, &token);
+            write_cluster(hub, &kinds, &secret, object, &mut created).await?;
+            if self.take_over { release(&self.cluster).await } else { Ok(()) }
+        };
+        let Err(error) = joined.await else { return Ok(()) };
+        Err(match created.delete().await {
+            Ok(()) => error,
+            Err(second) => {
+                let cause = second.chain();
+                anyhow!("{error:#}; objects that this join created could not be deleted: {cause}")
+            }
+        })
+    }
 }
 
 /// Removes the other hub's name from the cluster's inventory. The next agent then owns the cluster.
@@ -135,13 +167,13 @@ pub fn label(text: &str) -> Result<(String, String), String> {
 }
 
 /// The server of a kubeconfig's context, and its certificate authority.
-struct Address {
-    server: String,
-    ca: Option<Vec<u8>>,
-    insecure: bool,
+pub struct Address {
+    pub server: String,
+    pub ca: Option<Vec<u8>>,
+    pub insecure: bool,
 }
 
-fn address(path: &std::path::Path, context: Option<&str>) -> anyhow::Result<Address> {
+fn address(path: &Path, context: Option<&str>) -> anyhow::Result<Address> {
     let config = kubeconfig::read(path)?;
     let name = context.map(str::to_owned).or_else(|| config.current_context.clone());
     let Some(name) = name.filter(|it| !it.is_empty()) else {
@@ -184,6 +216,19 @@ pub async fn check(cluster: &Client) -> anyhow::Result<String> {
     if minor.parse::<u32>().is_ok_and(|it| it < OLDEST_MINOR) {
         bail!("the cluster runs Kubernetes 1.{minor}; 1.{OLDEST_MINOR} or newer is needed");
     }
+    let allowed = has_every_right(cluster).await;
+    if !allowed.context("could not check the rights of the kubeconfig's user")? {
+        bail!("the kubeconfig's user needs the rights of cluster-admin on the cluster");
+    }
+    let namespaces = Resource::namespaces();
+    let system = cluster
+        .get(&namespaces, "", "kube-system")
+        .await
+        .context("could not read namespace kube-system, whose uid identifies the cluster")?;
+    Ok(kogge_client::object::uid(&system).to_owned())
+}
+
+pub async fn has_every_right(cluster: &Client) -> Result<bool, kogge_client::Error> {
     let reviews = Resource::new(
         "authorization.k8s.io",
         "v1",
@@ -195,17 +240,7 @@ pub async fn check(cluster: &Client) -> anyhow::Result<String> {
         "apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
         "spec": {"resourceAttributes": {"verb": "*", "group": "*", "resource": "*"}},
     });
-    let review = cluster.create(&reviews, &review).await;
-    let review = review.context("could not check the rights of the kubeconfig's user")?;
-    if review.pointer("/status/allowed") != Some(&Value::Bool(true)) {
-        bail!("the kubeconfig's user needs the rights of cluster-admin on the cluster");
-    }
-    let namespaces = Resource::namespaces();
-    let system = cluster
-        .get(&namespaces, "", "kube-system")
-        .await
-        .context("could not read namespace kube-system, whose uid identifies the cluster")?;
-    Ok(kogge_client::object::uid(&system).to_owned())
+    Ok(cluster.create(&reviews, &review).await?["status"]["allowed"] == true)
 }
 
 /// Refuses a cluster that is a member already, and a name that another cluster has.
@@ -335,26 +370,25 @@ fn secret_object(cluster: &str, address: &Address, token: &str) -> Value {
             "annotations": {ENDPOINT: record.text()}}})
 }
 
-fn cluster_object(args: &Args, address: &Address, uid: &str) -> Value {
-    let labels: BTreeMap<&String, &String> =
-        args.facts.labels.iter().map(|(k, v)| (k, v)).collect();
+fn cluster_object(name: &str, facts: &Facts, address: &Address, uid: &str) -> Value {
+    let labels: BTreeMap<&String, &String> = facts.labels.iter().map(|(k, v)| (k, v)).collect();
     let mut cluster = json!({
         "apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
-        "metadata": {"name": args.name, "labels": labels},
+        "metadata": {"name": name, "labels": labels},
         "spec": {
             "id": uid, "syncMode": "Push", "apiEndpoint": address.server,
-            "secretRef": {"namespace": SYSTEM_NAMESPACE, "name": secret_name(&args.name)},
+            "secretRef": {"namespace": SYSTEM_NAMESPACE, "name": secret_name(name)},
         },
     });
     if address.insecure {
         cluster["spec"]["insecureSkipTLSVerification"] = true.into();
     }
-    for (field, value) in [("region", &args.facts.region), ("provider", &args.facts.provider)] {
+    for (field, value) in [("region", &facts.region), ("provider", &facts.provider)] {
         if let Some(value) = value {
             cluster["spec"][field] = value.clone().into();
         }
     }
-    if let Some(zone) = &args.facts.zone {
+    if let Some(zone) = &facts.zone {
         cluster["spec"]["zones"] = json!([zone]);
     }
     cluster

@@ -24,13 +24,15 @@ mod works;
 pub use controllers::{
     cluster::{ENDPOINT, Record as EndpointRecord, member_client},
     federation::{ACCOUNT, clean_member},
+    placement::handover::{from_karmada as binding_from_karmada, handed_over},
     placement::replay::{InvalidCase, replay},
 };
 pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
-pub use hub::{Hub, Options, StartError};
+pub use hub::{Hub, Options, StartError, rehearsal::Rehearsal};
 pub use reports::peer_health::{FleetHealth, PeerHealth};
+pub use state::bindings::template_of;
 pub use state::recovery::{COMMAND as RECOVERED, Recovering, mark};
-pub use state::reserved::PolicyRights;
+pub use state::reserved::{PolicyRights, RESERVED};
 pub use tenancy::Tenancy;
 
 /// Whether an object may run on clusters. Objects that configure the hub never do.

@@ -37,6 +37,12 @@ pub fn unsupported_marks(object: &Value) -> Vec<String> {
     [of("labels"), of("annotations")].concat()
 }
 
+/// Whether Karmada stores its own state under this key of a label or an annotation.
+pub fn is_record(key: &str) -> bool {
+    key.split_once('/')
+        .is_some_and(|(domain, name)| domain.ends_with(".karmada.io") && RECORDS.contains(&name))
+}
+
 fn is_karmadas(key: &str) -> bool {
     key.split_once('/')
         .is_some_and(|(domain, name)| domain.ends_with(".karmada.io") && !RECORDS.contains(&name))

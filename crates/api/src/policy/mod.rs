@@ -8,7 +8,7 @@ mod overrides;
 mod propagation;
 mod taint;
 
-pub use marks::{DELETION_PROTECTED, PROTECTED, unsupported_marks};
+pub use marks::{DELETION_PROTECTED, PROTECTED, is_record, unsupported_marks};
 pub use taint::{ClusterTaintPolicy, ClusterTaintPolicySpec, MatchCondition, TaintToAdd};
 
 pub(crate) use propagation::placement;

@@ -6,6 +6,7 @@
 //! `overrides` override policies.
 
 mod agents;
+mod handover;
 mod job;
 mod namespace;
 mod overrides;
@@ -86,11 +87,7 @@ impl Admission for HubAdmission {
         let resource = &request.resource;
         let id = (resource.group.clone(), resource.kind.clone());
         if self.read_only.contains(&id) && request.user.name != HUB_USER {
-            let kind = &resource.kind;
-            let message = format!(
-                "{kind} is read-only, since the hub computes it; change the policy instead"
-            );
-            return Err(Failure::forbidden(message));
+            return handover::review(request, self.hub.get().as_deref());
         }
         if is_rollout(&id.0, &id.1) {
             let hub = self.hub.get();

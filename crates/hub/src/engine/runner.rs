@@ -68,6 +68,11 @@ enum Message {
 }
 
 impl Handle {
+    /// The queue of a controller that does not run. It drops all keys.
+    pub fn stopped() -> Self {
+        Self(mpsc::unbounded_channel().0)
+    }
+
     pub fn enqueue(&self, key: ObjectKey) {
         // The runner is gone only when the hub stops.
         let _ = self.0.send(Message::Enqueue(key));

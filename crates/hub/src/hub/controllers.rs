@@ -60,13 +60,14 @@ impl Controllers {
     pub fn start(
         parts: Parts,
         certificates: Option<AgentCertificates>,
+        runs: fn(&str) -> bool,
         tasks: &mut JoinSet<()>,
     ) -> Self {
         let Parts { hub, policies, fleet_health, placement_statuses, git } = parts;
         let (failover_statuses, reports) =
             (FailoverStatuses::default(), fleet_health.reports().clone());
         let (hub, policies, reports) = (|| hub.clone(), || policies.clone(), || reports.clone());
-        let mut start = Start { hub: hub(), tasks, all: Vec::new() };
+        let mut start = Start { hub: hub(), runs, tasks, all: Vec::new() };
         let cluster = start.add(ClusterController::new(hub(), reports()));
         start.add(FederationController::new(hub(), fleet_health.clone()));
         let autoscaler = start.add(AutoscalerController::new(hub(), policies(), reports()));
@@ -110,12 +111,17 @@ impl Controllers {
 
 struct Start<'a> {
     hub: Shared,
+    /// Whether the controller with this name runs.
+    runs: fn(&str) -> bool,
     tasks: &'a mut JoinSet<()>,
     all: Vec<Running>,
 }
 
 impl Start<'_> {
     fn add<C: Controller>(&mut self, controller: C) -> Handle {
+        if !(self.runs)(C::NAME) {
+            return Handle::stopped();
+        }
         let controller = Arc::new(controller);
         let handle = runner::start(controller.clone(), self.hub.recovery.subscribe(), self.tasks);
         let observe = Box::new(move |change: &Changed| {

@@ -3,6 +3,7 @@
 mod controllers;
 mod dispatch;
 mod kinds;
+pub(crate) mod rehearsal;
 mod sets;
 mod upgrade;
 
@@ -90,6 +91,7 @@ pub struct Hub {
     fleet_health: FleetHealth,
     gossip: GossipCell,
     extensions: Extensions,
+    dispatch: Arc<Dispatch>,
     _tasks: JoinSet<()>,
 }
 
@@ -103,6 +105,15 @@ impl Hub {
     pub async fn start_with(
         options: Options,
         certificates: Option<AgentCertificates>,
+    ) -> Result<Self, StartError> {
+        Self::start_only(options, certificates, |_| true).await
+    }
+
+    /// Starts a hub with the controllers whose name `runs` accepts.
+    async fn start_only(
+        options: Options,
+        certificates: Option<AgentCertificates>,
+        runs: fn(&str) -> bool,
     ) -> Result<Self, StartError> {
         let (revision, now) = (options.store.revision(), (options.now)());
         let recovery = Recovery::open(&options.data_dir, revision, now);
@@ -153,13 +164,22 @@ impl Hub {
             placement_statuses: placement_statuses.clone(),
             git: Git::new(options.data_dir.join("git")),
         };
-        let controllers = Controllers::start(parts, certificates, &mut tasks);
+        let controllers = Controllers::start(parts, certificates, runs, &mut tasks);
         let dispatch = Dispatch { hub: hub.clone(), policies, placement_statuses, controllers };
         let dispatch = Arc::new(dispatch);
         tasks.spawn(dispatch.clone().follow_reports(report_events));
         tasks.spawn(dispatch.clone().follow_recoveries());
-        tasks.spawn(dispatch.follow_changes(server.clone()));
-        Ok(Self { server, context: hub, reports, fleet_health, gossip, extensions, _tasks: tasks })
+        tasks.spawn(dispatch.clone().follow_changes(server.clone()));
+        Ok(Self {
+            server,
+            context: hub,
+            reports,
+            fleet_health,
+            gossip,
+            extensions,
+            dispatch,
+            _tasks: tasks,
+        })
     }
 
     pub fn server(&self) -> &ApiServer {

@@ -94,7 +94,7 @@ impl Dispatch {
     }
 
     /// Returns when every template that is cached now has been placed and rendered.
-    async fn all_placed(&self) {
+    pub async fn all_placed(&self) {
         self.controllers.placement.caught_up().await;
         self.controllers.works.caught_up().await;
     }

@@ -107,7 +107,7 @@ fn shortened(name: String) -> String {
 }
 
 /// The template of a binding.
-pub(crate) fn template_of(binding: &Value) -> Option<ObjectKey> {
+pub fn template_of(binding: &Value) -> Option<ObjectKey> {
     let resource = binding.pointer("/spec/resource")?;
     let text = |key: &str| resource.get(key).and_then(Value::as_str).unwrap_or("");
     let group = text("apiVersion").split_once('/').map_or("", |(group, _)| group);

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 /// The annotation of a Namespace on the hub: `true` reserves it, `false` opens one that is reserved
 /// by default.
-pub(crate) const RESERVED: &str = "kogge.dev/reserved";
+pub const RESERVED: &str = "kogge.dev/reserved";
 
 /// The annotation of a Namespace on the hub with which its policies and objects may take over
 /// objects of other owners on a cluster.

@@ -10,6 +10,7 @@ mod available_replicas;
 mod binding;
 mod decide;
 mod explain;
+pub(crate) mod handover;
 mod place;
 mod preview;
 mod rebalance;
@@ -66,10 +67,12 @@ impl PlacementController {
     }
 
     /// A template that was deleted keeps its binding while its policy suspends one of its clusters.
+    /// A binding that was handed over waits for its template.
     fn holds_deletion(&self, binding: Option<&Value>) -> bool {
         let Some(binding) = binding else { return false };
         let policy = suspended::policy_key(binding).and_then(|it| self.hub.cache.value(&it));
         policy.is_some_and(|it| suspended::holds_deletion(binding, &it))
+            || handover::awaits_template(binding, (self.hub.now)())
     }
 
     /// Returns after the hub's caches have received the write, so that the next step finds it.

@@ -117,7 +117,7 @@ fn room(field: &str, cluster: &Value, one: &Resources) -> Result<u32, InvalidCas
 }
 
 /// Moves Karmada's record of the last decision to the fields in which the hub keeps it.
-fn binding(object: &Value) -> Result<Value, InvalidCase> {
+pub(super) fn binding(object: &Value) -> Result<Value, InvalidCase> {
     let mut binding: ResourceBinding = parse("binding", object)?;
     let applied = annotation(object, APPLIED_PLACEMENT).map(serde_json::from_str::<Placement>);
     let field = format!("binding.metadata.annotations[{APPLIED_PLACEMENT}]");

@@ -1,0 +1,70 @@
+//! Bindings that carry the decision of another control plane into the hub. Pure.
+//!
+//! An administrator creates such a binding just before its template. Placement treats it as its own
+//! last decision, so the template keeps its policy and its division of replicas. The first decision
+//! replaces the annotation, and the binding is read-only from then on.
+
+use jiff::{SignedDuration, Timestamp};
+use kogge_client::object::{annotation, text};
+use serde_json::{Value, json};
+
+use super::{
+    BINDING_VERSION,
+    replay::{self, InvalidCase},
+};
+use crate::state::bindings::{self, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE};
+
+const HANDED_OVER: &str = "kogge.dev/handed-over";
+
+/// The time that a binding waits for its template: twice the time limit of a request.
+const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
+
+/// Karmada removes the name of a deleted policy. The hub needs one to read the last placement.
+const DELETED_POLICY: &str = "(deleted)";
+
+/// Converts a binding of Karmada for [`handed_over`]. Moves that are under way are left out.
+pub fn from_karmada(original: &Value) -> Result<Value, InvalidCase> {
+    let mut binding = replay::binding(original)?;
+    let spec = &mut binding["spec"];
+    if spec["placement"].is_null() {
+        spec["placement"] = original["spec"]["placement"].clone();
+    }
+    if let Some(fields) = spec.as_object_mut() {
+        let unused = ["gracefulEvictionTasks", "replicaRequirements", "requiredBy"];
+        fields.retain(|name, _| !unused.contains(&name.as_str()));
+    }
+    // Go omits a share of 0. A cluster without a share would get all replicas.
+    if spec["replicas"].is_number() {
+        for target in spec["clusters"].as_array_mut().into_iter().flatten() {
+            target["replicas"] = target["replicas"].as_u64().unwrap_or(0).into();
+        }
+    }
+    if [POLICY_NAME, CLUSTER_POLICY_NAME].iter().all(|it| annotation(original, it).is_none()) {
+        let annotations = &mut binding["metadata"]["annotations"];
+        annotations[POLICY_NAME] = DELETED_POLICY.into();
+        annotations[POLICY_NAMESPACE] = text(original, "/metadata/namespace").into();
+    }
+    Ok(binding)
+}
+
+/// Returns the binding to create before a copy of its template. `None` if it names no template.
+pub fn handed_over(binding: &Value) -> Option<Value> {
+    let key = bindings::key_for(&bindings::template_of(binding)?);
+    let mut new = json!({"apiVersion": BINDING_VERSION, "kind": key.kind, "spec": binding["spec"],
+        "metadata": {"name": key.name, "namespace": key.namespace,
+            "annotations": binding["metadata"]["annotations"]}});
+    new["metadata"]["annotations"][HANDED_OVER] = "true".into();
+    let template = new["spec"]["resource"].as_object_mut()?;
+    template.retain(|name, _| name != "uid" && name != "resourceVersion");
+    Some(new)
+}
+
+pub(crate) fn is_handed_over(binding: &Value) -> bool {
+    annotation(binding, HANDED_OVER).is_some()
+}
+
+/// Whether a binding stays although its template does not exist.
+pub(super) fn awaits_template(binding: &Value, now: Timestamp) -> bool {
+    let created = text(binding, "/metadata/creationTimestamp").parse::<Timestamp>();
+    is_handed_over(binding) && created.is_ok_and(|it| now.duration_since(it) < PATIENCE)
+}

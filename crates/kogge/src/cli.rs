@@ -7,8 +7,8 @@ use tracing_subscriber::{filter::Targets, prelude::*};
 
 use crate::{
     commands::{
-        agent, apply, completion, console, decide, failover, get, gossip, hub, identity, init,
-        join, kubeconfig, man, rollout, sim, token, unjoin, up, why,
+        adopt, agent, apply, completion, console, decide, failover, get, gossip, hub, identity,
+        init, join, kubeconfig, man, rollout, sim, token, unjoin, up, why,
     },
     examples,
 };
@@ -64,6 +64,8 @@ enum Command {
     Join(join::Args),
     #[command(after_long_help = examples::UNJOIN)]
     Unjoin(unjoin::Args),
+    #[command(after_long_help = examples::ADOPT)]
+    Adopt(adopt::Args),
     #[command(after_long_help = examples::FAILOVER)]
     Failover(failover::Args),
     #[command(after_long_help = examples::SIM)]
@@ -84,7 +86,11 @@ impl Cli {
             (0, Command::Agent(_)) => "info,kube_client=off",
             (
                 0,
-                Command::Console(_) | Command::Get(_) | Command::Gossip(_) | Command::Kubeconfig(_),
+                Command::Adopt(_)
+                | Command::Console(_)
+                | Command::Get(_)
+                | Command::Gossip(_)
+                | Command::Kubeconfig(_),
             ) => "warn,kube_client=off",
             (0, Command::Hub(_) | Command::Sim(_)) | (1, _) => "info",
             (0, _) => "warn",
@@ -134,6 +140,7 @@ impl Cli {
             Command::Gossip(args) => gossip::run(args, out).await,
             Command::Join(args) => join::run(args, out).await,
             Command::Unjoin(args) => unjoin::run(args, out).await,
+            Command::Adopt(args) => Box::pin(adopt::run(args, out)).await,
             Command::Failover(args) => failover::run(args, out).await,
             Command::Sim(args) => sim::run(args, out).await,
             Command::Completion(args) => completion::run(args, Self::command(), out),

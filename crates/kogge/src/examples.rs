@@ -42,6 +42,15 @@ Examples:
   kogge token list
   kogge token delete 0a1b2c       Clusters that joined with the token stay in the fleet";
 
+pub const ADOPT: &str = "\
+Examples:
+  kogge adopt karmada --karmada-kubeconfig karmada.yaml
+                                  Print the plan, change nothing
+  kogge adopt karmada --karmada-kubeconfig karmada.yaml --yes
+                                  Take the estate over
+  kogge adopt karmada --karmada-kubeconfig karmada.yaml --cluster-kubeconfig eu-1=eu-1.yaml
+                                  With a cluster in pull mode";
+
 pub const INIT: &str = "\
 Examples:
   kogge init                      Write to the current directory

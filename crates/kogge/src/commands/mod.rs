@@ -1,5 +1,6 @@
 //! The commands. Each module has the arguments of one command and a function `run`.
 
+pub mod adopt;
 pub mod agent;
 pub mod apply;
 pub mod completion;

@@ -1,0 +1,180 @@
+//! Reaches Karmada's clusters, joins them to the fleet, and ends Karmada's right to write there.
+
+use std::path::Path;
+
+use anyhow::{Context as _, anyhow, ensure};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_client::{Client, Credentials, Resource, object};
+use serde_json::{Value, json};
+
+use crate::commands::{
+    adopt::requests::{find, merge, wait},
+    join::{self, Address, Facts, Join},
+};
+
+/// The hub sets these taints by its own observations.
+const HEALTH_TAINTS: [&str; 2] = ["cluster.karmada.io/not-ready", "cluster.karmada.io/unreachable"];
+
+pub struct Cluster {
+    pub name: String,
+    /// A client with the rights of cluster-admin.
+    pub client: Client,
+    /// The Cluster object as it will be on the hub.
+    pub object: Value,
+    /// The join and its Cluster object, unless the cluster is in the fleet.
+    pub joining: Option<(Join, Value)>,
+    /// The ClusterRoles that give Karmada its rights.
+    pub roles: Vec<Value>,
+    /// The patch that adds Karmada's labels, topology and taints.
+    facts: Value,
+    /// Whether `client` has Karmada's credentials.
+    is_karmadas_client: bool,
+}
+
+impl Cluster {
+    /// Connects with `file`, or else with the hub's credentials, or else with those of Karmada.
+    pub async fn reach(
+        (karmada, hub): (&Client, &Client),
+        original: &Value,
+        file: Option<&Path>,
+    ) -> anyhow::Result<Self> {
+        let name = object::name(original).to_owned();
+        let stored = find(hub, original).await?;
+        let is_joined = |it: &&Value| it["spec"]["syncMode"] == "Pull" || is_ready(it);
+        let joined = stored.as_ref().filter(is_joined);
+        let (client, address) = match (file, joined) {
+            (Some(file), _) => join::connect(file, None).await.map(|it| (it.0, Some(it.1)))?,
+            (None, Some(it)) if it["spec"]["syncMode"] != "Pull" => {
+                (kogge_hub::member_client(hub, it).await.map_err(|why| anyhow!(why))?, None)
+            }
+            (None, _) => connect(karmada, original).await.map(|it| (it.0, Some(it.1)))?,
+        };
+        let uid = join::check(&client).await?;
+        let mut ids = stored.iter().chain([original]).map(|it| object::text(it, "/spec/id"));
+        ensure!(ids.all(|it| it.is_empty() || it == uid), "its spec.id is that of another cluster");
+        let is_karmadas_client = file.is_none() && address.is_some();
+        // Karmada's credentials cannot write after the lockout, and the hub has none for an agent.
+        ensure!(!is_karmadas_client || joined.is_none(), "its agent dials the hub");
+        let mut joining = None;
+        if let Some(address) = address.filter(|_| joined.is_none()) {
+            let join =
+                Join { name: name.clone(), cluster: client.clone(), address, take_over: false };
+            let object = join.check(hub, &Facts::default()).await?;
+            joining = Some((join, object));
+        }
+        let facts = facts(original, stored.as_ref().unwrap_or(&Value::Null));
+        let object = expected(joined.unwrap_or(original), &facts);
+        let roles = roles(&client, &name).await?;
+        Ok(Self { name, client, object, joining, roles, facts, is_karmadas_client })
+    }
+
+    /// Returns when the cluster is ready in the fleet.
+    pub async fn join(&self, hub: &Client) -> anyhow::Result<()> {
+        let name = &self.name;
+        if let Some((join, object)) = &self.joining {
+            join.write(hub, object).await.with_context(|| format!("could not join {name}"))?;
+        }
+        merge(hub, &self.object, self.facts.clone()).await?;
+        let failure = format!("{name} is not ready; see: kubectl describe cluster {name}");
+        wait(&failure, async || Ok(find(hub, &self.object).await?.as_ref().is_some_and(is_ready)))
+            .await
+    }
+
+    /// Makes Karmada's roles read-only. Karmada would otherwise create each object again that kogge
+    /// deletes. It can still read, so the cluster stays ready there and its bindings stay the same.
+    pub async fn lock_karmada_out(&self) -> anyhow::Result<()> {
+        for role in &self.roles {
+            let mut rules = object::items(role, "/rules").to_vec();
+            for rule in rules.iter_mut().filter(|it| it["resources"].is_array()) {
+                let verbs = object::items(rule, "/verbs");
+                let is_granted = |verb: &&str| verbs.iter().any(|it| it == "*" || it == verb);
+                rule["verbs"] = ["get", "list", "watch"].into_iter().filter(is_granted).collect();
+            }
+            rules.retain(|it| !object::items(it, "/verbs").is_empty());
+            let patched = merge(&self.client, role, json!({"rules": rules})).await;
+            patched.with_context(|| format!("could not restrict Karmada on {}", self.name))?;
+        }
+        if self.is_karmadas_client && !self.roles.is_empty() {
+            let failure = format!("another role lets Karmada write to {}; remove it", self.name);
+            wait(&failure, async || Ok(!join::has_every_right(&self.client).await?)).await?;
+        }
+        Ok(())
+    }
+}
+
+fn is_ready(cluster: &Value) -> bool {
+    object::condition(cluster, "Ready").is_some_and(|it| it["status"] == "True")
+}
+
+/// Connects with the credentials that Karmada stores.
+async fn connect(karmada: &Client, cluster: &Value) -> anyhow::Result<(Client, Address)> {
+    let text = |pointer| object::text(cluster, pointer);
+    ensure!(text("/spec/syncMode") != "Pull", "it is in pull mode");
+    ensure!(text("/spec/proxyURL").is_empty(), "kogge does not support its spec.proxyURL");
+    let (namespace, name) = (text("/spec/secretRef/namespace"), text("/spec/secretRef/name"));
+    ensure!(!name.is_empty(), "it has no spec.secretRef");
+    let secret = karmada.get(&Resource::secrets(), namespace, name).await?;
+    let data = |key: &str| STANDARD.decode(secret["data"][key].as_str()?).ok();
+    let token = data("token").with_context(|| format!("Secret {namespace}/{name} has no token"))?;
+    let address = Address {
+        server: text("/spec/apiEndpoint").to_owned(),
+        ca: data("caBundle").filter(|it| !it.is_empty()),
+        insecure: cluster["spec"]["insecureSkipTLSVerification"] == true,
+    };
+    let credentials = Credentials {
+        server: address.server.clone(),
+        ca: address.ca.clone(),
+        token: String::from_utf8_lossy(&token).trim().to_owned(),
+        insecure_skip_tls_verification: address.insecure,
+    };
+    Ok((kogge_client::from_token(&credentials, None).await?, address))
+}
+
+/// Finds the roles that `karmadactl join` and `karmadactl register` create.
+async fn roles(cluster: &Client, name: &str) -> anyhow::Result<Vec<Value>> {
+    let mut found = Vec::new();
+    // The client may have its own rights from the last one.
+    for name in ["karmada-agent", &format!("karmada-controller-manager:karmada-{name}")] {
+        let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
+            "metadata": {"name": name}});
+        found.extend(find(cluster, &role).await?);
+    }
+    Ok(found)
+}
+
+/// Combines the properties by which policies select a cluster. Values on the hub win.
+pub fn facts(original: &Value, on_hub: &Value) -> Value {
+    let mut facts = json!({"metadata": {"labels": {}}, "spec": {}});
+    let mut taints: Vec<&Value> = Vec::new();
+    for cluster in [original, on_hub] {
+        for (key, value) in cluster["metadata"]["labels"].as_object().into_iter().flatten() {
+            facts["metadata"]["labels"][key] = value.clone();
+        }
+        for field in ["provider", "region", "zone", "zones"] {
+            if let Some(value) = cluster["spec"].get(field) {
+                facts["spec"][field] = value.clone();
+            }
+        }
+        for taint in object::items(cluster, "/spec/taints") {
+            taints.retain(|it| (&it["key"], &it["effect"]) != (&taint["key"], &taint["effect"]));
+            taints.push(taint);
+        }
+    }
+    taints.retain(|it| !HEALTH_TAINTS.contains(&object::text(it, "/key")));
+    if !taints.is_empty() {
+        facts["spec"]["taints"] = json!(taints);
+    }
+    facts
+}
+
+/// Returns a ready Cluster with these facts, and with the APIs of `known`.
+fn expected(known: &Value, facts: &Value) -> Value {
+    let ready = json!({"type": "Ready", "status": "True", "reason": "ClusterReady", "message": "",
+        "lastTransitionTime": known["metadata"]["creationTimestamp"]});
+    let mut cluster = json!({"apiVersion": known["apiVersion"], "kind": known["kind"],
+        "metadata": known["metadata"], "spec": facts["spec"],
+        "status": {"apiEnablements": known["status"]["apiEnablements"], "conditions": [ready]}});
+    cluster["metadata"]["labels"] = facts["metadata"]["labels"].clone();
+    cluster["spec"]["syncMode"] = "Push".into();
+    cluster
+}

@@ -1,0 +1,86 @@
+//! Reads the objects of one cluster, and tries the agent's apply on each with a dry run.
+
+use std::collections::BTreeMap;
+
+use kogge_agent::{FIELD_MANAGER, link::Work};
+use kogge_client::{Apply, Client, Error, ObjectKey};
+use kogge_hub::Rehearsal;
+use kogge_sync::{
+    cluster_fields::{self, Ownership, Scaler},
+    env,
+    strip::strip,
+};
+use serde_json::{Value, json};
+
+use super::{
+    decide::{Observed, Step, Trial, Wanted, decide, is_foreign},
+    estate::Objects,
+};
+use crate::commands::adopt::requests::{all, find, resource_of};
+
+/// Returns a step for each object that Karmada has `sent` to the cluster, or that kogge would send.
+pub async fn steps(
+    cluster: &Client,
+    rehearsal: &Rehearsal,
+    name: &str,
+    sent: &Objects,
+) -> Result<Vec<Step>, Error> {
+    let works = rehearsal.works(name);
+    let mut keys: BTreeMap<&ObjectKey, Option<&Work>> = sent.keys().map(|it| (it, None)).collect();
+    keys.extend(works.iter().map(|it| (&it.key, Some(it.as_ref()))));
+    let steps = keys.into_iter().map(|(key, work)| async move {
+        let sent = sent.get(key).cloned().unwrap_or_default();
+        let version = work.map_or_else(|| sent["apiVersion"].clone(), |it| json!(it.api_version));
+        let name = json!({"apiVersion": version, "kind": key.kind,
+            "metadata": {"namespace": key.namespace, "name": key.name}});
+        let live = find(cluster, &name).await?;
+        let wanted = match work {
+            Some(work) => Some(wanted(cluster, rehearsal, work, live.as_ref()).await?),
+            None => None,
+        };
+        let sent = sent.is_object().then(|| rehearsal.with_defaults(strip(sent)));
+        Ok::<_, Error>(decide(&Observed { name, live, sent, wanted }))
+    });
+    Ok(all(steps).await?.into_iter().flatten().collect())
+}
+
+async fn wanted(
+    cluster: &Client,
+    rehearsal: &Rehearsal,
+    work: &Work,
+    live: Option<&Value>,
+) -> Result<Wanted, Error> {
+    let manifest: Value = serde_json::from_slice(&work.manifest).unwrap_or_default();
+    let trial = match live {
+        // The work of a failed override has no content.
+        _ if manifest["kind"].is_null() => Trial::Failed("an override policy fails".to_owned()),
+        _ if work.handling.suspended => Trial::Suspended,
+        Some(live) if !is_foreign(live) => dry_run(cluster, work, manifest.clone(), live).await?,
+        _ => Trial::Skipped,
+    };
+    let (manifest, initial) = (rehearsal.with_defaults(manifest), work.handling.initial.clone());
+    Ok(Wanted { manifest, mode: work.mode, initial, trial })
+}
+
+async fn dry_run(
+    cluster: &Client,
+    work: &Work,
+    mut manifest: Value,
+    live: &Value,
+) -> Result<Trial, Error> {
+    env::remove_duplicates(&mut manifest);
+    manifest["metadata"]["labels"][kogge_agent::MANAGED_LABEL] = "true".into();
+    let scaler =
+        if cluster_fields::is_scaled_by_program(live) { Scaler::Program } else { Scaler::None };
+    let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
+    // The agent gives these fields another owner before it omits them, so they keep their values.
+    for (field, value) in cluster_fields::omit(&mut manifest, Some(live), &ownership) {
+        manifest["spec"][field] = value;
+    }
+    let options = Apply { manager: FIELD_MANAGER, force: true, dry_run: true };
+    match cluster.apply(&resource_of(cluster, live).await?, &manifest, options).await {
+        Ok(result) => Ok(Trial::Applied(result)),
+        Err(error) if error.is_unreachable() => Err(error),
+        Err(error) => Ok(Trial::Failed(kogge_agent::without_values(&work.key, error.chain()))),
+    }
+}

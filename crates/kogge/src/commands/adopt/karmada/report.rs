@@ -1,0 +1,75 @@
+//! The text of a plan. It has names of objects and of fields, and no values. Pure.
+
+use std::collections::BTreeMap;
+
+use kogge_client::{ObjectKey, object};
+
+use super::{
+    clusters::Cluster,
+    decide::{Action, Step},
+    plan::Plan,
+};
+
+pub fn text(plan: &Plan) -> String {
+    let sections = [
+        ("Clusters", plan.clusters.iter().map(cluster).collect()),
+        ("Objects", objects(plan)),
+        ("Notes", plan.notes.iter().cloned().collect()),
+        ("Risks", plan.risks.iter().cloned().collect()),
+    ];
+    let mut text = String::new();
+    for (title, lines) in sections.iter().filter(|it| !it.1.is_empty()) {
+        text += &format!("{title}:\n  {}\n\n", lines.join("\n  "));
+    }
+    if plan.risks.is_empty() {
+        text += "No object changes its content on a cluster, so no pod restarts.\n";
+    }
+    text
+}
+
+fn cluster(it: &Cluster) -> String {
+    let mut line = match &it.joining {
+        Some((join, _)) => format!("{} joins at {}", it.name, join.address.server),
+        None => format!("{} is in the fleet", it.name),
+    };
+    for role in &it.roles {
+        line += &format!("; ClusterRole {} becomes read-only", object::name(role));
+    }
+    line
+}
+
+/// A table with the action on the hub and those on the clusters.
+fn objects(plan: &Plan) -> Vec<String> {
+    let mut rows: BTreeMap<&ObjectKey, (&str, BTreeMap<&str, Vec<String>>)> = BTreeMap::new();
+    for item in &plan.items {
+        rows.entry(&item.key).or_default().0 =
+            if plan.on_hub.contains(&item.key) { "keep" } else { "copy" };
+    }
+    for (cluster, steps) in &plan.steps {
+        for step in steps {
+            let share =
+                step.replicas.map_or_else(|| cluster.clone(), |it| format!("{cluster} ({it})"));
+            rows.entry(&step.key).or_default().1.entry(verb(step)).or_default().push(share);
+        }
+    }
+    let width = rows.keys().map(|it| it.to_string().len()).max().unwrap_or(0);
+    let line = |name: &str, hub: &str, clusters: &str| {
+        format!("{name:width$}  {hub:4}  {clusters}").trim_end().to_owned()
+    };
+    let mut lines = vec![line("NAME", "HUB", "CLUSTERS (REPLICAS)")];
+    for (key, (hub, actions)) in rows {
+        let actions = actions.iter().map(|(verb, names)| format!("{verb} on {}", names.join(", ")));
+        lines.push(line(&key.to_string(), hub, &actions.collect::<Vec<_>>().join("; ")));
+    }
+    lines
+}
+
+fn verb(step: &Step) -> &'static str {
+    match step.action {
+        Action::Take(_) => "take over",
+        Action::Release => "release",
+        Action::Keep => "keep",
+        Action::Create => "create",
+        Action::Leave => "leave to its owner",
+    }
+}

@@ -19,6 +19,7 @@ fn hub_serves_these_kinds() {
     policy.karmada.io/v1alpha1 OverridePolicy overridepolicies namespaced
     policy.karmada.io/v1alpha1 ClusterOverridePolicy clusteroverridepolicies cluster
     policy.karmada.io/v1alpha1 ClusterTaintPolicy clustertaintpolicies cluster
+    policy.karmada.io/v1alpha1 FederatedResourceQuota federatedresourcequotas namespaced
     work.karmada.io/v1alpha2 ResourceBinding resourcebindings namespaced
     work.karmada.io/v1alpha2 ClusterResourceBinding clusterresourcebindings cluster
     work.karmada.io/v1alpha1 Work works namespaced

@@ -8,6 +8,8 @@ mod clusters;
 mod common;
 mod lines;
 mod pulled;
+#[path = "karmada/real_quotas.rs"]
+mod quotas;
 #[path = "karmada/stages_guide.rs"]
 mod stages_guide;
 
@@ -23,7 +25,8 @@ const NAMES: [&str; 2] = ["member1", "member2"];
 /// The arguments are kubectl for the hub and for each cluster.
 type Scenario = fn(&Kubectl, &[Kubectl; 2]);
 
-const SCENARIOS: &[(&str, Scenario)] = &[("stages", stages_guide::follow)];
+const SCENARIOS: &[(&str, Scenario)] =
+    &[("stages", stages_guide::follow), ("quotas", quotas::clusters_enforce_their_assignments)];
 
 #[test]
 fn policies_work_on_real_clusters() {

@@ -100,6 +100,16 @@ impl Resources {
         }
     }
 
+    /// The amount of a resource, in its usual format.
+    pub fn quantity(&self, name: &ResourceName) -> Quantity {
+        let amount = self.get(name);
+        match name {
+            ResourceName::Cpu => Quantity::from_milli(amount),
+            ResourceName::Memory | ResourceName::EphemeralStorage => Quantity::from_bytes(amount),
+            _ => Quantity::from_units(amount),
+        }
+    }
+
     pub fn set(&mut self, name: &ResourceName, amount: i64) {
         if let Some(at) = name.slot() {
             self.fixed[at] = amount;

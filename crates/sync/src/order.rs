@@ -24,6 +24,7 @@ const STAGES: &[&[(&str, &str)]] = &[
     ],
     &[
         ("", "ResourceQuota"),
+        ("policy.karmada.io", "FederatedResourceQuota"),
         ("", "LimitRange"),
         ("networking.k8s.io", "NetworkPolicy"),
         ("policy", "PodDisruptionBudget"),

@@ -6,6 +6,7 @@
 mod marks;
 mod overrides;
 mod propagation;
+mod quota;
 mod taint;
 
 pub use marks::{DELETION_PROTECTED, PROTECTED, is_record, unsupported_marks};
@@ -30,6 +31,7 @@ pub(crate) fn rows() -> Vec<Row> {
         row("OverridePolicy", "overridepolicies", &["op"], true, overrides::spec()),
         row("ClusterOverridePolicy", "clusteroverridepolicies", &["cop"], false, overrides::spec()),
         row("ClusterTaintPolicy", "clustertaintpolicies", &[], false, taint::spec()),
+        quota::row(),
     ]
 }
 

@@ -79,5 +79,5 @@ pub(super) fn spec() -> (&'static str, Schema) {
         ],
     )
     .required(&["taints"]);
-    ("Not supported yet: stored without effect. Taints clusters by their conditions.", spec)
+    ("Taints clusters by their conditions.", spec)
 }

@@ -12,8 +12,10 @@ mod namespace;
 mod overrides;
 mod pod;
 pub(crate) mod policy;
+mod quota;
 mod rollout;
 mod secrets;
+mod taint_policy;
 mod template;
 
 use std::{
@@ -108,6 +110,9 @@ impl Admission for HubAdmission {
         if request.operation == Operation::Delete {
             template::may_be_deleted(request, &self.cache)?;
         }
+        if id.0 == policies::GROUP && id.1 == "ClusterTaintPolicy" {
+            return taint_policy::review(request);
+        }
         if let Some(warning) = about_kind(request.operation, &id) {
             return Ok(vec![warning]);
         }
@@ -121,6 +126,9 @@ impl Admission for HubAdmission {
         if request.operation == Operation::Create && id.0 == signing::GROUP && id.1 == signing::KIND
         {
             return signing::users::review(&request.object).map(Vec::from_iter);
+        }
+        if id.0 == policies::GROUP && id.1 == "FederatedResourceQuota" {
+            return quota::review(request, &self.policies);
         }
         if is_propagation(&id) {
             return policy::review(request, &self.policies, &self.cache);
@@ -178,18 +186,16 @@ fn is_propagation(id: &GroupKind) -> bool {
 
 /// The warning for every such write to a kind.
 fn about_kind(operation: Operation, id: &GroupKind) -> Option<String> {
-    match (operation, is_propagation(id)) {
-        (Operation::Delete, true) => Some(
-            "objects that only this policy selects keep running where they are, and receive \
-             changes there; to remove them, delete the objects themselves"
-                .to_owned(),
-        ),
-        (Operation::Create | Operation::Update, false)
-            if id.0 == policies::GROUP && id.1 == "ClusterTaintPolicy" =>
-        {
-            Some(format!("{} is stored, but has no effect yet", id.1))
-        }
-        _ => None,
+    let warning = "objects that only this policy selects keep running where they are, and receive \
+                   changes there; to remove them, delete the objects themselves";
+    (operation == Operation::Delete && is_propagation(id)).then(|| warning.to_owned())
+}
+
+fn invalid_value(field: String, value: &str, why: &str) -> Cause {
+    Cause {
+        reason: "FieldValueInvalid",
+        message: format!("Invalid value: {value:?}: {why}"),
+        field,
     }
 }
 
@@ -203,11 +209,9 @@ fn invalid(request: &AdmissionRequest, causes: Vec<Cause>) -> Failure {
 /// could never remove it for good.
 fn misnamed(cluster: &Value) -> Option<Cause> {
     let name = kogge_client::object::name(cluster);
-    kogge_model::names::cluster_name(name).err().map(|why| Cause {
-        reason: "FieldValueInvalid",
-        message: format!("Invalid value: {name:?}: {why}"),
-        field: "metadata.name".to_owned(),
-    })
+    kogge_model::names::cluster_name(name)
+        .err()
+        .map(|why| invalid_value("metadata.name".to_owned(), name, &why))
 }
 
 /// Checks that an autoscaler's lower bounds are not above the upper ones.
@@ -241,11 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn kinds_without_effect_and_deleted_policies_cause_warnings() {
-        let ignored = "is stored, but has no effect yet";
-        check_kind(Operation::Create, "ClusterTaintPolicy", ignored);
-        check_kind(Operation::Update, "ClusterTaintPolicy", ignored);
-        check_kind(Operation::Delete, "ClusterTaintPolicy", "");
+    fn deleted_policies_cause_warnings() {
         for kind in ["PropagationPolicy", "ClusterPropagationPolicy"] {
             check_kind(Operation::Update, kind, "");
             check_kind(Operation::Delete, kind, "keep running where they are");

@@ -8,6 +8,7 @@ pub(crate) mod federation;
 pub(crate) mod history;
 pub(crate) mod kustomization;
 pub(crate) mod placement;
+pub(crate) mod quota;
 pub(crate) mod rebalancer;
 pub(crate) mod rollout;
 pub(crate) mod signing;

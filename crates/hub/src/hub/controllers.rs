@@ -10,8 +10,9 @@ use crate::{
         autoscaler::AutoscalerController, cluster::ClusterController, failover::FailoverController,
         federation::FederationController, history::HistoryController,
         kustomization::KustomizationController, placement::PlacementController,
-        rebalancer::RebalancerController, rollout::RolloutController, signing::SigningController,
-        source::SourceController, status::StatusController, works::WorksController,
+        quota::QuotaController, rebalancer::RebalancerController, rollout::RolloutController,
+        signing::SigningController, source::SourceController, status::StatusController,
+        works::WorksController,
     },
     engine::{
         context::Shared,
@@ -41,6 +42,7 @@ pub(super) struct Controllers {
     pub cluster: Handle,
     pub failover: Handle,
     pub placement: Handle,
+    pub quota: Handle,
     pub status: Handle,
     pub works: Handle,
     /// Every controller, also those without a field.
@@ -78,6 +80,7 @@ impl Controllers {
             placement_statuses.clone(),
         ));
         let works = start.add(WorksController::new(hub(), policies(), reports()));
+        let quota = start.add(QuotaController::new(hub(), policies(), reports()));
         let status = StatusController::new(
             hub(),
             policies(),
@@ -97,7 +100,7 @@ impl Controllers {
         if let Some(certificates) = certificates {
             start.add(SigningController::new(hub(), certificates));
         }
-        Self { autoscaler, cluster, failover, placement, status, works, all: start.all }
+        Self { autoscaler, cluster, failover, placement, quota, status, works, all: start.all }
     }
 
     pub fn enqueue_affected(&self, change: &Changed) {

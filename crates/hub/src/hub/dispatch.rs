@@ -21,6 +21,7 @@ use crate::{
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, cluster_key, is_cluster},
         overrides::{Overrides, may_affect},
         policies::Policies,
+        quotas::is_quota,
         rollouts::is_rollout,
     },
 };
@@ -179,10 +180,17 @@ impl Dispatch {
             match event {
                 ReportEvent::Object { cluster, key } => {
                     for template in self.hub.works.templates(&cluster, &key) {
-                        to.status.enqueue(template);
+                        let queue = if is_quota(&template) { &to.quota } else { &to.status };
+                        queue.enqueue(template);
                     }
                 }
-                ReportEvent::Placement(template) => to.status.enqueue(template),
+                ReportEvent::Placement(template) => {
+                    // Its overrides may have changed.
+                    for quota in self.policies.quotas().keys(&template.namespace) {
+                        to.quota.enqueue(quota);
+                    }
+                    to.status.enqueue(template);
+                }
                 ReportEvent::FleetHealth => to.failover.enqueue(failover::key()),
                 ReportEvent::Drift { cluster, drift } => self.record_drift(&cluster, &drift),
                 ReportEvent::Cluster(name) => {

@@ -95,6 +95,7 @@ impl Dispatch {
 
     /// Returns when every template that is cached now has been placed and rendered.
     pub async fn all_placed(&self) {
+        self.controllers.quota.caught_up().await;
         self.controllers.placement.caught_up().await;
         self.controllers.works.caught_up().await;
     }

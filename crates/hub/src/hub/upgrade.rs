@@ -3,8 +3,8 @@
 //!
 //! The Secret of each Cluster gets the server that its token is for. A Namespace that is now
 //! reserved keeps the effect of its policies, and so does one whose policies took over objects.
-//! Pods stay unplaced, since older releases stored them without running them. Override policies
-//! stay inactive, since they would restart workloads.
+//! Pods stay unplaced, since older releases stored them without running them. Override and taint
+//! policies stay inactive, since they would restart or move workloads.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,10 @@ use kogge_client::{Client, Error, Resource, object};
 use serde_json::{Value, json};
 
 use crate::{
-    controllers::cluster::{ENDPOINT, missing_record, secret_key},
+    controllers::{
+        cluster::{ENDPOINT, missing_record, secret_key},
+        failover::taint_policy,
+    },
     state::{
         kinds::CLUSTER_API_VERSION,
         overrides::{self, INACTIVE},
@@ -28,20 +31,22 @@ use crate::{
 const OVERRIDES_DONE: &str = "kogge.dev/overrides-recorded";
 const PODS_DONE: &str = "kogge.dev/pods-recorded";
 const RIGHTS_DONE: &str = "kogge.dev/rights-recorded";
+const TAINTS_DONE: &str = "kogge.dev/taint-policies-recorded";
 
 /// Must run before users can write to the hub.
 pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), Error> {
     record_rights(client, reserved).await?;
-    record_overrides(client).await?;
+    deactivate(client, &overrides::KINDS, OVERRIDES_DONE).await?;
+    deactivate(client, &[taint_policy::KIND], TAINTS_DONE).await?;
     record_pods(client).await
 }
 
-async fn record_overrides(client: &Client) -> Result<(), Error> {
-    if is_done(client, OVERRIDES_DONE).await? {
+async fn deactivate(client: &Client, kinds: &[&str], mark: &str) -> Result<(), Error> {
+    if is_done(client, mark).await? {
         return Ok(());
     }
-    let annotation = json!({INACTIVE: "stored by a release that did not apply overrides"});
-    for kind in overrides::KINDS {
+    let annotation = json!({INACTIVE: "stored by a release that did not apply this kind"});
+    for kind in kinds {
         let resource = client.resource("policy.karmada.io/v1alpha1", kind).await?;
         for policy in list(client, &resource).await? {
             let (namespace, name) = (object::namespace(&policy), object::name(&policy));
@@ -53,7 +58,7 @@ async fn record_overrides(client: &Client) -> Result<(), Error> {
             );
         }
     }
-    mark_done(client, OVERRIDES_DONE).await
+    mark_done(client, mark).await
 }
 
 async fn record_pods(client: &Client) -> Result<(), Error> {

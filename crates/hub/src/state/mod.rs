@@ -10,6 +10,7 @@ pub(crate) mod kinds;
 pub(crate) mod node_history;
 pub(crate) mod overrides;
 pub(crate) mod policies;
+pub(crate) mod quotas;
 pub(crate) mod recovery;
 pub(crate) mod reserved;
 pub(crate) mod revisions;

@@ -12,8 +12,12 @@ use serde_json::Value;
 
 pub(crate) const KINDS: [&str; 2] = ["ClusterOverridePolicy", "OverridePolicy"];
 
-/// The annotation that turns an override policy off. Its value is the reason.
+/// The annotation that turns an override or taint policy off. Its value is the reason.
 pub(crate) const INACTIVE: &str = "kogge.dev/inactive";
+
+/// The annotation of a binding whose copies keep the settings of a deleted override policy. Its value
+/// is the hash of the template.
+pub(crate) const FROZEN: &str = "kogge.dev/frozen-template";
 
 /// Policies by namespace and name. The namespace of ClusterOverridePolicies is empty.
 #[derive(Debug, Default)]

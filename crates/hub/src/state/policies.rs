@@ -16,6 +16,7 @@ use crate::state::{
     cache::Cache,
     kinds::LEAVING,
     overrides::{self, Overrides},
+    quotas::Quotas,
     reserved::{self, PolicyRights, Reserved},
 };
 
@@ -28,6 +29,7 @@ pub(crate) struct Policies {
     clusters: Arc<RwLock<Arc<Vec<Cluster>>>>,
     reserved: Arc<RwLock<Reserved>>,
     all_overwrite: bool,
+    quotas: Quotas,
 }
 
 impl Policies {
@@ -42,7 +44,7 @@ impl Policies {
         self.all_overwrite
     }
 
-    /// Reads a changed policy, cluster or namespace. Returns whether placement decisions may
+    /// Reads a changed policy, quota, cluster or namespace. Returns whether placement decisions may
     /// change.
     pub fn refresh(&self, cache: &Cache, changed: &ObjectKey) -> bool {
         if changed.group == GROUP && changed.kind.ends_with("PropagationPolicy") {
@@ -67,7 +69,11 @@ impl Policies {
             self.read_policies(cache);
             return true;
         }
-        false
+        self.quotas.refresh(cache, changed)
+    }
+
+    pub fn quotas(&self) -> &Quotas {
+        &self.quotas
     }
 
     /// Reads all policies and clusters from the cache.
@@ -78,6 +84,7 @@ impl Policies {
         self.read_overrides(cache);
         self.read_policies(cache);
         self.read_clusters(cache);
+        self.quotas.read(cache);
     }
 
     /// Returns whether the Namespace became reserved or open.

@@ -11,6 +11,8 @@ use kogge_client::ObjectKey;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
+use crate::state::quotas::is_quota;
+
 #[derive(Default)]
 pub(super) struct ClusterWorks {
     /// The claimed works, by object and then by template.
@@ -123,10 +125,12 @@ pub(super) fn winner<'a>(
     key: &ObjectKey,
     claims: &'a BTreeMap<ObjectKey, ClaimedWork>,
 ) -> Option<&'a Arc<Work>> {
-    let weakness = |it: &&ClaimedWork| {
+    let weakness = |it: &ClaimedWork| {
         let Work { mode, handling, .. } = &*it.work;
         let is_passive = (*mode == Mode::Ensure, handling.suspended);
         (is_passive, !it.is_staged, *mode != Mode::Overwrite, !handling.preserved)
     };
-    claims.get(key).or_else(|| claims.values().min_by_key(weakness)).map(|it| &it.work)
+    // A quota claims its namespace without overrides, so it comes last.
+    let strongest = || claims.iter().min_by_key(|it| (is_quota(it.0), weakness(it.1)));
+    claims.get(key).or_else(|| Some(strongest()?.1)).map(|it| &it.work)
 }

@@ -152,6 +152,13 @@ impl Works {
         inner.overridden.get(template).and_then(|it| it.get(cluster)).cloned().unwrap_or_default()
     }
 
+    /// The results of overrides for a template itself, on all clusters.
+    pub fn overridden_copies(&self, template: &ObjectKey) -> Vec<Arc<Overridden>> {
+        let inner = self.lock();
+        let all = inner.overridden.get(template).into_iter().flat_map(BTreeMap::values).flatten();
+        all.filter(|it| it.work.key == *template).cloned().collect()
+    }
+
     /// Repeats the removal of objects that failover moved off a cluster, since its agent may have
     /// restarted.
     pub fn repeat_evictions(&self, cluster: &str) {

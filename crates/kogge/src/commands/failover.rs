@@ -135,7 +135,7 @@ fn show(clusters: &[Value], bindings: &[Value]) -> String {
 }
 
 fn has_failed(cluster: &Value) -> bool {
-    is_true(cluster, "Dead") || unreachable(cluster).is_some()
+    is_true(cluster, "Dead") || is_true(cluster, "FailoverHeld") || unreachable(cluster).is_some()
 }
 
 /// Returns the taint of an unreachable cluster.
@@ -153,7 +153,7 @@ fn cluster_row(cluster: &Value) -> [String; 4] {
         (None, Some(dead)) => ("dead", dead),
         _ => ("unreachable", seen.or(condition(cluster, "Ready")).unwrap_or(&Value::Null)),
     };
-    let since = match dead {
+    let since = match dead.or(held) {
         Some(it) => text(it, "/lastTransitionTime"),
         None => unreachable(cluster).map_or("", |it| text(it, "/timeAdded")),
     };

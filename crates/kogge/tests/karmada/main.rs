@@ -5,6 +5,10 @@ mod common;
 #[path = "../lines/mod.rs"]
 mod lines;
 
+mod complaints;
 mod overrides;
+mod quotas;
+mod shop;
 mod stages;
 mod stages_guide;
+mod taints;

@@ -36,6 +36,8 @@ pub enum PeerState {
 pub struct TimedTaint {
     pub taint: Taint,
     pub since: Option<Millis>,
+    /// The ClusterTaintPolicy that has added it.
+    pub policy: Option<String>,
 }
 
 /// The hub's knowledge of one cluster.
@@ -55,6 +57,14 @@ pub struct ObservedCluster {
     pub approved: bool,
     /// The cluster is leaving the fleet and is ignored here.
     pub leaving: bool,
+}
+
+impl ObservedCluster {
+    /// The time since which a ClusterTaintPolicy evicts workloads. The guard counts that as a failure.
+    fn evicting_since(&self) -> Option<Millis> {
+        let evicts = |it: &&TimedTaint| it.policy.is_some() && it.taint.effect == "NoExecute";
+        self.taints.iter().filter(evicts).map(|it| it.since.unwrap_or(self.since)).max()
+    }
 }
 
 /// Why an earlier assessment held a cluster.
@@ -162,17 +172,18 @@ pub fn assess(
             let dead_at = since + dead_after(cluster, settings);
             fleet.next_check = Some(earliest(fleet.next_check, dead_at));
         }
-        let is_dead = matches!(health, ClusterHealth::Dead { .. });
+        let has_failed =
+            matches!(health, ClusterHealth::Dead { .. }) || cluster.evicting_since().is_some();
         let held = guard
-            .filter(|_| is_dead && !cluster.approved)
-            .or_else(|| still_held(cluster, is_dead, &staying, all_back.is_some()));
+            .filter(|_| has_failed && !cluster.approved)
+            .or_else(|| still_held(cluster, has_failed, &staying, all_back.is_some()));
         if held == Some(Guard::JustBack)
             && let Some(at) = all_back
         {
             fleet.next_check = Some(earliest(fleet.next_check, at));
         }
         let taints = taints(now, cluster, &health);
-        let approved = cluster.approved && is_dead;
+        let approved = cluster.approved && has_failed;
         fleet.clusters.insert(cluster.name.clone(), Assessment { health, taints, held, approved });
     }
     fleet
@@ -231,7 +242,9 @@ fn guard(
             }
             _ => None,
         };
-        let held = cluster.held == Some(HoldReason::Majority);
+        let evicting = cluster.evicting_since();
+        let lost = lost.max(evicting);
+        let held = cluster.held.is_some_and(|it| it == HoldReason::Majority || evicting.is_some());
         let is_recent = lost.is_some_and(|it| held || now - it <= settings.outage_window);
         failed += usize::from(is_recent);
         total += usize::from(is_recent || lost.is_none());
@@ -250,16 +263,18 @@ fn guard(
 /// the hub was cut off, a cluster is held only until all have had time to answer.
 fn still_held(
     cluster: &ObservedCluster,
-    is_dead: bool,
+    has_failed: bool,
     all: &[&ObservedCluster],
     is_just_back: bool,
 ) -> Option<Guard> {
-    match cluster.held.filter(|_| is_dead && !cluster.approved)? {
+    match cluster.held.filter(|_| has_failed && !cluster.approved)? {
         HoldReason::CutOff => is_just_back.then_some(Guard::JustBack),
         HoldReason::Majority => {
             // After a restart the hub has no link to a held cluster yet.
             let is_reached = |it: Link| matches!(it, Link::Ready | Link::NotReady);
-            let failed = |it: &&&ObservedCluster| it.held.is_some() && !is_reached(it.link);
+            let failed = |it: &&&ObservedCluster| {
+                it.held.is_some() && (!is_reached(it.link) || it.evicting_since().is_some())
+            };
             Some(Guard::Majority { failed: all.iter().filter(failed).count(), total: all.len() })
         }
     }
@@ -269,7 +284,9 @@ fn still_held(
 fn taints(now: Millis, cluster: &ObservedCluster, health: &ClusterHealth) -> Vec<TimedTaint> {
     let is_own = |it: &&TimedTaint| {
         let keys = [NOT_READY, UNREACHABLE];
-        keys.contains(&it.taint.key.as_str()) && it.taint.effect != "PreferNoSchedule"
+        it.policy.is_none()
+            && keys.contains(&it.taint.key.as_str())
+            && it.taint.effect != "PreferNoSchedule"
     };
     if *health == ClusterHealth::Unknown {
         return cluster.taints.clone();
@@ -290,13 +307,16 @@ fn taints(now: Millis, cluster: &ObservedCluster, health: &ClusterHealth) -> Vec
     let mut taints: Vec<TimedTaint> = others.map(dated).collect();
     for (key, effect) in own {
         let present = cluster.taints.iter().find(|it| has(&it.taint, key, effect));
+        if present.is_some_and(|it| it.policy.is_some()) {
+            continue;
+        }
         let dead_since = match health {
             ClusterHealth::Dead { since, .. } if effect == "NoExecute" => Some(*since),
             _ => None,
         };
         let since = present.and_then(|it| it.since).or(dead_since).unwrap_or(now);
         let taint = Taint { key: key.into(), value: String::new(), effect: effect.into() };
-        taints.push(TimedTaint { taint, since: Some(since) });
+        taints.push(TimedTaint { taint, since: Some(since), policy: None });
     }
     taints
 }

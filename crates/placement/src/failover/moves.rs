@@ -206,15 +206,18 @@ impl Planner<'_> {
             return Some(Err(MoveStatus::ToleratedForever(show(&any.taint))));
         };
         // The guard does not apply to taints that users set.
-        if let Some(guard) = cluster.held.filter(|_| is_own(taint)) {
+        if let Some(guard) = cluster.held.filter(|_| is_automatic(taint)) {
             return Some(Err(MoveStatus::WaitsForApproval(guard)));
         }
         if self.now < until {
             return Some(Err(MoveStatus::TaintTolerated { taint: show(&taint.taint), until }));
         }
         let lasted = (self.now - taint.since.unwrap_or(self.now)) / 1_000;
-        let why = match &cluster.health {
-            ClusterHealth::Dead { by, .. } if is_own(taint) => by.to_string(),
+        let why = match (&cluster.health, &taint.policy) {
+            (_, Some(it)) => {
+                format!("got the taint {} from ClusterTaintPolicy {it}", show(&taint.taint))
+            }
+            (ClusterHealth::Dead { by, .. }, _) if is_automatic(taint) => by.to_string(),
             _ => format!("got the taint {}", show(&taint.taint)),
         };
         let why = format!("{lasted} s after {name} {why}");
@@ -254,7 +257,7 @@ impl Planner<'_> {
         let mut matching =
             placed.tolerations.iter().filter(|it| tolerates(it, &taint.taint)).peekable();
         if matching.peek().is_none() {
-            let default = if is_own(taint) { self.settings.toleration } else { 0 };
+            let default = if is_automatic(taint) { self.settings.toleration } else { 0 };
             return Some(since + default);
         }
         let seconds = matching.filter_map(|it| it.toleration_seconds).min()?;
@@ -301,7 +304,7 @@ impl Planner<'_> {
     }
 }
 
-/// Whether the planner sets this taint itself.
-fn is_own(it: &TimedTaint) -> bool {
-    matches!(it.taint.key.as_str(), NOT_READY | UNREACHABLE)
+/// Whether the planner or a ClusterTaintPolicy has set this taint.
+fn is_automatic(it: &TimedTaint) -> bool {
+    it.policy.is_some() || matches!(it.taint.key.as_str(), NOT_READY | UNREACHABLE)
 }

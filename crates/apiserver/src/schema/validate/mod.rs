@@ -44,6 +44,13 @@ pub fn metadata(object: &Value) -> Vec<Cause> {
     causes.done()
 }
 
+/// Validates a resource list by the rules for `spec.hard` of a ResourceQuota.
+pub fn quota_limits(limits: &Value, field: &str) -> Vec<Cause> {
+    let mut causes = Causes::default();
+    resources::quota(limits, &Path::Root.field(field), &mut causes);
+    causes.done()
+}
+
 /// Validates `object`. `old` is the object that it replaces, if any.
 pub fn validate(kind: Kind, ty: Type, object: &Value, old: Option<&Value>) -> Vec<Cause> {
     if kind.custom {

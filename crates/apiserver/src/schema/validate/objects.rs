@@ -30,7 +30,7 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
         "Secret" => secret(object, causes),
         "PersistentVolumeClaim" => storage::claim(spec, &path, causes),
         "PersistentVolume" => storage::volume(spec, &path, causes),
-        "ResourceQuota" => resources::quota(spec, &path, causes),
+        "ResourceQuota" => resources::quota(&spec["hard"], &path.field("hard"), causes),
         "LimitRange" => limit_range(spec, &path, causes),
         "Endpoints" => endpoints(object, causes),
         _ => {}

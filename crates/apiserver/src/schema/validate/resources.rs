@@ -81,9 +81,9 @@ const OBJECT_COUNTS: [&str; 9] = [
 ];
 
 /// The limits of a ResourceQuota.
-pub fn quota(spec: &Value, path: &Path, causes: &mut Causes) {
-    let path = path.field("hard");
-    for (name, value) in entries(spec, "hard") {
+pub fn quota(limits: &Value, path: &Path, causes: &mut Causes) {
+    for (name, value) in limits.as_object().into_iter().flatten() {
+        let name = name.as_str();
         let at = path.key(name);
         let plain = ["requests.", "limits."].iter().find_map(|it| name.strip_prefix(it));
         let plain = plain.unwrap_or(name);

@@ -24,6 +24,7 @@ use kogge_placement::{
 };
 use serde_json::Value;
 
+use super::taint_policy::{self, POLICY_TAINTS};
 use crate::{
     controllers::cluster::DUPLICATE,
     reports::failover_status::FailoverStatus,
@@ -50,10 +51,15 @@ const APPLICATION: (&str, &str) =
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Effect {
-    SetTaints(Vec<fleet::Taint>),
+    /// The taints, and the record of those from policies.
+    SetTaints(Vec<fleet::Taint>, Option<String>),
     SetConditions(Vec<Condition>),
     RemoveApproval,
-    RecordEvent { warning: bool, reason: &'static str, message: String },
+    RecordEvent {
+        warning: bool,
+        reason: &'static str,
+        message: String,
+    },
 }
 
 /// Converts a cluster for the planner. The time before the hub `started` does not count as silence.
@@ -66,7 +72,7 @@ pub(super) fn observed_cluster(
     let spec = &cluster.spec;
     let ready = find_condition(&cluster.status.conditions, "Ready");
     let link = link(ready);
-    let taints: Vec<TimedTaint> = spec.taints.iter().map(timed).collect();
+    let taints: Vec<TimedTaint> = spec.taints.iter().map(|it| timed(cluster, it)).collect();
     // `Ready` does not record since when its reason holds. The taint does.
     let silent = |it: &&TimedTaint| it.taint.key == UNREACHABLE && it.taint.effect == "NoSchedule";
     let since = match link {
@@ -115,9 +121,10 @@ fn dead_after(cluster: &fleet::Cluster) -> Option<Millis> {
     Millis::try_from(limit.as_millis()).ok()
 }
 
-fn timed(it: &fleet::Taint) -> TimedTaint {
+fn timed(cluster: &fleet::Cluster, it: &fleet::Taint) -> TimedTaint {
     let taint = Taint { key: it.key.clone(), value: it.value.clone(), effect: it.effect.clone() };
-    TimedTaint { taint, since: it.time_added.map(Timestamp::as_millisecond) }
+    let policy = taint_policy::recorded(cluster, &taint);
+    TimedTaint { taint, since: it.time_added.map(Timestamp::as_millisecond), policy }
 }
 
 fn untimed(it: &TimedTaint) -> fleet::Taint {
@@ -140,11 +147,7 @@ pub(super) fn reflect(
     assessment: &Assessment,
     seen_by: &[String],
 ) -> Vec<Effect> {
-    let mut effects = Vec::new();
-    let taints: Vec<fleet::Taint> = assessment.taints.iter().map(untimed).collect();
-    if taints != cluster.spec.taints {
-        effects.push(Effect::SetTaints(taints));
-    }
+    let mut effects = reflect_taints(cluster, &assessment.taints);
     let mut conditions = cluster.status.conditions.clone();
     for (condition, reason) in
         [(dead(cluster, assessment, seen_by), DEAD), (held(cluster, assessment), HELD)]
@@ -172,6 +175,20 @@ pub(super) fn reflect(
         effects.push(Effect::RemoveApproval);
     }
     effects
+}
+
+fn reflect_taints(cluster: &fleet::Cluster, wanted: &[TimedTaint]) -> Vec<Effect> {
+    let taints: Vec<fleet::Taint> = wanted.iter().map(untimed).collect();
+    let record = taint_policy::record(wanted);
+    if record.as_ref() == cluster.metadata.annotations.get(POLICY_TAINTS) {
+        return Vec::from_iter(
+            (taints != cluster.spec.taints).then_some(Effect::SetTaints(taints, record)),
+        );
+    }
+    let message =
+        format!("taints from ClusterTaintPolicies: {}", record.as_deref().unwrap_or("none"));
+    let event = Effect::RecordEvent { warning: false, reason: "TaintClusterSucceed", message };
+    vec![Effect::SetTaints(taints, record), event]
 }
 
 fn dead(
@@ -221,7 +238,7 @@ fn held(cluster: &fleet::Cluster, assessment: &Assessment) -> Option<Condition> 
     let before = find_condition(&cluster.status.conditions, HELD)?;
     Some(match assessment.health {
         ClusterHealth::Unknown => return None,
-        ClusterHealth::Dead { .. } if assessment.approved => Condition::new(
+        _ if assessment.approved => Condition::new(
             HELD,
             False,
             "Approved",

@@ -3,10 +3,11 @@
 //! The rules are in the planner (`kogge_placement::failover`). [`decide`] converts stored objects
 //! into its input, and its output into effects. This file reads and writes around them. A move is
 //! an eviction task in the binding. The placement controller then chooses the new clusters, in one
-//! write.
+//! write. [`taint_policy`] adds the taints of ClusterTaintPolicies.
 
 mod decide;
 mod memory;
+pub(crate) mod taint_policy;
 #[cfg(test)]
 mod tests;
 
@@ -36,6 +37,7 @@ use self::{
         placed, reflect,
     },
     memory::{Memory, Subject, without_usage},
+    taint_policy::{POLICY_TAINTS, TaintPolicies},
 };
 use crate::{
     controllers::placement,
@@ -53,7 +55,7 @@ use crate::{
         bindings,
         cache::{Changed, Object},
         kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key, is_cluster},
-        policies::Policies,
+        policies::{self, Policies},
     },
 };
 
@@ -228,16 +230,27 @@ impl FailoverController {
         (tasks != it.binding.spec.graceful_eviction_tasks).then_some(tasks)
     }
 
+    fn observe_clusters(&self, now: Millis, clusters: &[fleet::Cluster]) -> Vec<ObservedCluster> {
+        let rules = TaintPolicies::new(self.hub.cache.values(policies::GROUP, taint_policy::KIND));
+        let targets = self.policies.clusters();
+        let observe = |it: &fleet::Cluster| {
+            let name = &it.metadata.name;
+            let mut seen =
+                observed_cluster(now, self.started, it, self.fleet_health.peer_state(name));
+            if let Ok(at) = targets.binary_search_by(|it| it.name.cmp(name)) {
+                rules.apply(now, (&targets[at], &it.status.conditions), &mut seen);
+            }
+            seen
+        };
+        clusters.iter().map(observe).collect()
+    }
+
     /// Assesses all clusters and updates their objects. A failed write does not stop the others.
     async fn assess_clusters(&self, at: Timestamp) -> (Fleet, Result<(), Error>) {
         let now = at.as_millisecond();
         let clusters: Vec<fleet::Cluster> =
             locks::lock(&self.memory).clusters.values().cloned().collect();
-        let peer_state = |it: &fleet::Cluster| self.fleet_health.peer_state(&it.metadata.name);
-        let members: Vec<ObservedCluster> = clusters
-            .iter()
-            .map(|it| observed_cluster(now, self.started, it, peer_state(it)))
-            .collect();
+        let members = self.observe_clusters(now, &clusters);
         let fleet = assess(now, &members, self.fleet_health.is_cut_off(), &self.settings);
         let mut written = Ok(());
         for cluster in &clusters {
@@ -307,15 +320,14 @@ impl FailoverController {
     async fn apply(&self, cluster: &fleet::Cluster, effect: Effect) -> Result<(), Error> {
         let key = cluster_key(&cluster.metadata.name);
         match effect {
-            Effect::SetTaints(taints) => {
+            Effect::SetTaints(taints, record) => {
                 let taints = if taints.is_empty() { Value::Null } else { json!(taints) };
                 let version = &cluster.metadata.resource_version;
                 let patch = json!({
-                    "metadata": {"resourceVersion": version}, "spec": {"taints": taints}});
-                match self.patch(&key, &patch).await {
-                    Err(error) if error.is_conflict() => Ok(()),
-                    other => other,
-                }
+                    "metadata": {"resourceVersion": version, "annotations": {POLICY_TAINTS: record}},
+                    "spec": {"taints": taints}});
+                // A conflict needs a retry, since a change of the cluster's usage triggers no run.
+                self.patch(&key, &patch).await
             }
             Effect::SetConditions(conditions) => {
                 let status = json!({ "conditions": conditions });
@@ -378,9 +390,8 @@ impl Controller for FailoverController {
         if has_changed { vec![key()] } else { Vec::new() }
     }
 
-    /// None, since only changes of the index matter.
-    fn affected_keys(&self, _: &Changed) -> Vec<ObjectKey> {
-        Vec::new()
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        Vec::from_iter((change.key.kind == taint_policy::KIND).then(key))
     }
 
     async fn reconcile(&self, _: &ObjectKey) -> Result<Requeue, Error> {

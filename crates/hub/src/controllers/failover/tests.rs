@@ -79,7 +79,7 @@ fn play(cluster: &mut fleet::Cluster, effects: Vec<Effect>) -> Vec<&'static str>
     let mut reasons = Vec::new();
     for effect in effects {
         match effect {
-            Effect::SetTaints(taints) => cluster.spec.taints = taints,
+            Effect::SetTaints(taints, _) => cluster.spec.taints = taints,
             Effect::SetConditions(conditions) => cluster.status.conditions = conditions,
             Effect::RemoveApproval => drop(cluster.metadata.annotations.remove(APPROVE)),
             Effect::RecordEvent { reason, .. } => reasons.push(reason),

@@ -12,7 +12,7 @@ mod tests;
 
 use kogge_client::{DeleteOptions, Error, ObjectKey, object};
 use kogge_sync::strip::{INTERNAL_MANAGER, REVISION};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::decide::{Effect, Observed, decide};
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
         context::Shared,
         runner::{Controller, Requeue},
     },
-    state::cache::{Changed, Object},
+    state::cache::{Cache, Changed, Object},
 };
 
 pub(crate) struct HistoryController {
@@ -36,14 +36,11 @@ impl HistoryController {
     fn observe(&self, key: &ObjectKey) -> Option<Observed> {
         let cache = &self.hub.cache;
         let namespace = cache.value(&ObjectKey::new("", "Namespace", "", &key.namespace))?;
-        let prefix = revision::prefix(&key.name);
-        let length = prefix.len() + revision::HASH_LENGTH;
-        let first = ObjectKey::new("apps", revision::kind(&key.kind), &key.namespace, &prefix);
-        let found = cache.with_prefix(&first, |name| name.len() == length);
+        let candidates = candidates(cache, key);
         // The workload is read last. So revisions that its deletion has orphaned are never seen
         // together with a workload that could adopt them again.
         let workload = cache.value(key).filter(|_| !object::is_deleting(&namespace))?;
-        Some(Observed { workload, candidates: found.iter().map(Object::value).collect() })
+        Some(Observed { workload, candidates })
     }
 
     /// Returns after the cache has received a written object, so that the next run finds it.
@@ -96,6 +93,22 @@ impl Controller for HistoryController {
         }
         Ok(None)
     }
+}
+
+/// The revisions with a name that fits a workload.
+fn candidates(cache: &Cache, key: &ObjectKey) -> Vec<Value> {
+    let prefix = revision::prefix(&key.name);
+    let length = prefix.len() + revision::HASH_LENGTH;
+    let first = ObjectKey::new("apps", revision::kind(&key.kind), &key.namespace, &prefix);
+    cache.with_prefix(&first, |name| name.len() == length).iter().map(Object::value).collect()
+}
+
+/// The stored pod templates of a workload, oldest first.
+pub(crate) fn pod_templates(cache: &Cache, workload: &Value) -> Vec<Value> {
+    let mut all = candidates(cache, &ObjectKey::of(workload));
+    all.retain(|it| revision::belongs_to(it, workload));
+    all.sort_by_key(revision::number);
+    all.iter().map(revision::template).collect()
 }
 
 /// Whether a Deployment has no revision annotation, as after `kubectl replace`. Searching the bytes

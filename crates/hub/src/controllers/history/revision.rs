@@ -52,7 +52,7 @@ pub(super) fn belongs_to(revision: &Value, workload: &Value) -> bool {
     }
 }
 
-fn template(revision: &Value) -> Value {
+pub(super) fn template(revision: &Value) -> Value {
     let mut template = revision.get("data").unwrap_or(revision)["spec"]["template"].clone();
     if let Some(fields) = template.as_object_mut() {
         fields.remove("$patch");

@@ -32,18 +32,11 @@ pub(crate) fn count(free_capacity: Option<&[FreeCapacity]>, one: &Resources) -> 
 pub(crate) fn as_quantities(resources: &Resources) -> BTreeMap<String, String> {
     let pods = ResourceName::Pods;
     let listed = resources.iter().filter(|(name, amount)| *name != pods && *amount != 0);
-    listed.map(|(name, amount)| (name.as_str().to_owned(), quantity(&name, amount))).collect()
-}
-
-fn quantity(name: &ResourceName, amount: i64) -> String {
-    use kogge_model::Quantity;
-    match name {
-        ResourceName::Cpu => Quantity::from_milli(amount).to_string(),
-        ResourceName::Memory | ResourceName::EphemeralStorage => {
-            Quantity::from_bytes(amount).to_string()
-        }
-        _ => amount.to_string(),
-    }
+    let text = |name: &ResourceName, amount: i64| match name {
+        ResourceName::Other(_) => amount.to_string(),
+        _ => resources.quantity(name).to_string(),
+    };
+    listed.map(|(name, amount)| (name.as_str().to_owned(), text(&name, amount))).collect()
 }
 
 #[cfg(test)]

@@ -11,7 +11,10 @@ use serde_json::{Value, json};
 use super::suspended;
 use crate::{
     controllers::placement::available_replicas,
-    state::bindings::{self, AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
+    state::{
+        bindings::{self, AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
+        overrides, quotas,
+    },
 };
 
 /// The annotation with the hash of the template that a lazy policy placed last.
@@ -24,8 +27,10 @@ pub(super) const REBALANCED: &str = "kogge.dev/rebalanced";
 /// effect depends on the version have it.
 pub(super) const PLACEMENT_RULES: &str = "kogge.dev/placement-rules";
 
-/// Every annotation that a decision writes.
-const OWN_ANNOTATIONS: [&str; 7] = [
+/// Every annotation that a decision writes or removes.
+const OWN_ANNOTATIONS: [&str; 9] = [
+    overrides::FROZEN,
+    quotas::HELD,
     POLICY_NAME,
     POLICY_NAMESPACE,
     CLUSTER_POLICY_NAME,
@@ -147,6 +152,12 @@ pub(super) fn annotations(
     record.extend(group.map(|it| (AFFINITY_NAME, it.to_owned())));
     record.extend(placed_template.map(|it| (PLACED_TEMPLATE, it)));
     record
+}
+
+/// The annotations that the last decision wrote.
+pub(super) fn stored_annotations(binding: &Value) -> BTreeMap<&'static str, String> {
+    let stored = |key: &&'static str| Some((*key, object::annotation(binding, key)?.to_owned()));
+    OWN_ANNOTATIONS.iter().filter_map(stored).collect()
 }
 
 /// The group of clusters that is in use.

@@ -10,11 +10,11 @@ use super::{
     binding::{annotations, group, has_annotations, last_policy, previous, spec, tasks},
     explain::{awaited_overrides, explain, name_of, unsupported},
     place::{fingerprint, is_lazy, place, state_in_force},
-    rebalance, unselected,
+    quota, rebalance, unselected,
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{bindings, unplaced},
+    state::{bindings, quotas::usage::Room, unplaced},
 };
 
 /// One template with its policy, its binding and the clusters, at one instant.
@@ -23,6 +23,8 @@ pub(crate) struct Observed {
     /// `None` if it was deleted.
     pub template: Option<Value>,
     pub policy: Option<Policy>,
+    /// `None` if its namespace has no FederatedResourceQuota.
+    pub quota: Option<Room>,
     /// The policy that a new object like it would get, if that is a different one.
     pub passed_over: Option<Policy>,
     pub clusters: Arc<Vec<Cluster>>,
@@ -61,6 +63,11 @@ pub(super) struct Plan {
 }
 
 pub(super) fn decide(seen: &Observed) -> Plan {
+    quota::limit(seen, decide_unlimited(seen))
+}
+
+/// Decides without regard to quotas.
+pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
     let Some(template) = &seen.template else {
         let effects = seen.binding.iter().map(|_| Effect::DeleteBinding).collect();
         return Plan { effects, decision: None };

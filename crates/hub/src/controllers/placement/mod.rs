@@ -4,7 +4,7 @@
 //! into writes. `unselected` does so for templates that no policy selects any more. `binding`
 //! builds the record, and `explain` its messages. This file reads and writes around them.
 //! `rebalance` handles requests to place a template anew. `preview` and `replay` decide without
-//! writing.
+//! writing. `quota` holds back growth beyond a FederatedResourceQuota.
 
 mod available_replicas;
 mod binding;
@@ -13,6 +13,7 @@ mod explain;
 pub(crate) mod handover;
 mod place;
 mod preview;
+mod quota;
 mod rebalance;
 pub(crate) mod replay;
 mod suspended;
@@ -27,8 +28,14 @@ use kogge_client::{Error, ObjectKey};
 use kogge_placement::Cluster;
 use serde_json::{Value, json};
 
-use self::decide::{Effect, decide};
-pub(crate) use self::{decide::Observed, explain::name_of, place::could_leave, preview::preview};
+use self::decide::{Effect, Plan, decide};
+pub(crate) use self::{
+    available_replicas::requirements,
+    decide::Observed,
+    explain::name_of,
+    place::{could_leave, fingerprint},
+    preview::preview,
+};
 use crate::{
     engine::{
         context::Shared,
@@ -38,9 +45,10 @@ use crate::{
     reports::{Reports, placement_status::PlacementStatuses},
     state::{
         bindings::{self, claim},
-        cache::Changed,
+        cache::{Changed, Object},
         kinds::cluster_key,
         policies::{self, Policies},
+        quotas::{QUOTA_EXCEEDED, Reservation, usage},
     },
 };
 
@@ -48,6 +56,9 @@ const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
 
 /// The time between two checks of a policy that suspends the deletion of a template.
 const SUSPENSION_CHECK: Duration = Duration::from_secs(1);
+
+/// The time until a template is checked again if its quota's usage changed during the decision.
+const QUOTA_CHECK: Duration = Duration::from_millis(200);
 
 pub(crate) struct PlacementController {
     hub: Shared,
@@ -73,6 +84,33 @@ impl PlacementController {
         let policy = suspended::policy_key(binding).and_then(|it| self.hub.cache.value(&it));
         policy.is_some_and(|it| suspended::holds_deletion(binding, &it))
             || handover::awaits_template(binding, (self.hub.now)())
+    }
+
+    /// Decides again if another template has taken the room in the quota meanwhile.
+    fn decide_and_reserve(&self, key: &ObjectKey) -> (Observed, Plan, Option<Reservation>) {
+        loop {
+            let seen = observe(&self.hub, &self.policies, &self.reports, key);
+            let plan = decide(&seen);
+            let Some((before, after)) = quota::usage_change(&seen, &plan) else {
+                return (seen, plan, None);
+            };
+            if let Some(reservation) = self.policies.quotas().reserve(key, &before, after) {
+                return (seen, plan, Some(reservation));
+            }
+        }
+    }
+
+    /// The templates that may fit into their quota after this change of a binding.
+    fn waiting_for_room(&self, change: &Changed) -> Vec<ObjectKey> {
+        let namespace = &change.key.namespace;
+        let used =
+            |it: Option<&Object>| it.map(|it| usage::of(&it.value()["spec"])).unwrap_or_default();
+        let freed = || used(change.object.as_ref()).lacking(&used(change.previous.as_ref()));
+        if !self.policies.quotas().is_limited(namespace) || freed().is_empty() {
+            return Vec::new();
+        }
+        let unscheduled = self.placement_statuses.unscheduled().into_iter();
+        unscheduled.filter(|it| it.namespace == *namespace).collect()
     }
 
     /// Returns after the hub's caches have received the write, so that the next step finds it.
@@ -152,7 +190,7 @@ pub(crate) fn observe_with(
         Some(it) => policies.follow(it, binding.as_ref().and_then(|binding| claim(binding, it))),
         None => (None, None),
     };
-    let requirements = template.as_ref().map(available_replicas::requirements).unwrap_or_default();
+    let requirements = template.as_ref().map(requirements).unwrap_or_default();
     let mut clusters = policies.clusters();
     let is_by_cluster_policy = policy.as_ref().is_some_and(|it| it.namespace.is_none());
     if is_by_cluster_policy && clusters.iter().any(|it| !it.reserved.is_empty()) {
@@ -163,7 +201,8 @@ pub(crate) fn observe_with(
         available_replicas::count(reports.free_capacity(&it.name).as_deref(), &requirements)
     };
     let available_replicas = clusters.iter().map(|it| (it.name.clone(), available(it))).collect();
-    Observed { template, policy, passed_over, clusters, available_replicas, binding }
+    let quota = policies.quotas().room(key);
+    Observed { template, policy, quota, passed_over, clusters, available_replicas, binding }
 }
 
 impl Controller for PlacementController {
@@ -176,7 +215,7 @@ impl Controller for PlacementController {
             return Vec::new();
         }
         if bindings::is_binding(&change.key) {
-            return change.templates().to_vec();
+            return [change.templates(), &self.waiting_for_room(change)].concat();
         }
         // An earlier release placed more kinds. Their bindings are deleted with them.
         let key = &change.key;
@@ -185,12 +224,11 @@ impl Controller for PlacementController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
-        let seen = observe(&self.hub, &self.policies, &self.reports, key);
+        let (seen, plan, _reservation) = self.decide_and_reserve(key);
         let is_staged = || seen.binding.is_some() && self.hub.rollouts.of(key, None).is_some();
         if seen.template.is_none() && (self.holds_deletion(seen.binding.as_ref()) || is_staged()) {
             return Ok(Some(SUSPENSION_CHECK));
         }
-        let plan = decide(&seen);
         let has_changed = self.placement_statuses.set(key, plan.decision.as_ref());
         for effect in plan.effects {
             // An unchanged decision causes no new event.
@@ -201,7 +239,9 @@ impl Controller for PlacementController {
         if has_changed {
             self.reports.notify_placement(key);
         }
-        Ok(None)
+        // Room may have appeared before the template was recorded as waiting.
+        let waits = plan.decision.is_some_and(|it| it.reason == QUOTA_EXCEEDED);
+        Ok((waits && self.policies.quotas().room(key) != seen.quota).then_some(QUOTA_CHECK))
     }
 }
 

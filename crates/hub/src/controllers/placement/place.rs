@@ -49,7 +49,7 @@ pub(super) fn is_lazy(policy: &Policy) -> bool {
 }
 
 /// A hash of everything in a template that its owner writes.
-pub(super) fn fingerprint(template: &Value) -> String {
+pub(crate) fn fingerprint(template: &Value) -> String {
     kogge_sync::canonical::hash(&kogge_sync::canonical::bytes(&without_status(template.clone())))
 }
 

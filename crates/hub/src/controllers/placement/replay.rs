@@ -80,7 +80,15 @@ fn observe(case: Case) -> Result<Observed, InvalidCase> {
         clusters.push(cluster);
     }
     let (template, clusters) = (Some(template), Arc::new(clusters));
-    Ok(Observed { template, policy, passed_over, clusters, available_replicas, binding })
+    Ok(Observed {
+        template,
+        policy,
+        quota: None,
+        passed_over,
+        clusters,
+        available_replicas,
+        binding,
+    })
 }
 
 fn policy(object: &Value) -> Result<Policy, InvalidCase> {

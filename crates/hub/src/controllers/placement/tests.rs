@@ -1,6 +1,7 @@
 //! Follows one template through changes of policies and clusters. Each run decides from the binding
 //! that the previous one wrote.
 
+mod quota;
 mod rebalance;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -13,13 +14,14 @@ use super::{
     decide::{Effect, Observed, decide},
     preview,
 };
-use crate::state::{bindings::claim, policies};
+use crate::state::{bindings::claim, policies, quotas::usage::Room};
 
 struct Life {
     policies: Vec<Policy>,
     clusters: Vec<&'static str>,
     template: Value,
     binding: Option<Value>,
+    quota: Option<Room>,
 }
 
 fn policy(namespace: &str, name: &str, spec: &Value) -> Policy {
@@ -51,7 +53,7 @@ impl Life {
         let template = json!({"apiVersion": "apps/v1", "kind": "Deployment",
             "metadata": {"name": "web", "namespace": "shop", "uid": "u"}, "spec": {"replicas": replicas}});
         let clusters = vec!["eu", "us", "cn"];
-        Self { policies: policies.into(), clusters, template, binding: None }
+        Self { policies: policies.into(), clusters, template, binding: None, quota: None }
     }
 
     fn observe(&self) -> Observed {
@@ -67,6 +69,7 @@ impl Life {
         Observed {
             template: Some(self.template.clone()),
             policy,
+            quota: self.quota.clone(),
             passed_over,
             clusters: Arc::new(self.clusters.iter().map(cluster).collect()),
             available_replicas: BTreeMap::new(),

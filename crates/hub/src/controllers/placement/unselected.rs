@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use kogge_client::object::text;
+use kogge_client::object::{annotation, text};
 use kogge_placement::{Cluster, Placement, Policy, PolicySpec, Reason};
 use serde_json::{Value, json};
 
@@ -13,11 +13,11 @@ use super::{
     binding::{annotations, last_policy, previous, spec, tasks},
     decide::{Effect, Observed, Plan, moved},
     place::place,
-    rebalance,
+    quota, rebalance,
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{bindings, kinds::LEAVING},
+    state::{bindings, kinds::LEAVING, overrides::FROZEN},
 };
 
 pub(super) fn decide(seen: &Observed, template: &Value, binding: &Value) -> Plan {
@@ -34,6 +34,12 @@ fn stay(template: &Value, binding: &Value) -> Plan {
         text(template, "/kind"),
         if clusters.is_empty() {
             "it runs nowhere".to_owned()
+        } else if annotation(binding, FROZEN).is_some() {
+            format!(
+                "it keeps the settings of a deleted override policy on {}, until you change the \
+                 object or select it with another policy",
+                clusters.join(", ")
+            )
         } else {
             format!(
                 "it keeps running on {} and receives changes there; to remove it, delete the \
@@ -45,7 +51,10 @@ fn stay(template: &Value, binding: &Value) -> Plan {
     let scheduled = was_scheduled(binding).unwrap_or(!clusters.is_empty());
     let event =
         Effect::RecordEvent { warning: true, reason: "PolicyGone", message: message.clone() };
-    Plan { effects: vec![event], decision: Some(policy_gone(scheduled, message)) }
+    let current = last_policy(binding).map(|it| json!(spec(template, &it, &[], None)));
+    let resized = current.and_then(|it| quota::record_size(binding, &it));
+    let effects = resized.into_iter().chain([event]).collect();
+    Plan { effects, decision: Some(policy_gone(scheduled, message)) }
 }
 
 fn policy_gone(scheduled: bool, message: String) -> PlacementStatus {

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     reports::{failover_status::FailoverStatus, placement_status::PlacementStatus},
-    state::bindings,
+    state::{bindings, quotas::QUOTA_EXCEEDED},
 };
 
 /// Present while a failed cluster affects the template.
@@ -88,12 +88,14 @@ fn template_status(seen: &Observed) -> Option<Value> {
         status.filter(|status| !has_ended(&key.kind, status)).map(of_dead_cluster)
     };
     let dead: Vec<Option<Value>> = seen.targets.iter().map(dead).collect();
+    // The clusters then run less than this generation asks for.
+    let is_held = seen.decision.as_ref().is_some_and(|it| it.reason == QUOTA_EXCEEDED);
     let reports = seen.targets.iter().zip(&dead).map(|(it, dead)| Report {
         cluster: &it.cluster,
         replicas: it.replicas,
         overridden_replicas: it.overridden_replicas(),
         status: dead.as_ref().or(it.report.status.as_ref()),
-        observed: is_observed(it),
+        observed: !is_held && is_observed(it),
     });
     let reports: Vec<Report<'_>> = reports.collect();
     aggregate(&template, &reports, seen.now)

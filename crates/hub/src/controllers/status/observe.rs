@@ -7,7 +7,7 @@ use kogge_api::work::{ResourceBinding, TargetCluster};
 use kogge_client::ObjectKey;
 use kogge_sync::status::has_ended;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     StatusController,
@@ -16,7 +16,11 @@ use super::{
 };
 use crate::{
     reports::ObjectReport,
-    state::{bindings, cache::Object},
+    state::{
+        bindings,
+        cache::Object,
+        quotas::{HELD, usage::with_placed_replicas},
+    },
 };
 
 impl StatusController {
@@ -41,6 +45,11 @@ impl StatusController {
             }
         });
         let targets = targets.collect();
+        let mut written = self.hub.written.of(&object);
+        if let Some(held) = binding.as_ref().filter(|it| it.metadata.annotations.contains_key(HELD))
+        {
+            written = with_placed_replicas(written, &json!(held.spec));
+        }
         Some(Observed {
             now: (self.hub.now)(),
             targets,
@@ -48,7 +57,7 @@ impl StatusController {
             decision: self.placement_statuses.get(template),
             failover: self.failover_statuses.get(template),
             is_selected: binding.is_none() && self.policies.select(&object).is_some(),
-            written: self.hub.written.of(&object),
+            written,
             template: object,
             binding,
         })

@@ -1,6 +1,8 @@
 //! Reads the input for the claims of a template, and stores the claims.
 
+mod admitted;
 mod deletions;
+mod frozen;
 mod links;
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
@@ -11,7 +13,7 @@ use kogge_client::{ObjectKey, object};
 use kogge_model::locks;
 use serde_json::Value;
 
-use self::{deletions::Deletions, links::Links};
+use self::{deletions::Deletions, frozen::Freezer, links::Links};
 use crate::{
     engine::{
         context::Shared,
@@ -45,12 +47,21 @@ pub(crate) struct WorksController {
     /// The workload of each HorizontalPodAutoscaler.
     autoscalers: Mutex<Links>,
     deletions: Deletions,
+    freezer: Freezer,
 }
 
 impl WorksController {
     pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
         let (needs, autoscalers) = (Mutex::default(), Mutex::default());
-        Self { hub, policies, reports, needs, autoscalers, deletions: Deletions::default() }
+        Self {
+            hub,
+            policies,
+            reports,
+            needs,
+            autoscalers,
+            deletions: Deletions::default(),
+            freezer: Freezer::default(),
+        }
     }
 
     /// Records the namespace and the dependencies of a template. Call it before they are read, so
@@ -114,6 +125,11 @@ impl WorksController {
         let Some(rollout) = rollout else { return };
         let written = template.map(|it| self.hub.written.of(it));
         let takes_over = template.is_some_and(|it| self.takes_over(it));
+        let room = self.policies.quotas().room(key);
+        let render = |it: &Content<'_>| {
+            let held = room.as_ref().and_then(|room| admitted::hold(room, &it.template, binding));
+            self.render(it, held.as_ref().unwrap_or(binding), takes_over)
+        };
         let input = StagingInput {
             key,
             template: written.as_ref(),
@@ -121,7 +137,7 @@ impl WorksController {
             rollout: &rollout,
             clusters: &self.policies.clusters(),
             has_binding: &|it| self.hub.cache.get(&bindings::key_for(it)).is_some(),
-            render: &|it| self.render(it, binding, takes_over),
+            render: &render,
         };
         staged::apply(&input, rendered);
     }
@@ -286,8 +302,17 @@ impl Controller for WorksController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
-        let template = self.hub.cache.value(key);
-        let (binding, status) = self.binding(key).map(|it| (it.spec, it.status)).unzip();
+        let mut template = self.hub.cache.value(key);
+        let (mut binding, status) = self.binding(key).map(|it| (it.spec, it.status)).unzip();
+        let placed = template.as_ref().zip(binding.as_mut());
+        if let Some(wait) = self.freezer.check((&self.hub, &self.policies), key, placed).await? {
+            return Ok(Some(wait));
+        }
+        if let (Some(template), Some(binding)) = (&mut template, &mut binding)
+            && self.policies.quotas().is_limited(&key.namespace)
+        {
+            admitted::reduce(&self.hub.cache, template, binding);
+        }
         let places_dependencies = binding.as_ref().is_some_and(|it| it.propagate_deps);
         let dependencies =
             template.as_ref().filter(|_| places_dependencies).map(bindings::dependencies);

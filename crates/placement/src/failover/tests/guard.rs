@@ -100,3 +100,20 @@ fn template_moves_only_if_all_its_dead_clusters_are_approved() {
     assert_eq!(moved(&fleet(false)), ["x"]);
     assert_eq!(moved(&fleet(true)), ["web", "x"]);
 }
+
+#[test]
+fn guard_counts_clusters_that_a_taint_policy_evicts() {
+    let moves = |tainted: usize, seconds: i64, approved: bool| {
+        let mut all = clusters(0, 3);
+        for it in &mut all[..tainted] {
+            let (key, effect) = (NOT_READY.into(), "NoExecute".into());
+            let taint = crate::cluster::Taint { key, value: String::new(), effect };
+            let since = Some(NOON - seconds * SECOND);
+            it.taints.push(TimedTaint { taint, since, policy: Some("dns".into()) });
+            it.approved = approved;
+        }
+        !plan_at_noon(&assess_at_noon(&all), &[placed_on(&["healthy0"])]).evictions.is_empty()
+    };
+    assert!(moves(1, 10, false) && !moves(1, 9, false));
+    assert!(moves(2, 10, true) && !moves(2, 10, false));
+}

@@ -45,6 +45,7 @@ fn cluster_that_the_hub_reaches_is_not_dead() {
 
 fn taint(key: &str, effect: &str) -> TimedTaint {
     TimedTaint {
+        policy: None,
         taint: Taint { key: key.into(), value: String::new(), effect: effect.into() },
         since: Some(NOON - 9 * SECOND),
     }

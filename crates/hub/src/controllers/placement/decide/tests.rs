@@ -11,6 +11,7 @@ fn seen(binding: Option<Value>) -> Observed {
             .unwrap_or_default(),
     };
     Observed {
+        quota: None,
         template: Some(template),
         policy: Some(policy),
         passed_over: None,

@@ -1,0 +1,58 @@
+//! `FederatedResourceQuota`: limits of a namespace in the whole fleet and on single clusters.
+
+use crate::row::{Column, Row};
+use crate::schema::{Schema, conditions, list, map, object, quantity, root, text};
+
+pub(super) fn row() -> Row {
+    let fields = [("spec", spec()), ("status", status())];
+    Row {
+        group: "policy.karmada.io",
+        version: "v1alpha1",
+        kind: "FederatedResourceQuota",
+        plural: "federatedresourcequotas",
+        singular: "federatedresourcequota",
+        short_names: &[],
+        categories: &["karmada-io"],
+        namespaced: true,
+        has_status: true,
+        read_only: false,
+        schema: root("Limits a namespace in the whole fleet.", fields).required(&["spec"]).build(),
+        columns: vec![
+            Column::text("OVERALL", ".status.overall"),
+            Column::text("OVERALL_USED", ".status.overallUsed"),
+        ],
+    }
+}
+
+fn amounts(about: &str) -> Schema {
+    map(about, quantity("Amount of the resource."))
+}
+
+fn spec() -> Schema {
+    let assignment = [
+        ("clusterName", text("Name of the cluster.")),
+        ("hard", amounts("Limits of the ResourceQuota on this cluster.")),
+    ];
+    let assignment = object("A cluster's share.", assignment).required(&["clusterName", "hard"]);
+    let fields = [
+        ("overall", amounts("Limits for all clusters together. Placement enforces them.")),
+        ("staticAssignments", list("Clusters that get a ResourceQuota.", assignment)),
+    ];
+    object("The limits.", fields).required(&["overall"])
+}
+
+fn status() -> Schema {
+    let cluster = [
+        ("clusterName", text("Name of the cluster.")),
+        ("hard", amounts("Limits that the cluster enforces.")),
+        ("used", amounts("Usage that the cluster reports.")),
+    ];
+    let cluster = object("A cluster's report.", cluster).required(&["clusterName"]);
+    let fields = [
+        ("overall", amounts("Limits in force.")),
+        ("overallUsed", amounts("Usage in the whole fleet.")),
+        ("aggregatedStatus", list("Status of the ResourceQuota on each cluster.", cluster)),
+        ("conditions", conditions()),
+    ];
+    object("The usage.", fields)
+}

@@ -1,0 +1,101 @@
+//! Checks FederatedResourceQuotas.
+
+use std::collections::BTreeSet;
+
+use kogge_apiserver::{
+    AdmissionRequest,
+    schema::validate,
+    status::{Cause, Failure},
+};
+use kogge_client::object::{items, text};
+use kogge_model::{Quantity, names};
+use serde_json::Value;
+
+use super::{invalid, invalid_value};
+use crate::state::{policies::Policies, quotas::usage};
+
+pub(super) fn review(
+    request: &AdmissionRequest,
+    policies: &Policies,
+) -> Result<Vec<String>, Failure> {
+    let spec = &request.object["spec"];
+    let causes = faults(spec);
+    // A quota may have been stored as a custom resource, without these checks.
+    if !causes.is_empty() && *spec != request.old["spec"] {
+        return Err(invalid(request, causes));
+    }
+    let clusters = policies.clusters();
+    let named = items(spec, "/staticAssignments").iter().map(|it| text(it, "/clusterName"));
+    let unknown = named.filter(|name| !clusters.iter().any(|it| it.name == *name));
+    let unknown =
+        unknown.map(|it| format!("spec.staticAssignments: the fleet has no cluster {it}"));
+    Ok(unknown.chain(usage::unenforced(spec)).collect())
+}
+
+fn faults(spec: &Value) -> Vec<Cause> {
+    let mut causes = list_faults(&spec["overall"], "spec.overall");
+    let (assignments, mut named) = (items(spec, "/staticAssignments"), BTreeSet::new());
+    for (index, it) in assignments.iter().enumerate() {
+        let (at, cluster) = (format!("spec.staticAssignments[{index}]"), text(it, "/clusterName"));
+        let twice = (!named.insert(cluster)).then(|| "has an assignment already".to_owned());
+        let why = names::cluster_name(cluster).err().or(twice);
+        causes.extend(why.map(|why| invalid_value(format!("{at}.clusterName"), cluster, &why)));
+        causes.extend(list_faults(&it["hard"], &format!("{at}.hard")));
+        for name in usage::amounts(&it["hard"]).keys().filter(|it| spec["overall"][it].is_null()) {
+            causes.push(invalid_value(
+                format!("{at}.hard[{name}]"),
+                name,
+                "must also be in spec.overall",
+            ));
+        }
+    }
+    let assigned = usage::sum(assignments, "hard");
+    for (name, limit) in usage::amounts(&spec["overall"]) {
+        if let Some(sum) = assigned.get(&name).filter(|it| limit < **it) {
+            let why =
+                format!("may not be less than the sum of spec.staticAssignments, which is {sum}");
+            causes.push(invalid_value(format!("spec.overall[{name}]"), &limit.to_string(), &why));
+        }
+    }
+    causes
+}
+
+fn list_faults(list: &Value, field: &str) -> Vec<Cause> {
+    let texts =
+        list.as_object().into_iter().flatten().map(|it| (it.0.clone(), usage::as_text(it.1)));
+    let mut causes = validate::quota_limits(&texts.clone().collect(), field);
+    for (name, amount) in texts {
+        if let Err(why) = amount.parse::<Quantity>() {
+            causes.push(invalid_value(format!("{field}[{name}]"), &amount, &why.to_string()));
+        }
+    }
+    causes
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[track_caller]
+    fn check(overall: &Value, clusters: &[&str], want: Option<&str>) {
+        let share = |it| json!({"clusterName": it, "hard": {"cpu": "600m"}});
+        let assignments: Value = clusters.iter().map(share).collect();
+        let causes = faults(&json!({"overall": overall, "staticAssignments": assignments}));
+        assert_eq!(causes.first().map(|it| it.field.as_str()), want);
+    }
+
+    #[test]
+    fn invalid_quota_is_refused_with_its_field() {
+        check(&json!({"cpu": "1.2", "count/jobs.batch": 3}), &["eu", "us"], None);
+        check(&json!({"cpu": 1}), &["eu", "us"], Some("spec.overall[cpu]"));
+        check(&json!({"cpu": -1}), &[], Some("spec.overall[cpu]"));
+        check(&json!({"cpu": "much"}), &[], Some("spec.overall[cpu]"));
+        check(&json!({"cpus": 1}), &[], Some("spec.overall[cpus]"));
+        check(&json!({"pods": "1.5"}), &[], Some("spec.overall[pods]"));
+        check(&json!({"pods": 1}), &["eu"], Some("spec.staticAssignments[0].hard[cpu]"));
+        check(&json!({"cpu": 2}), &["EU"], Some("spec.staticAssignments[0].clusterName"));
+        check(&json!({"cpu": 2}), &["eu", "eu"], Some("spec.staticAssignments[1].clusterName"));
+    }
+}

@@ -1,0 +1,33 @@
+//! Checks ClusterTaintPolicies.
+
+use std::collections::BTreeSet;
+
+use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
+use kogge_client::object::{annotation, items, text};
+use kogge_model::names;
+
+use super::{invalid, invalid_value};
+use crate::state::overrides::INACTIVE;
+
+pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {
+    if request.operation == Operation::Delete {
+        let warning = "clusters keep the taints of this policy; to remove one, run: kubectl edit cluster NAME";
+        return Ok(vec![warning.to_owned()]);
+    }
+    let (mut causes, mut listed) = (Vec::new(), BTreeSet::new());
+    for (index, taint) in items(&request.object, "/spec/taints").iter().enumerate() {
+        let key = text(taint, "/key");
+        let is_new = listed.insert((key, text(taint, "/effect")));
+        let twice = (!is_new).then(|| "is listed twice with the same effect".to_owned());
+        let why = names::qualified_name(key).err().or(twice);
+        causes.extend(why.map(|it| invalid_value(format!("spec.taints[{index}].key"), key, &it)));
+    }
+    // An older release stored policies without these checks.
+    if !causes.is_empty() && request.object["spec"] != request.old["spec"] {
+        return Err(invalid(request, causes));
+    }
+    let inactive = annotation(&request.object, INACTIVE);
+    let warning =
+        |_| format!("this policy has no effect until you remove its annotation {INACTIVE}");
+    Ok(inactive.map(warning).into_iter().collect())
+}

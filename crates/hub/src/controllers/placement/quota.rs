@@ -1,0 +1,169 @@
+//! Keeps a decision within the FederatedResourceQuotas of its namespace. Pure.
+//!
+//! If the decision does not fit, the template is placed with its last size instead. So it still
+//! scales down and leaves failed clusters while its growth waits.
+
+use std::collections::BTreeMap;
+
+use kogge_client::object::{items, text};
+use kogge_model::Resources;
+use kogge_placement::Target;
+use serde_json::{Value, json};
+
+use super::{
+    binding::{has_annotations, last_policy, previous, stored_annotations},
+    decide::{Effect, Observed, Plan, decide_unlimited, moved},
+    explain::name_of,
+};
+use crate::{
+    reports::placement_status::PlacementStatus,
+    state::{
+        bindings::AFFINITY_NAME,
+        quotas::{
+            HELD, HELD_REQUESTS, QUOTA_EXCEEDED,
+            usage::{self, with_placed_replicas},
+        },
+    },
+};
+
+const REQUESTS: &str = "replicaRequirements";
+
+/// A binding before its write.
+#[derive(Clone)]
+struct Draft {
+    annotations: BTreeMap<&'static str, String>,
+    spec: Value,
+}
+
+impl Draft {
+    fn written_by(plan: &Plan) -> Option<Self> {
+        plan.effects.iter().find_map(|it| match it {
+            Effect::CreateBinding { annotations, spec }
+            | Effect::UpdateBinding { annotations, spec } => {
+                Some(Self { annotations: annotations.clone(), spec: spec.clone() })
+            }
+            _ => None,
+        })
+    }
+
+    fn stored(binding: &Value) -> Self {
+        Self { annotations: stored_annotations(binding), spec: binding["spec"].clone() }
+    }
+
+    /// Replaces a field of the spec. Null removes it.
+    fn with(mut self, field: &str, value: &Value) -> Self {
+        self.spec[field] = value.clone();
+        if let Some(fields) = self.spec.as_object_mut() {
+            fields.retain(|_, it| !it.is_null());
+        }
+        self
+    }
+
+    /// `None` if the binding is already like that.
+    fn write(self, binding: Option<&Value>) -> Option<Effect> {
+        let Self { annotations, spec } = self;
+        let Some(binding) = binding else {
+            return Some(Effect::CreateBinding { annotations, spec });
+        };
+        let is_same = binding["spec"] == spec && has_annotations(binding, &annotations);
+        (!is_same).then_some(Effect::UpdateBinding { annotations, spec })
+    }
+}
+
+/// The usage before and after a plan. `None` without a quota or without a write.
+pub(super) fn usage_change(seen: &Observed, plan: &Plan) -> Option<(Resources, Resources)> {
+    let after = seen.quota.as_ref().and_then(|_| Draft::written_by(plan))?;
+    Some((usage_before(seen), usage::of(&after.spec)))
+}
+
+fn usage_before(seen: &Observed) -> Resources {
+    seen.binding.as_ref().map(|it| usage::of(&it["spec"])).unwrap_or_default()
+}
+
+/// Records the size of a template that no policy places. `current` is a spec with that size.
+pub(super) fn record_size(binding: &Value, current: &Value) -> Option<Effect> {
+    let mut draft = Draft::stored(binding).with(REQUESTS, &current[REQUESTS]);
+    if draft.annotations.remove(HELD).is_some() {
+        draft = draft.with("replicas", &current["replicas"]);
+    }
+    draft.write(Some(binding))
+}
+
+/// Returns the plan if it fits, and otherwise one with the largest part of it that does.
+pub(super) fn limit(seen: &Observed, plan: Plan) -> Plan {
+    let Some(room) = &seen.quota else { return plan };
+    let Some(wanted) = Draft::written_by(&plan) else { return plan };
+    let before = usage_before(seen);
+    let check = |it: &Draft| room.check(&before, &usage::of(&it.spec));
+    let Err(why) = check(&wanted) else { return plan };
+    let binding = seen.binding.as_ref();
+    let mut draft = if let Some(binding) = binding.filter(|_| !previous(binding).is_empty()) {
+        let requests = [&wanted.spec[REQUESTS], &binding["spec"][REQUESTS]];
+        let drafts = std::iter::once(wanted.clone()).chain(smaller(seen, binding));
+        let mut drafts = drafts.flat_map(|it| requests.map(|one| it.clone().with(REQUESTS, one)));
+        let fitting = drafts.find(|it| check(it).is_ok()).unwrap_or_else(|| Draft::stored(binding));
+        fitting.with("replicas", &wanted.spec["replicas"])
+    } else {
+        let mut nowhere = wanted.clone().with("clusters", &json!([]));
+        nowhere.annotations.remove(AFFINITY_NAME);
+        nowhere
+    };
+    let holds_requests = draft.spec[REQUESTS] != wanted.spec[REQUESTS];
+    draft.annotations.insert(HELD, if holds_requests { HELD_REQUESTS } else { "replicas" }.into());
+    let targets: Vec<Target> = items(&draft.spec, "/clusters").iter().map(target).collect();
+    let message = explain(seen, why, &targets, holds_requests);
+    let mut effects = Vec::from_iter(draft.write(binding));
+    let reason = "ScheduleBindingFailed";
+    effects.push(Effect::RecordEvent { warning: true, reason, message: message.clone() });
+    effects.extend(moved(binding, &targets));
+    let reason = QUOTA_EXCEEDED.to_owned();
+    let held = |it| PlacementStatus { scheduled: false, reason, message, ..it };
+    Plan { effects, decision: plan.decision.map(held) }
+}
+
+/// Decides again without further replicas, then also by the last placement, and then also without
+/// further clusters.
+fn smaller(seen: &Observed, binding: &Value) -> [Draft; 3] {
+    let draft = |it: &Observed| {
+        Draft::written_by(&decide_unlimited(it)).unwrap_or_else(|| Draft::stored(binding))
+    };
+    let mut seen = seen.clone();
+    seen.template = seen.template.map(|it| with_placed_replicas(it, &binding["spec"]));
+    let same_replicas = draft(&seen);
+    if let (Some(policy), Some(last)) = (&mut seen.policy, last_policy(binding)) {
+        policy.spec.placement = last.spec.placement;
+    }
+    let same_placement = draft(&seen);
+    let previous = previous(Some(binding));
+    let mut clusters = items(&same_placement.spec, "/clusters").to_vec();
+    clusters.sort_by_key(|it| !previous.contains_key(text(it, "/name")));
+    clusters.truncate(previous.len());
+    clusters.sort_by(|a, b| text(a, "/name").cmp(text(b, "/name")));
+    let same_count = same_placement.clone().with("clusters", &clusters.into());
+    [same_replicas, same_placement, same_count]
+}
+
+fn target(cluster: &Value) -> Target {
+    let replicas = cluster["replicas"].as_u64().and_then(|it| it.try_into().ok());
+    Target { name: text(cluster, "/name").to_owned(), replicas }
+}
+
+fn explain(
+    seen: &Observed,
+    mut message: String,
+    targets: &[Target],
+    holds_requests: bool,
+) -> String {
+    if let Some(policy) = &seen.policy {
+        message = format!("{}: {message}", name_of(policy));
+    }
+    let share =
+        |it: &Target| it.replicas.map_or_else(|| it.name.clone(), |n| format!("{} {n}", it.name));
+    let shares: Vec<String> = targets.iter().map(share).collect();
+    if !shares.is_empty() {
+        let version = if holds_requests { "its earlier pod template" } else { "it" };
+        message
+            .push_str(&format!("\nuntil there is room, {version} runs on {}", shares.join(", ")));
+    }
+    message
+}

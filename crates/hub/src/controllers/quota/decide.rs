@@ -1,0 +1,171 @@
+//! Decides the ResourceQuotas and the status of a FederatedResourceQuota. Pure.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use kogge_agent::link::{Mode, Outcome};
+use kogge_api::{Condition, set_condition};
+use kogge_client::object::{self, items, text};
+use kogge_model::Resources;
+use kogge_placement::Cluster;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use crate::{
+    reports::ObjectReport,
+    state::quotas::usage::{self, Amounts},
+    works::{
+        claims::Claims,
+        render::{self, Variant},
+    },
+};
+
+/// The most clusters or workloads that a condition names.
+const MAX_NAMED: usize = 10;
+
+#[derive(Default)]
+pub(super) struct Observed<'a> {
+    pub quota: Value,
+    /// As its author wrote it.
+    pub namespace: Option<Value>,
+    /// No object of this namespace may put a ResourceQuota on a cluster.
+    pub is_reserved: bool,
+    pub clusters: &'a [Cluster],
+    /// The reports about the ResourceQuota, by cluster.
+    pub reports: BTreeMap<String, ObjectReport>,
+    /// The usage of all bindings in the namespace.
+    pub used: Resources,
+    /// Copies that overrides make larger than their binding, such as `Deployment shop/web on eu`.
+    pub enlarged: Vec<String>,
+    pub now: Timestamp,
+}
+
+pub(super) struct Plan {
+    pub claims: Claims,
+    pub status: Value,
+}
+
+pub(super) fn decide(seen: &Observed<'_>) -> Plan {
+    let (name, namespace) = (object::name(&seen.quota), object::namespace(&seen.quota));
+    let (mut claims, mut problems) = (Claims::new(), Vec::new());
+    for assignment in items(&seen.quota, "/spec/staticAssignments") {
+        let cluster = text(assignment, "/clusterName");
+        if let Some(why) = exclusion(seen, cluster) {
+            problems.push(format!("{cluster}: {why}"));
+            continue;
+        }
+        let manifest = json!({"apiVersion": "v1", "kind": "ResourceQuota",
+            "metadata": {"name": name, "namespace": namespace},
+            "spec": {"hard": canonical(&usage::amounts(&assignment["hard"]))}});
+        let work = render::render(&manifest, Mode::Abort, &Variant::default());
+        let report = seen.reports.get(cluster).filter(|it| it.hash == work.hash);
+        problems.extend(match report.and_then(|it| it.outcome.as_ref()) {
+            Some(Outcome::Applied) => None,
+            Some(Outcome::Conflict(why) | Outcome::Failed(why)) => {
+                Some(format!("{cluster}: {why}"))
+            }
+            None => Some(format!("{cluster}: no report yet")),
+        });
+        let companion = (namespace != "default")
+            .then(|| render::namespace(namespace, seen.namespace.as_ref(), &Variant::default()));
+        claims.insert(cluster.to_owned(), companion.into_iter().chain([work]).collect());
+    }
+    let clusters: Vec<Value> = claims.keys().filter_map(|it| cluster_status(seen, it)).collect();
+    let overall = usage::amounts(&seen.quota["spec"]["overall"]);
+    let status = json!({
+        "overall": canonical(&overall),
+        "overallUsed": canonical(&used(seen, &overall, &clusters)),
+        "aggregatedStatus": clusters,
+        "conditions": conditions(seen, &problems),
+    });
+    Plan { claims, status }
+}
+
+/// The reason why a cluster gets no ResourceQuota.
+fn exclusion(seen: &Observed<'_>, cluster: &str) -> Option<&'static str> {
+    let Some(cluster) = seen.clusters.iter().find(|it| it.name == cluster && !it.deleting) else {
+        return Some("it is not in the fleet");
+    };
+    let is_reserved = seen.is_reserved || cluster.reserved.contains(object::namespace(&seen.quota));
+    is_reserved.then_some("the namespace is reserved")
+}
+
+fn canonical(amounts: &Amounts) -> Value {
+    amounts.iter().map(|(name, it)| (name.clone(), it.to_string())).collect()
+}
+
+/// A cluster keeps its stored entry until it reports to this hub.
+fn cluster_status(seen: &Observed<'_>, cluster: &str) -> Option<Value> {
+    let mut stored = items(&seen.quota, "/status/aggregatedStatus").iter();
+    let reported = seen.reports.get(cluster).and_then(|it| it.status.as_ref());
+    let status = reported.or_else(|| stored.find(|it| it["clusterName"] == cluster))?;
+    let [hard, used] = ["hard", "used"].map(|it| canonical(&usage::amounts(&status[it])));
+    Some(json!({"clusterName": cluster, "hard": hard, "used": used}))
+}
+
+/// The hub's own count of each resource, or else the sum of the clusters' reports.
+fn used(seen: &Observed<'_>, overall: &Amounts, clusters: &[Value]) -> Amounts {
+    let reported = usage::sum(clusters, "used");
+    let amount = |name: &String| {
+        let counted = usage::counted(name).map(|it| seen.used.quantity(&it));
+        Some((name.clone(), counted.or_else(|| reported.get(name).copied())?))
+    };
+    overall.keys().filter_map(amount).collect()
+}
+
+fn conditions(seen: &Observed<'_>, problems: &[String]) -> Vec<Condition> {
+    let list = |all: &[String]| all[..all.len().min(MAX_NAMED)].join("; ");
+    let reason = if problems.is_empty() { "Success" } else { "NotApplied" };
+    let mut wanted = vec![Condition::new("Applied", problems.is_empty(), reason, list(problems))];
+    if !seen.enlarged.is_empty() {
+        let message = format!("overrides add uncounted pods or requests: {}", list(&seen.enlarged));
+        wanted.push(Condition::new("Bypassed", true, "UncountedOverrides", message));
+    }
+    let unenforced = usage::unenforced(&seen.quota["spec"]);
+    wanted.extend(unenforced.map(|it| Condition::new("Unsupported", true, "NotActedOn", it)));
+    let mut all =
+        Vec::<Condition>::deserialize(&seen.quota["status"]["conditions"]).unwrap_or_default();
+    all.retain(|old| wanted.iter().any(|it| it.kind == old.kind));
+    for condition in wanted {
+        set_condition(&mut all, condition, seen.now);
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn seen(clusters: &[Cluster]) -> Observed<'_> {
+        let share = |name| json!({"clusterName": name, "hard": {"services": 2}});
+        let quota = json!({"metadata": {"name": "team", "namespace": "shop"}, "spec": {
+            "overall": {"cpu": 2, "services": 4}, "staticAssignments": [share("us"), share("eu")]}});
+        Observed { quota, clusters, used: Resources::new(500, 1), ..Observed::default() }
+    }
+
+    fn cluster(name: &str) -> Cluster {
+        Cluster { name: name.into(), ..Cluster::default() }
+    }
+
+    #[test]
+    fn reported_usage_is_added_up_and_outlasts_a_restart() {
+        let clusters = ["eu", "us"].map(cluster);
+        let mut seen = seen(&clusters);
+        let status = Some(json!({"used": {"services": "1", "cpu": "9"}}));
+        let report = ObjectReport { status, ..ObjectReport::default() };
+        seen.reports = ["eu", "us"].map(|it| (it.to_owned(), report.clone())).into();
+        seen.quota["status"] = decide(&seen).status;
+        assert_eq!(seen.quota["status"]["overallUsed"], json!({"cpu": "500m", "services": "2"}));
+        seen.reports.clear();
+        assert_eq!(decide(&seen).status, seen.quota["status"]);
+    }
+
+    #[test]
+    fn unknown_cluster_and_reserved_namespace_get_no_resource_quota() {
+        let clusters = [Cluster { reserved: ["shop".to_owned()].into(), ..cluster("eu") }];
+        let plan = decide(&seen(&clusters));
+        assert!(plan.claims.is_empty());
+        let want = "us: it is not in the fleet; eu: the namespace is reserved";
+        assert_eq!(plan.status["conditions"][0]["message"], want);
+    }
+}

@@ -1,0 +1,122 @@
+//! Sends the static assignments of a FederatedResourceQuota to clusters, and writes its status.
+//!
+//! [`decide`] holds the rules, and this file reads and writes around them. `placement/quota` and
+//! `works/admitted` enforce `spec.overall`.
+
+mod decide;
+
+use std::time::Duration;
+
+use kogge_agent::link::Propagation;
+use kogge_client::{
+    Error, ObjectKey,
+    object::{items, text},
+};
+use kogge_placement::Cluster;
+use serde_json::Value;
+
+use self::decide::{Observed, Plan, decide};
+use crate::{
+    controllers::placement::requirements,
+    engine::{
+        context::Shared,
+        runner::{Controller, Requeue},
+    },
+    reports::Reports,
+    state::{
+        bindings,
+        cache::{Changed, Object},
+        kinds::is_cluster,
+        policies::Policies,
+        quotas::{is_quota, usage},
+    },
+    works::TemplateClaims,
+};
+
+pub(crate) struct QuotaController {
+    hub: Shared,
+    policies: Policies,
+    reports: Reports,
+}
+
+impl QuotaController {
+    pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
+        Self { hub, policies, reports }
+    }
+
+    fn observe<'a>(&self, key: &ObjectKey, clusters: &'a [Cluster]) -> Option<Observed<'a>> {
+        let cache = &self.hub.cache;
+        let copy = ObjectKey::new("", "ResourceQuota", &key.namespace, &key.name);
+        let namespace = cache.value(&ObjectKey::new("", "Namespace", "", &key.namespace));
+        let mut seen = Observed {
+            quota: cache.value(key)?,
+            namespace: namespace.map(|it| self.hub.written.of(&it)),
+            is_reserved: self.policies.is_reserved(&key.namespace)
+                || !bindings::may_be_template(&copy),
+            clusters,
+            reports: self.reports.object(&copy),
+            now: (self.hub.now)(),
+            ..Observed::default()
+        };
+        let first = ObjectKey::new(bindings::GROUP, "ResourceBinding", &key.namespace, "");
+        for binding in cache.with_prefix(&first, |_| true).iter().map(Object::value) {
+            seen.used.add(&usage::of(&binding["spec"]));
+            seen.enlarged.extend(self.enlarged(&binding));
+        }
+        Some(seen)
+    }
+
+    /// Names the first copy that overrides make larger than its share in the binding.
+    fn enlarged(&self, binding: &Value) -> Option<String> {
+        let (template, spec) = (bindings::template_of(binding)?, &binding["spec"]);
+        items(spec, "/clusters").iter().zip(usage::pods(spec)).find_map(|(cluster, pods)| {
+            let cluster = text(cluster, "/name");
+            let overridden = self.hub.works.overridden(cluster, &template);
+            let own = overridden.iter().find(|it| it.work.key == template)?;
+            let copy: Value = serde_json::from_slice(&own.work.manifest).ok()?;
+            let sent = requirements(&copy).times(bindings::replicas(&copy).map_or(pods, i64::from));
+            let uncounted = usage::of_pod(spec).times(pods).lacking(&sent);
+            (!uncounted.is_empty()).then(|| format!("{template} on {cluster}"))
+        })
+    }
+}
+
+impl Controller for QuotaController {
+    const NAME: &'static str = "quota";
+    const PAUSED_IN_RECOVERY: bool = true;
+    /// Each run reads all bindings of the namespace.
+    const DEBOUNCE: Duration = Duration::from_millis(100);
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        let (key, quotas) = (&change.key, self.policies.quotas());
+        if is_quota(key) {
+            vec![key.clone()]
+        } else if change.is_status_only() {
+            Vec::new()
+        } else if is_cluster(key) {
+            quotas.namespaces().iter().flat_map(|it| quotas.keys(it)).collect()
+        } else {
+            quotas.keys(if key.kind == "Namespace" { &key.name } else { &key.namespace })
+        }
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let clusters = self.policies.clusters();
+        let Some(seen) = self.observe(key, &clusters) else {
+            self.hub.works.set(key, TemplateClaims::default(), Some(Propagation::default()));
+            return Ok(None);
+        };
+        let Plan { claims, mut status } = decide(&seen);
+        self.hub.works.set(key, TemplateClaims { claims, ..TemplateClaims::default() }, None);
+        // A merge patch removes a resource only if it is null.
+        for list in ["overall", "overallUsed"] {
+            for name in usage::amounts(&seen.quota["status"][list]).keys() {
+                if status[list].get(name).is_none() {
+                    status[list][name] = Value::Null;
+                }
+            }
+        }
+        self.hub.patch_status(text(&seen.quota, "/apiVersion"), key, &status).await?;
+        Ok(None)
+    }
+}

@@ -1,0 +1,53 @@
+//! The version of a template that its namespace's quota has admitted.
+//!
+//! Placement checks the quota when it writes the binding. A template changes before that, so
+//! clusters get no more replicas and no larger requests than the binding has.
+
+use kogge_api::work::BindingSpec;
+use kogge_client::{ObjectKey, object};
+use serde_json::{Value, json};
+
+use crate::{
+    controllers::{history, placement::requirements},
+    state::{
+        bindings,
+        cache::Cache,
+        quotas::{HELD, HELD_REQUESTS, usage},
+    },
+};
+
+/// Reduces a template to the size of its binding. If the hub has no pod template of that size, it
+/// suspends the binding, so that clusters keep their version.
+pub(super) fn reduce(cache: &Cache, template: &mut Value, binding: &mut BindingSpec) {
+    if bindings::replicas(template).is_none() && !kogge_sync::pod::is_pod(template) {
+        return;
+    }
+    let spec = json!(binding);
+    *template = usage::with_placed_replicas(template.take(), &spec);
+    let admitted = usage::of_pod(&spec);
+    if admitted.lacking(&requirements(template)).is_empty() {
+        return;
+    }
+    let stored = cache.value(&bindings::key_for(&ObjectKey::of(template))).unwrap_or_default();
+    // Without the annotation, placement has not decided yet.
+    let is_refused = object::annotation(&stored, HELD) == Some(HELD_REQUESTS);
+    let earlier = if is_refused { history::pod_templates(cache, template) } else { Vec::new() };
+    let is_admitted = |it: &Value| requirements(&json!({"spec": {"template": it}})) == admitted;
+    match earlier.into_iter().rfind(is_admitted) {
+        Some(pod) => template["spec"]["template"] = pod,
+        None => binding.suspension.get_or_insert_default().dispatching = Some(true),
+    }
+}
+
+/// Returns a suspended binding if the requests of a staged revision do not fit.
+pub(super) fn hold(
+    room: &usage::Room,
+    staged: &Value,
+    binding: &BindingSpec,
+) -> Option<BindingSpec> {
+    let spec = json!(binding);
+    room.check(&usage::of(&spec), &requirements(staged).times(usage::pods(&spec).sum())).err()?;
+    let mut held = binding.clone();
+    held.suspension.get_or_insert_default().dispatching = Some(true);
+    Some(held)
+}

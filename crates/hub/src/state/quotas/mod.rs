@@ -1,0 +1,192 @@
+//! The limits and the usage of each namespace with a FederatedResourceQuota.
+//!
+//! Usage comes from the bindings, so a restarted hub computes the same. A decision reserves its
+//! usage before it writes the binding. So two decisions never get the same room. [`usage`] has the
+//! arithmetic.
+
+pub(crate) mod usage;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+use kogge_client::{ObjectKey, object};
+use kogge_model::{Resources, locks};
+use serde_json::Value;
+
+use self::usage::{Amounts, Room};
+use super::{
+    bindings,
+    cache::{Cache, Object},
+    policies::GROUP,
+};
+
+const KIND: &str = "FederatedResourceQuota";
+
+/// Karmada's reason of the condition `Scheduled`.
+pub(crate) const QUOTA_EXCEEDED: &str = "QuotaExceeded";
+
+/// The annotation of a binding that is smaller than its template needs. Its value is
+/// [`HELD_REQUESTS`] if the pod template waits, and otherwise `replicas`.
+pub(crate) const HELD: &str = "kogge.dev/held-by-quota";
+pub(crate) const HELD_REQUESTS: &str = "requests";
+
+pub(crate) fn is_quota(key: &ObjectKey) -> bool {
+    key.group == GROUP && key.kind == KIND
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Quotas(Arc<Mutex<BTreeMap<String, Ledger>>>);
+
+#[derive(Default)]
+struct Ledger {
+    /// `spec.overall`, by the name of the quota.
+    limits: BTreeMap<String, Amounts>,
+    /// By the name of the binding.
+    used: BTreeMap<String, Resources>,
+    /// The usage of bindings that are being written.
+    reserved: BTreeMap<String, Resources>,
+}
+
+impl Ledger {
+    fn record(&mut self, binding: &str, usage: Option<Resources>) {
+        let before = self.used.remove(binding);
+        // Only the reserved write changes the usage. Waiting templates need its freed room now.
+        if before != usage {
+            self.reserved.remove(binding);
+        }
+        self.used.extend(usage.map(|it| (binding.to_owned(), it)));
+    }
+
+    fn room(&self, binding: &str) -> Room {
+        let mut used = Resources::default();
+        let settled = self.used.iter().filter(|it| !self.reserved.contains_key(it.0));
+        for (_, amounts) in settled.chain(&self.reserved).filter(|it| it.0 != binding) {
+            used.add(amounts);
+        }
+        Room { limits: self.limits.clone(), used }
+    }
+}
+
+/// Keeps room for a binding until the hub has read the write, or until it is dropped.
+pub(crate) struct Reservation {
+    quotas: Quotas,
+    binding: ObjectKey,
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        if let Some(ledger) = locks::lock(&self.quotas.0).get_mut(&self.binding.namespace) {
+            ledger.reserved.remove(&self.binding.name);
+        }
+    }
+}
+
+impl Quotas {
+    /// Reads all quotas, and the bindings of their namespaces.
+    pub fn read(&self, cache: &Cache) {
+        for (key, _) in cache.all(GROUP, KIND) {
+            self.read_limits(cache, &key.namespace);
+            if let Some(ledger) = locks::lock(&self.0).get_mut(&key.namespace) {
+                ledger.used = read_usage(cache, &key.namespace);
+            }
+        }
+    }
+
+    /// Reads a changed quota or binding. Returns whether a limit has changed.
+    pub fn refresh(&self, cache: &Cache, key: &ObjectKey) -> bool {
+        if bindings::is_binding(key)
+            && let Some(ledger) = locks::lock(&self.0).get_mut(&key.namespace)
+        {
+            ledger.record(&key.name, cache.value(key).map(|it| usage::of(&it["spec"])));
+        }
+        is_quota(key) && self.read_limits(cache, &key.namespace)
+    }
+
+    fn read_limits(&self, cache: &Cache, namespace: &str) -> bool {
+        let first = ObjectKey::new(GROUP, KIND, namespace, "");
+        let limits = read_specs(cache, &first, |it| usage::amounts(&it["overall"]));
+        let mut all = locks::lock(&self.0);
+        if limits.is_empty() {
+            return all.remove(namespace).is_some();
+        }
+        let new = || Ledger { used: read_usage(cache, namespace), ..Ledger::default() };
+        let ledger = all.entry(namespace.to_owned()).or_insert_with(new);
+        let before = std::mem::replace(&mut ledger.limits, limits);
+        before != ledger.limits
+    }
+
+    pub fn is_limited(&self, namespace: &str) -> bool {
+        locks::lock(&self.0).contains_key(namespace)
+    }
+
+    pub fn namespaces(&self) -> Vec<String> {
+        locks::lock(&self.0).keys().cloned().collect()
+    }
+
+    /// The quotas of a namespace.
+    pub fn keys(&self, namespace: &str) -> Vec<ObjectKey> {
+        let all = locks::lock(&self.0);
+        let names = all.get(namespace).into_iter().flat_map(|it| it.limits.keys());
+        names.map(|it| ObjectKey::new(GROUP, KIND, namespace, it)).collect()
+    }
+
+    /// The room that other templates leave. `None` without a quota.
+    pub fn room(&self, template: &ObjectKey) -> Option<Room> {
+        let all = locks::lock(&self.0);
+        Some(all.get(&template.namespace)?.room(&bindings::key_for(template).name))
+    }
+
+    /// Reserves room for a change of a template's usage. `None` if others have taken it meanwhile.
+    pub fn reserve(
+        &self,
+        template: &ObjectKey,
+        before: &Resources,
+        mut after: Resources,
+    ) -> Option<Reservation> {
+        let binding = bindings::key_for(template);
+        if let Some(ledger) = locks::lock(&self.0).get_mut(&binding.namespace) {
+            ledger.room(&binding.name).check(before, &after).ok()?;
+            // The write may fail, so it frees nothing yet.
+            after.raise_to(before);
+            ledger.reserved.insert(binding.name.clone(), after);
+        }
+        Some(Reservation { quotas: self.clone(), binding })
+    }
+}
+
+fn read_usage(cache: &Cache, namespace: &str) -> BTreeMap<String, Resources> {
+    read_specs(cache, &ObjectKey::new(bindings::GROUP, "ResourceBinding", namespace, ""), usage::of)
+}
+
+/// Converts the spec of each object of `first`'s kind and namespace. The keys are their names.
+fn read_specs<T>(cache: &Cache, first: &ObjectKey, read: fn(&Value) -> T) -> BTreeMap<String, T> {
+    let all = cache.with_prefix(first, |_| true);
+    let all = all.iter().map(Object::value);
+    all.map(|it| (object::name(&it).to_owned(), read(&it["spec"]))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn reserved_room_is_taken_until_the_reservation_ends() {
+        let (cache, quotas) = (Cache::default(), Quotas::default());
+        let bytes = json!({"spec": {"overall": {"cpu": 1}}}).to_string().into();
+        cache
+            .update(&ObjectKey::new(GROUP, KIND, "shop", "q"), Some(Object { bytes, revision: 1 }));
+        quotas.read(&cache);
+        let reserve = |name| {
+            let key = ObjectKey::new("apps", "Deployment", "shop", name);
+            quotas.reserve(&key, &Resources::default(), Resources::new(600, 0))
+        };
+        let first = reserve("a");
+        assert!(first.is_some() && reserve("b").is_none());
+        drop(first);
+        assert!(reserve("b").is_some());
+    }
+}

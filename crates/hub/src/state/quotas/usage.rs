@@ -1,0 +1,136 @@
+//! The resources that a binding uses, and the check against the limits of quotas. Pure.
+
+use std::collections::BTreeMap;
+
+use kogge_client::object::items;
+use kogge_model::{Quantity, ResourceName, Resources};
+use serde_json::Value;
+
+use crate::state::bindings;
+
+/// A resource list of a quota.
+pub(crate) type Amounts = BTreeMap<String, Quantity>;
+
+/// The quotas of a template's namespace, at one instant.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Room {
+    /// `spec.overall`, by the name of the quota.
+    pub limits: BTreeMap<String, Amounts>,
+    /// The usage of all other templates.
+    pub used: Resources,
+}
+
+impl Room {
+    /// Checks a change of the template's usage. An amount that does not grow always passes. The
+    /// error is a message for the user.
+    pub fn check(&self, before: &Resources, after: &Resources) -> Result<(), String> {
+        for (quota, limits) in &self.limits {
+            for (name, limit) in limits {
+                let Some(resource) = counted(name) else { continue };
+                let [had, needed, others] =
+                    [before, after, &self.used].map(|it| it.quantity(&resource));
+                if had < needed && *limit < others.plus(needed) {
+                    return Err(format!(
+                        "FederatedResourceQuota {quota} has too little {name} left: this workload \
+                         needs {needed} in all, and the limit of the namespace is {limit}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The text of a quantity, which may be written as a number.
+pub(crate) fn as_text(quantity: &Value) -> String {
+    quantity.as_str().map_or_else(|| quantity.to_string(), str::to_owned)
+}
+
+/// Reads a resource list, without invalid quantities.
+pub(crate) fn amounts(list: &Value) -> Amounts {
+    let all = list.as_object().into_iter().flatten();
+    all.filter_map(|(name, it)| Some((name.clone(), as_text(it).parse().ok()?))).collect()
+}
+
+/// Adds up the resource lists in a field of each item.
+pub(crate) fn sum(items: &[Value], field: &str) -> Amounts {
+    let mut all = Amounts::new();
+    for (name, amount) in items.iter().flat_map(|it| amounts(&it[field])) {
+        let sum = all.entry(name).or_default();
+        *sum = sum.plus(amount);
+    }
+    all
+}
+
+/// The request of pods that a key of `spec.overall` limits. `None` if only clusters can count it.
+pub(crate) fn counted(key: &str) -> Option<ResourceName> {
+    let name = key.strip_prefix("requests.").unwrap_or(key);
+    let is_request = match name.split_once('/') {
+        Some((domain, _)) => {
+            domain != "count" && !domain.starts_with("limits.") && !domain.ends_with(".k8s.io")
+        }
+        None => name.starts_with("hugepages-"),
+    };
+    Some(ResourceName::of(name)).filter(|it| is_request || !matches!(it, ResourceName::Other(_)))
+}
+
+/// Returns a message if a quota's spec has limits that neither the hub nor a cluster enforces.
+pub(crate) fn unenforced(spec: &Value) -> Option<String> {
+    let assigned = sum(items(spec, "/staticAssignments"), "hard");
+    let names = amounts(&spec["overall"]).into_keys();
+    let names = names.filter(|it| counted(it).is_none() && !assigned.contains_key(it));
+    let fields: Vec<String> = names.map(|it| format!("spec.overall[{it}]")).collect();
+    (!fields.is_empty()).then(|| {
+        format!(
+            "without effect: {}; the hub counts only pods and their requests; add other limits to \
+             spec.staticAssignments",
+            fields.join(", ")
+        )
+    })
+}
+
+/// The requests of one pod in a binding's spec.
+pub(crate) fn of_pod(spec: &Value) -> Resources {
+    let requests = &spec["replicaRequirements"]["resourceRequest"];
+    let mut one = Resources::from_value(requests).unwrap_or_default();
+    one.set(&ResourceName::Pods, 1);
+    one
+}
+
+/// The pods on each cluster of a binding's spec. Kinds without replicas have none, except a Pod.
+pub(crate) fn pods(spec: &Value) -> impl Iterator<Item = i64> {
+    let is_pod = spec["resource"]["apiVersion"] == "v1" && spec["resource"]["kind"] == "Pod";
+    items(spec, "/clusters").iter().map(move |it| it["replicas"].as_i64().unwrap_or(is_pod.into()))
+}
+
+/// The usage of a binding's spec. Old copies of a failover do not count.
+pub(crate) fn of(spec: &Value) -> Resources {
+    of_pod(spec).times(pods(spec).sum())
+}
+
+/// Lowers a template's replicas to the number that its binding's spec has placed.
+pub(crate) fn with_placed_replicas(mut template: Value, spec: &Value) -> Value {
+    let is_divided = serde_json::from_value(spec.clone()).is_ok_and(|it| bindings::is_divided(&it));
+    let placed = if is_divided { pods(spec).sum() } else { pods(spec).max().unwrap_or(0) };
+    if bindings::replicas(&template).is_some_and(|it| placed < i64::from(it)) {
+        let field = if template["kind"] == "Job" { "parallelism" } else { "replicas" };
+        template["spec"][field] = placed.into();
+    }
+    template
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hub_counts_only_pods_and_their_requests() {
+        for key in ["cpu", "requests.memory", "pods", "hugepages-2Mi", "requests.nvidia.com/gpu"] {
+            assert!(counted(key).is_some(), "{key}");
+        }
+        let class = "gold.storageclass.storage.k8s.io/requests.storage";
+        for key in ["limits.cpu", "requests.storage", "services", "count/jobs.batch", class] {
+            assert_eq!(counted(key), None, "{key}");
+        }
+    }
+}

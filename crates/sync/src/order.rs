@@ -22,6 +22,11 @@ const STAGES: &[&[(&str, &str)]] = &[
         ("policy.karmada.io", "ClusterOverridePolicy"),
         ("policy.karmada.io", "OverridePolicy"),
     ],
+    // An object stays with its first policy, so its own must exist before a broader one selects it.
+    &[
+        ("policy.karmada.io", "ClusterPropagationPolicy"),
+        ("policy.karmada.io", "PropagationPolicy"),
+    ],
     &[
         ("", "ResourceQuota"),
         ("policy.karmada.io", "FederatedResourceQuota"),

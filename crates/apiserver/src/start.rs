@@ -5,14 +5,15 @@ use std::{
     sync::{Arc, Mutex, OnceLock},
 };
 
-use kogge_store::Store;
+use kogge_store::{Embedded, HistoryError, Store};
 use tokio::sync::watch;
 
 use crate::{
+    admission::Admission,
     authz::{AllowAll, Authorizer, Rbac},
     bootstrap, controllers, follow,
     openapi::OpenApi,
-    registry,
+    registry::{self, Resource},
     server::ApiServer,
     state::{Authorization, Config, State},
     status::Failure,
@@ -29,6 +30,28 @@ impl ApiServer {
     /// they are missing.
     pub async fn start(store: Arc<dyn Store>, config: Config) -> Result<Self, StartError> {
         let fixed = registry::fixed(&config.kinds);
+        let server = Self::load(store, config, fixed).await;
+        bootstrap::run(&server).await.map_err(StartError::Bootstrap)?;
+        server.state.caught_up().await;
+        controllers::start(&server);
+        Ok(server)
+    }
+
+    /// Starts a server over a copy of the store in memory, with other admission hooks. It has no
+    /// audit log, and its controllers run only in [`ApiServer::finish_deletions`].
+    pub async fn fork(&self, admission: Vec<Arc<dyn Admission>>) -> Result<Self, HistoryError> {
+        let State { store, config, fixed, .. } = &*self.state;
+        let (kinds, git_version) = (config.kinds.clone(), config.git_version.clone());
+        let config = Config { kinds, admission, git_version, audit: None, ..*config };
+        Ok(Self::load(Arc::new(Embedded::copy_of(&**store)?), config, fixed.clone()).await)
+    }
+
+    /// Deletes the content of terminating namespaces, and objects without owners, in a fork.
+    pub async fn finish_deletions(&self) {
+        controllers::run_until_idle(self).await;
+    }
+
+    async fn load(store: Arc<dyn Store>, config: Config, fixed: Vec<Arc<Resource>>) -> Self {
         let rbac = Rbac::default();
         let authorizer: Box<dyn Authorizer> = match config.authorization {
             Authorization::Rbac => Box::new(rbac.clone()),
@@ -52,9 +75,6 @@ impl ApiServer {
         state.set_custom_kinds(iter::empty());
         let server = Self { state: Arc::new(state) };
         follow::start(&server).await;
-        bootstrap::run(&server).await.map_err(StartError::Bootstrap)?;
-        server.state.caught_up().await;
-        controllers::start(&server);
-        Ok(server)
+        server
     }
 }

@@ -26,7 +26,9 @@ mod write;
 pub use error::{FetchError, TreeError};
 pub use reference::{Reference, Revision};
 pub use remote::{Access, Credentials, Remote};
-pub use render::{BuildError, Options, RenderedObject, Renderer, render, try_system_calls};
+pub use render::{
+    BuildError, KUSTOMIZATIONS, Options, RenderedObject, Renderer, render, try_system_calls,
+};
 pub use repository::{Commit, Repository};
 pub use tree::Tree;
 pub use write::{Author, WriteError, commit_all, init_with};

@@ -13,6 +13,7 @@ mod controllers;
 mod engine;
 mod gossip;
 mod hub;
+mod plan;
 pub mod pull;
 mod reports;
 mod routes;

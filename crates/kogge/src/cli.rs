@@ -8,7 +8,7 @@ use tracing_subscriber::{filter::Targets, prelude::*};
 use crate::{
     commands::{
         adopt, agent, apply, completion, console, decide, failover, get, gossip, hub, identity,
-        init, join, kubeconfig, man, rollout, sim, token, unjoin, up, why,
+        init, join, kubeconfig, man, plan, rollout, sim, token, unjoin, up, why,
     },
     examples,
 };
@@ -49,6 +49,8 @@ enum Command {
     Init(init::Args),
     #[command(after_long_help = examples::APPLY)]
     Apply(apply::Args),
+    #[command(after_long_help = examples::PLAN)]
+    Plan(plan::Args),
     Why(why::Args),
     #[command(after_long_help = examples::ROLLOUT)]
     Rollout(rollout::Args),
@@ -90,7 +92,8 @@ impl Cli {
                 | Command::Console(_)
                 | Command::Get(_)
                 | Command::Gossip(_)
-                | Command::Kubeconfig(_),
+                | Command::Kubeconfig(_)
+                | Command::Plan(_),
             ) => "warn,kube_client=off",
             (0, Command::Hub(_) | Command::Sim(_)) | (1, _) => "info",
             (0, _) => "warn",
@@ -132,6 +135,7 @@ impl Cli {
             Command::Identity(args) => identity::run(args, out).await,
             Command::Init(args) => init::run(args, out),
             Command::Apply(args) => apply::run(args, out).await,
+            Command::Plan(args) => plan::run(args, out).await,
             Command::Why(args) => why::run(args, out).await,
             Command::Rollout(args) => rollout::run(args, out).await,
             Command::Console(args) => console::run(args, out).await,

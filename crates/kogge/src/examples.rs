@@ -64,6 +64,14 @@ Examples:
                                   Check the file on the server, change nothing
   helm template web ./chart | kogge apply -n shop -f -";
 
+pub const PLAN: &str = "\
+Examples:
+  kogge plan -f manifests/        The effect of applying a directory
+  kogge plan --from new-prices    The effect of a pushed branch, with its deletions
+  kogge plan -f manifests/ --from HEAD~1
+                                  The effect of applying the directory of the previous commit
+  kogge plan --from refs/pull/42/merge -o markdown | gh pr comment 42 --body-file -";
+
 pub const WHY: &str = "\
 Examples:
   kogge why deploy/web            Where Deployment web runs, and why there

@@ -21,6 +21,8 @@ use std::{io, process::ExitCode};
 use clap::Parser as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+use crate::commands::plan::HasChanges;
+
 fn main() -> ExitCode {
     if let Some(code) = kogge_git::try_system_calls() {
         return code;
@@ -46,6 +48,7 @@ fn main() -> ExitCode {
     // Does not wait for blocking tasks, such as a Git fetch: they are safe to interrupt.
     runtime.shutdown_background();
     match done {
+        Err(error) if error.is::<HasChanges>() => HasChanges::CODE.into(),
         Err(error) if cli.serves() || !is_closed_pipe(&error) => failed(&error),
         _ => ExitCode::SUCCESS,
     }

@@ -7,6 +7,7 @@
 mod clusters;
 mod common;
 mod lines;
+mod planned;
 mod pulled;
 #[path = "karmada/real_quotas.rs"]
 mod quotas;
@@ -25,8 +26,11 @@ const NAMES: [&str; 2] = ["member1", "member2"];
 /// The arguments are kubectl for the hub and for each cluster.
 type Scenario = fn(&Kubectl, &[Kubectl; 2]);
 
-const SCENARIOS: &[(&str, Scenario)] =
-    &[("stages", stages_guide::follow), ("quotas", quotas::clusters_enforce_their_assignments)];
+const SCENARIOS: &[(&str, Scenario)] = &[
+    ("stages", stages_guide::follow),
+    ("plan", planned::scenario),
+    ("quotas", quotas::clusters_enforce_their_assignments),
+];
 
 #[test]
 fn policies_work_on_real_clusters() {

@@ -93,6 +93,20 @@ impl Embedded {
         Self { id: options.id.unwrap_or_else(Uuid::new_v4), shared, writer, directory: None }
     }
 
+    /// Creates a store in memory with the entries and the revision of another one. It is meant for
+    /// a short life, and keeps its whole history.
+    pub fn copy_of(source: &dyn Store) -> Result<Self, HistoryError> {
+        let Page { entries, revision, .. } = source.range(&RangeQuery::default())?;
+        let all = Retention { events: usize::MAX, bytes: usize::MAX, age: Duration::from_hours(1) };
+        let shared = Shared::new(State::new(entries, revision, all));
+        Ok(Self {
+            id: Uuid::new_v4(),
+            shared,
+            writer: Writer::Memory(Mutex::new(())),
+            directory: None,
+        })
+    }
+
     /// Opens the store in a directory, or creates it. Blocks while it loads.
     /// The history starts empty, so a watch can resume only from the newest revision.
     ///

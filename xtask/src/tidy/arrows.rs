@@ -25,10 +25,11 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("net", &["api", "files"]),
     ("client", &["api", "net"]),
     ("why", &["client"]),
+    ("plan", &["client"]),
     ("git", &["api"]),
     ("agent", &["api", "files", "client", "net"]),
     ("sim", &["api", "apiserver", "client", "store"]),
-    ("hub", &["agent", "api", "apiserver", "files", "git", "client", "net", "store"]),
+    ("hub", &["agent", "api", "apiserver", "files", "git", "client", "net", "plan", "store"]),
     ("web", &["api", "client", "net", "why"]),
     ("testkit", &[]),
 ];

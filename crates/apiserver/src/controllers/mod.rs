@@ -16,4 +16,4 @@ pub(crate) mod root_ca;
 pub(crate) mod token_secrets;
 mod watch;
 
-pub(crate) use self::watch::start;
+pub(crate) use self::watch::{run_until_idle, start};

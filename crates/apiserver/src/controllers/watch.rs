@@ -49,6 +49,23 @@ async fn run(server: Weak<State>) {
     }
 }
 
+/// Runs the controllers until they write no more, for a server that has not started them.
+pub(crate) async fn run_until_idle(server: &ApiServer) {
+    let Ok(mut changes) = server.changes(None) else { return };
+    let mut state = Loop::default();
+    loop {
+        server.state.caught_up().await;
+        let revision = server.store().revision();
+        while let Some(Some(change)) = changes.next().now_or_never() {
+            state.record(server, &change);
+        }
+        state.work(server).await;
+        if revision == server.store().revision() && (state.retry || state.to_check.is_empty()) {
+            return;
+        }
+    }
+}
+
 fn handle(server: &Weak<State>) -> Option<ApiServer> {
     server.upgrade().map(|state| ApiServer { state })
 }

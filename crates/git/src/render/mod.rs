@@ -41,7 +41,7 @@ use plan::Plan;
 use crate::tree::Tree;
 
 /// The file names of a kustomization, in the order in which kustomize looks for them.
-const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+pub const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
 /// An object and its origin in the repository.
 #[derive(Debug, Clone, PartialEq)]

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    fs, io,
     path::PathBuf,
     sync::{Arc, Mutex},
 };
@@ -9,6 +10,7 @@ use std::{
 use kogge_client::ObjectKey;
 use kogge_git::{FetchError, Renderer, Repository};
 use kogge_model::locks;
+use tempfile::TempDir;
 
 /// The number of rendered objects that are cached, over all repositories.
 const CACHED_OBJECTS: usize = 20_000;
@@ -20,7 +22,8 @@ pub(crate) struct Git {
     pub renderer: Arc<Renderer>,
 }
 
-struct Open {
+#[derive(Clone)]
+pub(crate) struct Open {
     url: String,
     repository: Arc<Repository>,
 }
@@ -43,6 +46,25 @@ impl Git {
         let it = Open { url: url.to_owned(), repository: repository.clone() };
         open.insert(key.clone(), it);
         Ok(repository)
+    }
+
+    /// Shares the open copies, and creates further ones in a temporary directory.
+    pub fn fork(&self) -> io::Result<(Self, TempDir)> {
+        fs::create_dir_all(&self.directory)?;
+        let scratch = tempfile::tempdir_in(&self.directory)?;
+        let open = Arc::new(Mutex::new(locks::lock(&self.open).clone()));
+        let directory = scratch.path().to_owned();
+        Ok((Self { directory, open, renderer: self.renderer.clone() }, scratch))
+    }
+
+    /// Takes a shared copy out of a fork, since a fetch into it may drop the commit that is in use.
+    pub fn detach(&self, key: &ObjectKey) -> Option<Open> {
+        locks::lock(&self.open).remove(key)
+    }
+
+    /// Reverts [`Git::detach`].
+    pub fn attach(&self, key: &ObjectKey, copy: Option<Open>) {
+        locks::lock(&self.open).extend(copy.map(|it| (key.clone(), it)));
     }
 
     /// Closes the copy of a deleted GitRepository. It stays on disk for a new one of the same name.

@@ -17,7 +17,7 @@ use crate::{
     engine::{context::Shared, events::Event},
     reports::{ReportEvent, placement_status::PlacementStatuses},
     state::{
-        cache::{Changed, Object},
+        cache::{Changed, NOT_CACHED, Object},
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, cluster_key, is_cluster},
         overrides::{Overrides, may_affect},
         policies::Policies,
@@ -25,9 +25,6 @@ use crate::{
         rollouts::is_rollout,
     },
 };
-
-/// Kinds that no controller reads, and that change too often to be cached.
-const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
 
 pub(super) struct Dispatch {
     pub hub: Shared,

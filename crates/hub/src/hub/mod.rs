@@ -153,16 +153,16 @@ impl Hub {
         tasks.spawn(serve_views(&server, &hub, &reports).expire_mirrors());
         let (fleet_health, placement_statuses) =
             (FleetHealth::new(reports.clone()), PlacementStatuses::default());
-        let gossip = GossipCell::default();
+        let (gossip, git) = (GossipCell::default(), Git::new(options.data_dir.join("git")));
         let extensions = certificates.as_ref().map_or_else(Extensions::default, |it| {
-            routes::extensions(&hub, &policies, &reports, &gossip, it)
+            routes::extensions(&hub, &policies, &reports, &gossip, &git, it)
         });
         let parts = Parts {
             hub: hub.clone(),
             policies: policies.clone(),
             fleet_health: fleet_health.clone(),
             placement_statuses: placement_statuses.clone(),
-            git: Git::new(options.data_dir.join("git")),
+            git,
         };
         let controllers = Controllers::start(parts, certificates, runs, &mut tasks);
         let dispatch = Dispatch { hub: hub.clone(), policies, placement_statuses, controllers };

@@ -104,6 +104,18 @@ impl Reports {
         (Self { inner: Arc::default(), events }, receive)
     }
 
+    /// A copy of the reports about clusters, without those about objects. It sends no events.
+    pub fn fork(&self) -> Self {
+        let live = self.lock();
+        let inner = Inner {
+            clusters: live.clusters.clone(),
+            removals: live.removals.clone(),
+            contacts: live.contacts.clone(),
+            ..Inner::default()
+        };
+        Self { inner: Arc::new(Mutex::new(inner)), events: mpsc::unbounded_channel().0 }
+    }
+
     pub fn record(&self, cluster: &str, report: Report) {
         let event = self.lock().record(cluster, report);
         if let ReportEvent::Drift { drift, .. } = &event {

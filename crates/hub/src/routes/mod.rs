@@ -1,12 +1,13 @@
 //! The hub's HTTP API beside the Kubernetes API, under `/kogge/v1/`.
 //!
 //! `agents` serves the agents that dial the hub, `admin` users and administrators. The paths are in
-//! [`crate::pull`]. `node_history` and `placement` serve users by their `rights` on objects.
+//! [`crate::pull`]. `node_history`, `placement` and `plan` serve users by their rights on objects.
 
 mod admin;
 mod agents;
 mod node_history;
 mod placement;
+mod plan;
 mod response;
 mod rights;
 mod tunnel;
@@ -19,10 +20,11 @@ use kogge_apiserver::{
     Body, User,
     serve::{Extensions, ExtraRoutes, Incoming},
 };
+use tokio::sync::Semaphore;
 
 use self::response::{Refusal, answer, error};
 use crate::{
-    engine::context::Shared,
+    engine::{context::Shared, git::Git},
     gossip::{FleetGossip, GossipCell},
     pull::{
         AUTHORITY_PATH, AgentCertificates, FLEET_KEY_PATH, GOSSIP_PATH, IDENTITY_PATH,
@@ -45,6 +47,8 @@ struct Routes {
     positions: Positions,
     foreign: ForeignAgents,
     intake: Intake,
+    git: Git,
+    plans: Arc<Semaphore>,
     streams: Streams,
 }
 
@@ -54,6 +58,7 @@ pub(crate) fn extensions(
     policies: &Policies,
     reports: &Reports,
     gossip: &GossipCell,
+    git: &Git,
     certificates: &AgentCertificates,
 ) -> Extensions {
     let tokens = BootstrapTokens { cache: hub.cache.clone(), now: hub.now };
@@ -69,6 +74,8 @@ pub(crate) fn extensions(
         },
         foreign: ForeignAgents::default(),
         intake: Intake::default(),
+        git: git.clone(),
+        plans: Arc::new(Semaphore::new(plan::CONCURRENCY)),
         streams: Streams::default(),
     };
     Extensions {
@@ -117,6 +124,7 @@ impl Routes {
             FLEET_KEY_PATH => self.fleet_key(user, method).await,
             RECOVERY_PATH => self.recovery(user, method, query).await,
             placement::PATH => self.preview_placement(user, request).await,
+            kogge_plan::PATH => self.plan(user, request).await,
             _ => self.serve_agent(user, &path, request).await,
         }
     }

@@ -23,7 +23,7 @@ use kogge_apiserver::{
 };
 use kogge_client::{ObjectKey, object};
 use kogge_placement::Policy;
-use serde::Deserialize;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -70,7 +70,7 @@ impl Routes {
         if request.method() != Method::POST {
             return Err(error(405, "MethodNotAllowed", "only POST is allowed"));
         }
-        let Input { template, policy } = read(request.into_body()).await?;
+        let Input { template, policy } = read(request.into_body(), LARGEST_BODY).await?;
         let (key, resource) = self.identify(&template)?;
         self.authorize_preview(user, &key, &resource.plural, policy.is_some())?;
         let template = self.read_template(template, &key, &resource)?;
@@ -180,12 +180,13 @@ impl Routes {
     }
 }
 
-async fn read(body: Incoming) -> Result<Input, Refusal> {
-    let read = timeout(BODY_TIMEOUT, Limited::new(body, LARGEST_BODY).collect()).await;
+/// Reads a body of JSON with at most `limit` bytes.
+pub(super) async fn read<T: DeserializeOwned>(body: Incoming, limit: usize) -> Result<T, Refusal> {
+    let read = timeout(BODY_TIMEOUT, Limited::new(body, limit).collect()).await;
     let bytes = match read {
         Ok(Ok(it)) => it.to_bytes(),
         Ok(Err(it)) if it.is::<LengthLimitError>() => {
-            let message = format!("the body has more than {LARGEST_BODY} bytes");
+            let message = format!("the body has more than {limit} bytes");
             return Err(error(413, "RequestEntityTooLarge", &message));
         }
         Ok(Err(it)) => return Err(error(400, "BadRequest", &it.to_string())),

@@ -39,6 +39,12 @@ impl Policies {
         Self { reserved: Arc::new(RwLock::new(reserved)), all_overwrite, ..Self::default() }
     }
 
+    /// An empty index with the same options. It shares nothing with this one.
+    pub fn fork(&self) -> Self {
+        let reserved = Arc::new(RwLock::new(locks::read(&self.reserved).clone()));
+        Self { reserved, all_overwrite: self.all_overwrite, ..Self::default() }
+    }
+
     /// Whether policies of every namespace take over objects of other owners on a cluster.
     pub fn all_overwrite(&self) -> bool {
         self.all_overwrite

@@ -37,6 +37,12 @@ impl Tenants {
         Ok(Self { tenancy, server, cache, client })
     }
 
+    /// The same rules for a copy of the hub.
+    pub fn fork(&self, server: &ApiServer, cache: &Cache, client: &Client) -> Self {
+        let (server, cache, client) = (server.clone(), cache.clone(), client.clone());
+        Self { tenancy: self.tenancy.clone(), server, cache, client }
+    }
+
     fn trust(&self, namespace: &str) -> Trust {
         if is_system(namespace) {
             return Trust::Always;

@@ -25,9 +25,9 @@ pub(super) struct ClusterWorks {
 }
 
 pub(super) struct ClaimedWork {
-    work: Arc<Work>,
+    pub work: Arc<Work>,
     /// The work comes from a revision of a staged rollout.
-    is_staged: bool,
+    pub is_staged: bool,
 }
 
 /// The way to remove an object that no template claims any more.

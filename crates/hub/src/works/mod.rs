@@ -12,6 +12,7 @@ mod cluster;
 mod kept;
 pub(crate) mod overridden;
 pub(crate) mod render;
+pub(crate) mod snapshot;
 pub(crate) mod staged;
 mod view;
 pub(crate) mod written;

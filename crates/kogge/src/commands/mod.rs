@@ -15,6 +15,7 @@ pub mod init;
 pub mod join;
 pub mod kubeconfig;
 pub mod man;
+pub mod plan;
 pub mod rollout;
 pub mod sim;
 pub mod token;

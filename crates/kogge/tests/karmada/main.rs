@@ -4,9 +4,12 @@
 mod common;
 #[path = "../lines/mod.rs"]
 mod lines;
+#[path = "../planned/mod.rs"]
+mod planned;
 
 mod complaints;
 mod overrides;
+mod plan;
 mod quotas;
 mod shop;
 mod stages;

@@ -17,6 +17,7 @@ mod item;
 mod marks;
 mod memory;
 mod prune;
+mod rehearse;
 mod removal;
 mod resolve;
 mod rights;
@@ -35,6 +36,7 @@ use kogge_model::locks;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+pub(crate) use self::rehearse::Obstacle;
 use self::{
     apply::{Applier, Refused},
     changes::PendingChanges,

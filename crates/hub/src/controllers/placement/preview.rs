@@ -7,11 +7,11 @@ use super::decide::{Effect, Observed, decide};
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Preview {
-    scheduled: bool,
+    pub scheduled: bool,
     /// The message of the condition Scheduled.
-    message: String,
+    pub message: String,
     /// The clusters of the binding after the decision, including those that stay if it fails.
-    clusters: Vec<TargetCluster>,
+    pub clusters: Vec<TargetCluster>,
 }
 
 pub(crate) fn preview(seen: &Observed) -> Preview {

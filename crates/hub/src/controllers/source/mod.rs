@@ -3,6 +3,7 @@
 //! Reading order: [`decide`] holds the rules, this file fetches and writes around it.
 
 mod decide;
+mod revision;
 mod unsupported;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -41,8 +42,7 @@ impl SourceController {
         Self { hub, git }
     }
 
-    async fn fetch(&self, key: &ObjectKey, it: &GitRepository) -> Result<Fetched, Failure> {
-        let spec = &it.spec;
+    fn remote(&self, key: &ObjectKey, spec: &GitRepositorySpec) -> Result<Remote, Failure> {
         if let Some(failure) = refusal(spec) {
             return Err(failure);
         }
@@ -52,7 +52,11 @@ impl SourceController {
         if let Some(timeout) = spec.timeout.as_deref().and_then(parse_duration) {
             remote.timeout = timeout.max(Duration::from_secs(1));
         }
-        let reference = reference(spec);
+        Ok(remote)
+    }
+
+    async fn fetch(&self, key: &ObjectKey, it: &GitRepository) -> Result<Fetched, Failure> {
+        let (remote, reference) = (self.remote(key, &it.spec)?, reference(&it.spec));
         let (git, key, known) = (self.git.clone(), key.clone(), it.status.artifact.clone());
         let fetched = tokio::task::spawn_blocking(move || {
             let repository = git.repository(&key, &remote.url)?;

@@ -167,6 +167,11 @@ impl WorksController {
         (wanted, overridden)
     }
 
+    /// Sets the objects that a template has needed so far, in the copy of the hub for a plan.
+    pub fn restore_needs(&self, key: &ObjectKey, needs: Vec<ObjectKey>) {
+        locks::lock(&self.needs).set(key, needs);
+    }
+
     /// Whether copies may take over objects of other owners on a cluster.
     fn takes_over(&self, template: &Value) -> bool {
         let key = ObjectKey::of(template);

@@ -17,6 +17,9 @@ use serde_json::Value;
 
 use crate::state::bindings::{may_be_template, template_of};
 
+/// Kinds that no controller reads, and that change too often to be cached.
+pub(crate) const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
+
 /// Group and kind.
 pub(crate) type GroupKind = (String, String);
 type Objects = BTreeMap<ObjectKey, Object>;

@@ -10,14 +10,7 @@ use std::{
 };
 
 use kogge_model::yaml::{self, Reading};
-use serde_json::Value;
-
-/// An object, and its file and line as `web.yaml:12`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Manifest {
-    pub value: Value,
-    pub place: String,
-}
+pub use kogge_plan::Manifest;
 
 /// Objects in the order of the files, and one line for each file that could not be read.
 #[derive(Debug, Default)]
@@ -28,7 +21,7 @@ pub struct Found {
 }
 
 impl Found {
-    fn add(&mut self, manifest: Manifest) {
+    pub fn add(&mut self, manifest: Manifest) {
         if self.read.insert(manifest.value.to_string()) {
             self.manifests.push(manifest);
         }
@@ -44,7 +37,7 @@ pub fn read(paths: &[PathBuf], recursive: bool) -> Found {
     found
 }
 
-fn read_path(path: &Path, recursive: bool, found: &mut Found) {
+pub fn read_path(path: &Path, recursive: bool, found: &mut Found) {
     let read = if path.is_dir() {
         entries(path).map(|files| {
             for file in files.iter().filter(|it| is_manifest(it) || (recursive && it.is_dir())) {
@@ -89,7 +82,7 @@ fn content(path: &Path) -> Result<Vec<u8>, String> {
 }
 
 /// Returns the objects of one file. The error contains the line and the document's number.
-fn objects(bytes: &[u8], path: &Path) -> Result<Vec<Manifest>, String> {
+pub fn objects(bytes: &[u8], path: &Path) -> Result<Vec<Manifest>, String> {
     let text = yaml::decode_text(bytes).map_err(|error| error.to_string())?;
     let found = yaml::objects(&text, Reading::Kubectl).map_err(|mut error| {
         if !error.reason.starts_with("document ") {
@@ -144,7 +137,7 @@ mod tests {
             fs::write(path, bytes).expect("written");
         }
         let found = read(&[dir.path().to_owned()], recursive);
-        let name = |it: &Value| it["metadata"]["name"].as_str().map(str::to_owned);
+        let name = |it: &serde_json::Value| it["metadata"]["name"].as_str().map(str::to_owned);
         let objects = found
             .manifests
             .iter()

@@ -3,7 +3,7 @@
 //! Reading order: this file parses the arguments and prints the summary, `files` reads the
 //! manifests, `rounds` orders, applies and retries them.
 
-mod files;
+pub(super) mod files;
 mod rounds;
 
 use std::{io::Write, path::PathBuf};

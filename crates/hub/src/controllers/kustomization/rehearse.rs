@@ -1,0 +1,62 @@
+//! Runs a Kustomization in the copy of the hub that computes a plan.
+
+use kogge_api::flux::Kustomization;
+use kogge_client::{Error, ObjectKey};
+
+use super::{
+    GROUP, KustomizationController,
+    decide::{ARTIFACT_FAILED, Outcome},
+    source_of,
+};
+
+/// The reason why a Kustomization would not apply or prune everything.
+pub(crate) enum Obstacle {
+    Waits(String),
+    Fails(String),
+}
+
+impl KustomizationController {
+    /// Each Kustomization with its source.
+    pub fn sources(&self) -> Vec<(ObjectKey, ObjectKey)> {
+        let with_source = |key: ObjectKey| {
+            let source = source_of(&self.find(&key.namespace, &key.name)?);
+            Some((key, source))
+        };
+        let all = self.hub.cache.all(GROUP, "Kustomization");
+        all.into_iter().filter_map(|it| with_source(it.0)).collect()
+    }
+
+    /// Applies and prunes once. Nothing runs in the copy, so it waits neither for health nor for
+    /// dependencies.
+    pub async fn rehearse(&self, key: &ObjectKey) -> Option<Obstacle> {
+        let (mut it, object) = (self.find(&key.namespace, &key.name)?, self.hub.cache.value(key)?);
+        let failed = |error: Error| Obstacle::Fails(error.chain());
+        if it.metadata.deletion_timestamp.is_some() {
+            return self.finish(key, &it, &object).await.err().map(failed);
+        }
+        if it.spec.suspend {
+            return Some(Obstacle::Waits("it is suspended, so it applies nothing".to_owned()));
+        }
+        skip_waits(&mut it);
+        let attempt = self.attempt(key, &it, &object).await;
+        attempt.map_or_else(|error| Some(failed(error)), |it| obstacle(it.outcome))
+    }
+}
+
+fn skip_waits(it: &mut Kustomization) {
+    it.spec.depends_on.clear();
+    it.spec.wait = false;
+    it.spec.rest.remove("healthChecks");
+}
+
+fn obstacle(outcome: Outcome) -> Option<Obstacle> {
+    match outcome {
+        Outcome::Applied { .. } => None,
+        Outcome::Waiting(message)
+        | Outcome::Failed { reason: "PruneHeld", message }
+        | Outcome::Blocked { reason: ARTIFACT_FAILED, message } => Some(Obstacle::Waits(message)),
+        Outcome::Failed { message, .. } | Outcome::Blocked { message, .. } => {
+            Some(Obstacle::Fails(message))
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Runs Kustomizations in the copy: those of a planned revision, and those that the change writes
+//! or deletes.
+//!
+//! Only GitRepositories that the hub stores are fetched. Otherwise an unreviewed change could send
+//! the credentials of a repository to another URL.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_client::{ObjectKey, object};
+use kogge_plan::{Plan, Remark, Revision};
+use serde_json::json;
+
+use super::{PlanError, reader::Reader, sandbox::Sandbox, scope::is_definition};
+use crate::{
+    controllers::{
+        kustomization::{self, KustomizationController, Obstacle},
+        source::{self, SourceController},
+    },
+    engine::git::Git,
+    state::cache::Changed,
+};
+
+/// Limits the depth of nested Kustomizations, and ends a fight between two of them.
+const ROUNDS: usize = 12;
+
+pub(super) struct GitSync<'a> {
+    reader: &'a Reader,
+    git: Git,
+    controller: KustomizationController,
+    queue: BTreeSet<ObjectKey>,
+    /// The number of handled changes in the sandbox's log.
+    seen: usize,
+}
+
+impl<'a> GitSync<'a> {
+    pub fn new(reader: &'a Reader, git: Git) -> Self {
+        let (hub, reports) = (reader.copy.hub.clone(), reader.copy.reports.clone());
+        let controller = KustomizationController::new(hub, git.clone(), reports);
+        Self { reader, git, controller, queue: BTreeSet::new(), seen: 0 }
+    }
+
+    /// Makes the revision the artifact of each source that has it, and queues their Kustomizations.
+    pub async fn fetch(
+        &mut self,
+        sandbox: &mut Sandbox,
+        revision: &Revision,
+        plan: &mut Plan,
+    ) -> Result<(), PlanError> {
+        let hub = &self.reader.copy.hub;
+        let sources = SourceController::new(hub.clone(), self.git.clone());
+        for (key, kustomizations) in self.sources(revision, plan)? {
+            let shared = self.git.detach(&key);
+            match sources.fetch_revision(&key, &revision.name).await {
+                Ok(Some(label)) => {
+                    let status = json!({"artifact": {"revision": label}});
+                    sandbox.run(hub.patch_status(source::API_VERSION, &key, &status)).await?;
+                    plan.revisions.push(Remark::new(&key, label));
+                    self.queue.extend(kustomizations);
+                    continue;
+                }
+                Ok(None) => plan.warnings.push(Remark::new(&key, "skipped: it lacks the revision")),
+                Err(message) => plan.errors.push(Remark::new(&key, message)),
+            }
+            self.git.attach(&key, shared);
+        }
+        if plan.revisions.is_empty() && plan.errors.is_empty() {
+            return Err(PlanError::Invalid(format!(
+                "no GitRepository has a branch, tag or commit {:?}; push it first, and give a \
+                 commit with all 40 digits",
+                revision.name
+            )));
+        }
+        Ok(())
+    }
+
+    /// The selected Kustomizations by source, if the caller may plan that source.
+    fn sources(
+        &self,
+        revision: &Revision,
+        plan: &mut Plan,
+    ) -> Result<BTreeMap<ObjectKey, Vec<ObjectKey>>, PlanError> {
+        let (reader, name) = (self.reader, revision.kustomization.as_deref());
+        let mut sources: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (key, source) in self.controller.sources() {
+            let full = format!("{}/{}", key.namespace, key.name);
+            if name.is_none_or(|it| it == key.name || it == full) && reader.may("get", &key) {
+                sources.entry(source).or_default().push(key);
+            }
+        }
+        let Some(first) = sources.keys().next().cloned() else {
+            let name = name.map(|it| format!(" {it:?}")).unwrap_or_default();
+            return Err(PlanError::Invalid(format!(
+                "the hub has no Kustomization{name} that you may get; to plan a revision of local \
+                 files, add -f DIR"
+            )));
+        };
+        let needs = "you need the verb \"plan\" or \"patch\" on";
+        sources.retain(|key, _| {
+            let is_allowed = reader.may("plan", key) || reader.may("patch", key);
+            if !is_allowed {
+                plan.warnings.push(Remark::new(key, format!("skipped: {needs} it")));
+            }
+            is_allowed
+        });
+        if sources.is_empty() {
+            return Err(PlanError::Forbidden(format!("{needs} {first}")));
+        }
+        Ok(sources)
+    }
+
+    /// Runs Kustomizations until they write no more. A failed one runs again after others have
+    /// written, which replaces the order of `dependsOn`.
+    pub async fn settle(&mut self, sandbox: &mut Sandbox, plan: &mut Plan) {
+        let mut obstacles = BTreeMap::new();
+        for _ in 0..ROUNDS {
+            if self.follow(sandbox).await {
+                self.queue.extend(obstacles.keys().cloned());
+            }
+            for key in std::mem::take(&mut self.queue) {
+                match sandbox.run(Box::pin(self.controller.rehearse(&key))).await {
+                    Some(obstacle) => obstacles.insert(key, obstacle),
+                    None => obstacles.remove(&key),
+                };
+            }
+        }
+        for (key, obstacle) in obstacles {
+            match obstacle {
+                _ if !self.reader.may("get", &key) => plan.incomplete = true,
+                Obstacle::Waits(message) => plan.warnings.push(Remark::new(&key, message)),
+                Obstacle::Fails(message) => plan.errors.push(Remark::new(&key, message)),
+            }
+        }
+    }
+
+    /// Handles the new changes of the log. Returns whether there were any.
+    async fn follow(&mut self, sandbox: &mut Sandbox) -> bool {
+        let hub = &self.reader.copy.hub;
+        let deletes =
+            |it: &Changed| it.object.as_ref().is_none_or(|it| object::is_deleting(&it.value()));
+        if sandbox.log[self.seen..].iter().any(deletes) {
+            sandbox.run(Box::pin(hub.written.server().finish_deletions())).await;
+        }
+        let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
+        for change in changes {
+            if change.key.group == kustomization::GROUP && change.changes_more_than_status() {
+                self.queue.insert(change.key.clone());
+            } else if is_definition(&change.key) {
+                let definition = hub.cache.value(&change.key).unwrap_or_default();
+                let [group, kind] =
+                    ["/spec/group", "/spec/names/kind"].map(|it| object::text(&definition, it));
+                // Updates the client's list of kinds. The kind may have been deleted.
+                let _ = hub.client.resource_of_kind(group, kind).await;
+            }
+        }
+        !changes.is_empty()
+    }
+}

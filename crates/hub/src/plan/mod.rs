@@ -1,0 +1,80 @@
+//! Computes the effect of a change on each cluster, by making the change in a copy of the hub.
+//!
+//! The copy runs the hub's own API server, admission and controllers, so a plan has no rules of its
+//! own. It has no agents, writes no events, and ends with the plan.
+//!
+//! Reading order: `sandbox` is the copy. `files` and `git` make the change, `place` updates the
+//! bindings, and `render` the works. `compare` and `remarks` describe the result, as far as
+//! `reader` allows.
+
+mod compare;
+mod files;
+mod git;
+mod place;
+mod reader;
+mod remarks;
+mod render;
+mod sandbox;
+mod scope;
+
+use std::{io, time::Duration};
+
+use kogge_apiserver::User;
+use kogge_plan::{Plan, Request};
+
+pub(crate) use self::sandbox::HubState;
+use self::{git::GitSync, place::Placer, reader::Reader, sandbox::Sandbox};
+use crate::engine::git::Git;
+
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PlanError {
+    #[error("{0}")]
+    Forbidden(String),
+    #[error("{0}")]
+    Invalid(String),
+    #[error("the plan took longer than {} s", TIMEOUT.as_secs())]
+    Timeout,
+    #[error("could not copy the hub's store")]
+    Store(#[from] kogge_store::HistoryError),
+    #[error("could not start a copy of the hub")]
+    Start(#[from] io::Error),
+    #[error("a controller failed in the copy of the hub")]
+    Controller(#[from] kogge_client::Error),
+}
+
+/// Blocks. The copy has a runtime of its own on this thread, so it delays no task of the hub.
+pub(crate) fn compute(
+    live: &HubState,
+    git: &Git,
+    user: &User,
+    request: Request,
+) -> Result<Plan, PlanError> {
+    let (git, _directory) = git.fork()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+    let plan = Box::pin(run(live, git, user, request));
+    let plan = runtime.block_on(async { tokio::time::timeout(TIMEOUT, plan).await });
+    runtime.shutdown_background();
+    plan.map_err(|_| PlanError::Timeout)?
+}
+
+async fn run(live: &HubState, git: Git, user: &User, request: Request) -> Result<Plan, PlanError> {
+    let mut sandbox = Sandbox::copy(live).await?;
+    let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
+    let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git));
+    let mut plan = Plan::default();
+    match request {
+        Request::Files(it) => files::apply(&mut sandbox, &mut placer, user, it, &mut plan).await?,
+        Request::Revision(it) => sync.fetch(&mut sandbox, &it, &mut plan).await?,
+    }
+    // A deleted namespace needs a second round, since it waits for the deletion of its bindings.
+    for _ in 0..2 {
+        sync.settle(&mut sandbox, &mut plan).await;
+        placer.settle(&mut sandbox).await?;
+    }
+    let rendered = render::render(live, &mut sandbox).await?;
+    compare::describe(&reader, &sandbox, &rendered, &mut plan);
+    remarks::describe(&reader, &sandbox, &rendered, &mut plan);
+    Ok(plan)
+}

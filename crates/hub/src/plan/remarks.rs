@@ -1,0 +1,151 @@
+//! The warnings and errors of a plan: objects that would run nowhere, changes that would wait or
+//! fail, and effects that the copy cannot predict.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_client::ObjectKey;
+use kogge_plan::{Action, Change, Plan, Remark, list};
+use kogge_sync::prune::too_many;
+
+use super::{
+    reader::Reader,
+    render::Rendered,
+    sandbox::{HubState, Sandbox},
+    scope::is_namespace,
+};
+use crate::{
+    controllers::placement::{Observed, observe, preview},
+    state::{bindings, kinds::is_cluster},
+};
+
+/// The kinds of the hub whose controllers run in the copy. Clusters count in part.
+const PLANNED: [&str; 6] = [
+    "ClusterOverridePolicy",
+    "ClusterPropagationPolicy",
+    "Kustomization",
+    "OverridePolicy",
+    "PropagationPolicy",
+    "WorkloadRebalancer",
+];
+
+const TIE: &str = "clusters tie for a replica; the uid of the new object decides, so the replica \
+                   may go to another of them";
+
+pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, plan: &mut Plan) {
+    let works = rendered.after.values().flat_map(|it| &it.works);
+    let claimed: BTreeSet<&ObjectKey> = works.map(|it| &it.key).collect();
+    let is_written =
+        |it: &ObjectKey| sandbox.applied.contains(it) || sandbox.originals.contains_key(it);
+    for key in sandbox.templates().iter().filter(|it| reader.sees_placement(it)) {
+        let (seen, runs) =
+            (observed(&reader.copy, key), claimed.contains(key) || is_namespace(key));
+        let is_old =
+            |it: &String| placement(&observed(&reader.live, key), runs).as_ref() == Some(it);
+        let message = placement(&seen, runs).filter(|it| is_written(key) || !is_old(it));
+        plan.warnings.extend(message.map(|it| Remark::new(key, it)));
+        if sandbox.is_new(key) && has_tie(seen) {
+            plan.warnings.push(Remark::new(key, TIE));
+        }
+    }
+    let old_failures = reader.live.hub.works.override_failures();
+    for (id @ (key, message), clusters) in &rendered.failures {
+        if is_written(key) || old_failures.get(id) != Some(clusters) {
+            let is_visible = reader.sees_placement(key);
+            plan.incomplete |= !is_visible;
+            plan.errors.extend(is_visible.then(|| Remark::new(&list(clusters), message)));
+        }
+    }
+    plan.warnings.extend(unplanned(&plan.hub));
+    plan.warnings.extend(delays(reader, plan));
+    if sandbox.is_outdated(&reader.live) {
+        plan.warnings.push(Remark::new("hub", "objects changed during this plan; run it again"));
+    }
+}
+
+fn observed(state: &HubState, key: &ObjectKey) -> Observed {
+    observe(&state.hub, &state.policies, &state.reports, key)
+}
+
+/// Returns the reason why a template is not placed as its author may expect. `runs` is also set for
+/// a dependency, which needs no policy.
+fn placement(seen: &Observed, runs: bool) -> Option<String> {
+    let decided = preview(seen);
+    if seen.policy.is_none() {
+        return (seen.binding.is_some() || !runs).then(|| fold_reasons(&decided.message));
+    }
+    if !decided.scheduled {
+        return Some(fold_reasons(&decided.message));
+    }
+    let details = decided.message.lines().skip(1).filter(|it| !it.starts_with("not on "));
+    Some(details.collect::<Vec<_>>().join("\n")).filter(|it| !it.is_empty())
+}
+
+/// Joins the lines `not on CLUSTER: REASON` that have the same reason.
+fn fold_reasons(message: &str) -> String {
+    let (mut lines, mut omitted) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    for line in message.lines() {
+        match line.strip_prefix("not on ").and_then(|it| it.split_once(": ")) {
+            Some((cluster, reason)) => omitted.entry(reason).or_default().push(cluster.to_owned()),
+            None => lines.push(line.to_owned()),
+        }
+    }
+    lines.extend(omitted.iter().map(|(reason, it)| format!("not on {}: {reason}", list(it))));
+    lines.join("\n")
+}
+
+/// Whether the placement of a new template depends on its uid, which is random.
+fn has_tie(mut seen: Observed) -> bool {
+    seen.binding = None;
+    // These two uids break ties in opposite orders.
+    let [one, other] = ["a", "b"].map(|uid| {
+        if let Some(template) = &mut seen.template {
+            template["metadata"]["uid"] = uid.into();
+        }
+        preview(&seen).clusters
+    });
+    one != other
+}
+
+/// Names the changes on the hub whose controllers do not run in the copy.
+fn unplanned(changes: &[Change]) -> Vec<Remark> {
+    let rows = kogge_api::rows();
+    let remark = |change: &Change| {
+        let key = &change.object;
+        if is_cluster(key) && change.action == Action::Change {
+            let evicts = change.fields.iter().any(|it| it.new.to_string().contains("NoExecute"));
+            return evicts
+                .then(|| Remark::new(key, "the plan omits evictions by NoExecute taints"));
+        }
+        let is_own = rows.iter().any(|it| it.group == key.group && it.kind == key.kind);
+        (is_own && !PLANNED.contains(&key.kind.as_str()))
+            .then(|| Remark::new(key, "the plan omits the effects of this object"))
+    };
+    changes.iter().filter_map(remark).collect()
+}
+
+/// Names the clusters on which changes would wait.
+fn delays(reader: &Reader, plan: &Plan) -> Vec<Remark> {
+    let (works, cache) = (&reader.live.hub.works, &reader.copy.hub.cache);
+    let clusters = reader.copy.policies.clusters();
+    let (mut unready, mut guarded) = (Vec::new(), Vec::new());
+    for equal in &plan.clusters {
+        for name in &equal.names {
+            if clusters.iter().any(|it| it.name == *name && !it.ready) {
+                unready.push(name.clone());
+            }
+            let is_placed = |it: &ObjectKey| cache.get(&bindings::key_for(it)).is_some();
+            let deleted =
+                equal.changes.iter().filter(|it| it.action == Action::Delete && !it.suspended);
+            let unrequested =
+                deleted.filter(|it| works.templates(name, &it.object).iter().all(is_placed));
+            if too_many(unrequested.count(), works.of_cluster(name).len()) {
+                guarded.push(name.clone());
+            }
+        }
+    }
+    let all = [
+        (unready, "not ready, so the changes may wait"),
+        (guarded, "most objects would be deleted at once, which may wait for approval"),
+    ];
+    all.iter().filter(|it| !it.0.is_empty()).map(|it| Remark::new(&list(&it.0), it.1)).collect()
+}

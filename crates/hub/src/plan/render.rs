@@ -1,0 +1,52 @@
+//! Renders the works of the scope in the copy. It starts from the hub's works, since these also
+//! depend on the past: a suspended cluster keeps its version, and a volume claim its cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_client::{Error, ObjectKey};
+
+use super::{
+    place::affected,
+    sandbox::{HubState, Sandbox},
+};
+use crate::{
+    controllers::works::WorksController,
+    engine::runner::Controller as _,
+    state::{bindings, cache::Changed},
+    works::{TemplateClaims, snapshot::Snapshot},
+};
+
+pub(super) struct Rendered {
+    pub before: Snapshot,
+    pub after: Snapshot,
+    /// Like `after`, but suspended works have their newest content.
+    pub resumed: Snapshot,
+    /// The clusters on which an override fails, by template and message.
+    pub failures: BTreeMap<(ObjectKey, String), Vec<String>>,
+}
+
+pub(super) async fn render(live: &HubState, sandbox: &mut Sandbox) -> Result<Rendered, Error> {
+    let HubState { hub, policies, reports } = sandbox.state.clone();
+    let controller = WorksController::new(hub.clone(), policies, reports);
+    let mut templates = BTreeSet::from_iter(sandbox.templates());
+    for key in &templates {
+        controller.index(&Changed::new(key.clone(), hub.cache.get(key), None));
+    }
+    for (template, claimed) in hub.works.copy_from(&live.hub.works, |it| sandbox.scope.has(it)) {
+        controller.restore_needs(&template, claimed);
+    }
+    let before = hub.works.snapshot();
+    templates.extend(affected(&controller, &sandbox.log));
+    templates.retain(|it| bindings::may_be_template(it) && sandbox.scope.has(it));
+    for key in &templates {
+        sandbox.run(controller.reconcile(key)).await?;
+    }
+    let (after, failures) = (hub.works.snapshot(), hub.works.override_failures());
+    for key in hub.works.suspended_templates().intersection(&templates) {
+        if !failures.keys().any(|it| it.0 == *key) {
+            hub.works.set(key, TemplateClaims::default(), None);
+            sandbox.run(controller.reconcile(key)).await?;
+        }
+    }
+    Ok(Rendered { before, after, resumed: hub.works.snapshot(), failures })
+}

@@ -1,0 +1,198 @@
+//! A copy of the hub in memory, with a log of the changes since its creation.
+//!
+//! The copy shares the bytes of objects with the hub. Its controllers run only when they are called.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    pin::pin,
+    sync::Arc,
+};
+
+use futures::{FutureExt as _, StreamExt as _};
+use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange, User};
+use kogge_client::{ObjectKey, object};
+use kogge_store::{HistoryError, Revision};
+use serde_json::Value;
+
+use super::scope::{Scope, is_definition};
+use crate::{
+    access::ClusterApis,
+    admission::{HUB_USER, HubAdmission, Started},
+    connectors::ClusterConnectors,
+    engine::{
+        context::{Context, Shared},
+        events::Recorder,
+    },
+    reports::Reports,
+    state::{
+        bindings,
+        cache::{Cache, Changed, NOT_CACHED, Object},
+        departures::Departures,
+        node_history::NodeHistories,
+        policies::Policies,
+        revisions::Revisions,
+        rollouts::Rollouts,
+    },
+    works::{Works, written::Written},
+};
+
+/// The state from which controllers decide, of the hub or of its copy. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct HubState {
+    pub hub: Shared,
+    pub policies: Policies,
+    pub reports: Reports,
+}
+
+pub(super) struct Sandbox {
+    pub state: HubState,
+    pub log: Vec<Changed>,
+    /// The first version of each changed object. `None` for a new one.
+    pub originals: BTreeMap<ObjectKey, Option<Object>>,
+    /// The objects of the caller's files, also the unchanged ones.
+    pub applied: BTreeSet<ObjectKey>,
+    pub scope: Scope,
+    /// A change of a policy or a cluster has not reached placement yet.
+    pub has_new_rules: bool,
+    copied_at: Revision,
+    changes: Changes,
+}
+
+impl Sandbox {
+    pub async fn copy(live: &HubState) -> Result<Self, HistoryError> {
+        let (cache, policies, started) =
+            (Cache::default(), live.policies.fork(), Started::default());
+        let admission = HubAdmission::new(policies.clone(), cache.clone(), started.clone());
+        let server = live.hub.written.server().fork(vec![Arc::new(admission)]).await?;
+        let (copied_at, mut changes) = (server.store().revision(), server.changes(None)?);
+        while let Some(Change::Object(change)) = changes.next().await {
+            if let Some((key, object)) = cached(change) {
+                cache.update(&key, object);
+            }
+        }
+        policies.read(&cache);
+        let hub = Arc::new(context(&live.hub, server, cache));
+        hub.revisions.advance(copied_at);
+        started.set(&hub);
+        Ok(Self {
+            state: HubState { hub, policies, reports: live.reports.fork() },
+            log: Vec::new(),
+            originals: BTreeMap::new(),
+            applied: BTreeSet::new(),
+            scope: Scope::default(),
+            has_new_rules: false,
+            copied_at,
+            changes,
+        })
+    }
+
+    /// Runs a task that writes to the copy. The cache follows meanwhile, since controllers wait for
+    /// it. It has all writes at the end.
+    pub async fn run<T>(&mut self, task: impl Future<Output = T>) -> T {
+        let mut task = pin!(task);
+        let result = loop {
+            tokio::select! {
+                biased;
+                Some(change) = self.changes.next() => self.record(change),
+                result = &mut task => break result,
+            }
+        };
+        while let Some(Some(change)) = self.changes.next().now_or_never() {
+            self.record(change);
+        }
+        // Most tasks never wait, and the time limit of the plan needs a turn.
+        tokio::task::yield_now().await;
+        result
+    }
+
+    /// The templates in the scope, without the deleted ones.
+    pub fn templates(&self) -> Vec<ObjectKey> {
+        self.state.hub.cache.templates().into_iter().filter(|it| self.scope.has(it)).collect()
+    }
+
+    pub fn is_new(&self, key: &ObjectKey) -> bool {
+        self.originals.get(key).is_some_and(Option::is_none)
+    }
+
+    /// Whether a binding or a template in the scope has changed on the hub since the copy was made.
+    pub fn is_outdated(&self, live: &HubState) -> bool {
+        let Ok(mut changes) = live.hub.written.server().changes(Some(self.copied_at)) else {
+            return true;
+        };
+        while let Some(Some(Change::Object(change))) = changes.next().now_or_never() {
+            let previous = change.previous.clone().map(|bytes| Object { bytes, revision: 0 });
+            if let Some((key, object)) = cached(change)
+                && self.scope.has(&key)
+                && (bindings::may_be_template(&key) || bindings::is_binding(&key))
+                && !Changed::new(key, object, previous).is_status_only()
+            {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn record(&mut self, change: Change) {
+        let Change::Object(change) = change else { return };
+        let revision = change.revision;
+        if let Some((key, object)) = cached(change) {
+            if is_definition(&key) && object.is_none() {
+                self.remove_kind(&self.state.hub.cache.value(&key).unwrap_or_default());
+            }
+            self.update(key, object);
+        }
+        self.state.hub.revisions.advance(revision);
+    }
+
+    /// The stream skips the deletions of objects once their kind is no longer served.
+    fn remove_kind(&mut self, definition: &Value) {
+        let text = |path| object::text(definition, path);
+        for (key, _) in self.state.hub.cache.all(text("/spec/group"), text("/spec/names/kind")) {
+            self.update(key, None);
+        }
+    }
+
+    fn update(&mut self, key: ObjectKey, object: Option<Object>) {
+        let cache = &self.state.hub.cache;
+        let previous = cache.update(&key, object.clone());
+        self.has_new_rules |= self.state.policies.refresh(cache, &key);
+        self.originals.entry(key.clone()).or_insert_with(|| previous.clone());
+        self.scope.add(&key);
+        let change = Changed::new(key, object, previous);
+        if bindings::is_binding(&change.key) {
+            change.templates().iter().for_each(|it| self.scope.add(it));
+        }
+        self.log.push(change);
+    }
+}
+
+fn cached(change: ObjectChange) -> Option<(ObjectKey, Option<Object>)> {
+    let ObjectChange { resource, namespace, name, revision, object, .. } = change;
+    let key =
+        ObjectKey::new(&resource.group, &resource.kind, &namespace.unwrap_or_default(), &name);
+    let is_cached = !NOT_CACHED.contains(&key.kind.as_str());
+    is_cached.then(|| (key, object.map(|bytes| Object { bytes, revision })))
+}
+
+/// No field may refer to state that the copy's controllers could change in the hub. They only read
+/// `recovery`.
+fn context(live: &Context, server: ApiServer, cache: Cache) -> Context {
+    let client = kogge_client::from_service(server.local(User::system(HUB_USER)));
+    Context {
+        tenants: live.tenants.fork(&server, &cache, &client),
+        cache,
+        client,
+        works: Works::new(String::new(), false),
+        events: Recorder::new().0,
+        now: live.now,
+        recovery: live.recovery.clone(),
+        departures: Departures::default(),
+        node_histories: NodeHistories::default(),
+        revisions: Revisions::default(),
+        // Without rollouts, each cluster gets the final state at once.
+        rollouts: Rollouts::default(),
+        connectors: ClusterConnectors::default(),
+        apis: ClusterApis::new(Arc::new(|_| true)),
+        written: Written::new(server),
+    }
+}

@@ -1,0 +1,41 @@
+//! The part of the hub that a change can affect. A plan places and renders only that part.
+
+use std::collections::BTreeSet;
+
+use kogge_client::ObjectKey;
+
+use crate::state::bindings;
+
+/// Templates share works only within a namespace, so a scope consists of whole namespaces. The
+/// empty name stands for objects without one.
+#[derive(Default)]
+pub(super) struct Scope {
+    namespaces: BTreeSet<String>,
+    is_everything: bool,
+}
+
+impl Scope {
+    /// Adds the templates that a change of this object can affect.
+    pub fn add(&mut self, key: &ObjectKey) {
+        let is_local = bindings::may_be_template(key) || bindings::is_binding(key);
+        self.is_everything |= namespace(key).is_empty() && !is_local;
+        self.namespaces.insert(namespace(key).to_owned());
+    }
+
+    pub fn has(&self, key: &ObjectKey) -> bool {
+        self.is_everything || self.namespaces.contains(namespace(key))
+    }
+}
+
+pub(super) fn is_namespace(key: &ObjectKey) -> bool {
+    key.group.is_empty() && key.kind == "Namespace"
+}
+
+pub(super) fn is_definition(key: &ObjectKey) -> bool {
+    key.group == "apiextensions.k8s.io" && key.kind == "CustomResourceDefinition"
+}
+
+/// A Namespace belongs to itself, as in Kubernetes' RBAC.
+pub(super) fn namespace(key: &ObjectKey) -> &str {
+    if is_namespace(key) { &key.name } else { &key.namespace }
+}

@@ -1,0 +1,110 @@
+//! `kogge plan`: the effect that files or a Git revision would have on each cluster.
+//!
+//! The hub computes the plan, and the crate `plan` formats it. `input` reads the files.
+
+mod input;
+
+use std::{io::Write, path::PathBuf};
+
+use anyhow::{Context as _, anyhow, bail};
+use clap::builder::NonEmptyStringValueParser;
+use kogge_plan::{Files, PATH, Plan, Remark, Request, Revision};
+
+use crate::kubeconfig::Target;
+
+/// Show what files or a Git revision would change on each cluster
+///
+/// The hub makes the change in a copy of itself, and lists the objects that each cluster would
+/// create, change or delete. Nothing is changed, and values of Secrets are never shown. The command
+/// exits with 1 if a part of the change would fail.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// File, directory or kustomization to plan; - for standard input. Can be repeated
+    #[arg(short, long = "filename", required_unless_present = "from", value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Also read subdirectories
+    #[arg(short = 'R', long, requires = "files")]
+    recursive: bool,
+    /// Namespace for objects that do not specify one [default: default]
+    #[arg(short, long, requires = "files")]
+    namespace: Option<String>,
+    /// Branch, tag or commit for the hub's Kustomizations; with -f, for these local files
+    #[arg(long, value_name = "REVISION", value_parser = NonEmptyStringValueParser::new())]
+    from: Option<String>,
+    /// Plan the revision only for this Kustomization
+    #[arg(long, value_name = "[NAMESPACE/]NAME", requires = "from", conflicts_with = "files")]
+    kustomization: Option<String>,
+    /// Field manager of the apply [default: kubectl for objects that it applied, else kogge-apply]
+    #[arg(long, value_name = "NAME", requires = "files")]
+    field_manager: Option<String>,
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
+    /// Exit with 3 if anything would change
+    #[arg(long)]
+    exit_code: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum Output {
+    Text,
+    #[value(alias = "md")]
+    Markdown,
+    Json,
+}
+
+/// Ends the program with [`HasChanges::CODE`], and without a message.
+#[derive(Debug, thiserror::Error)]
+#[error("the plan has changes")]
+pub struct HasChanges;
+
+impl HasChanges {
+    /// Wrong arguments exit with 2.
+    pub const CODE: u8 = 3;
+}
+
+pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    let (request, unreadable) = request(args)?;
+    let client = args.target.client().await?;
+    let answer = match client.post_bytes(PATH, serde_json::to_vec(&request)?).await {
+        Err(error) if error.is_not_found() => {
+            bail!("the server computes no plans; use the context of the hub, or update the hub")
+        }
+        other => other.map_err(|it| anyhow!(it.fault)).context("could not get a plan")?,
+    };
+    let mut plan: Plan = serde_json::from_str(&answer).context("could not read the plan")?;
+    plan.errors.extend(unreadable.into_iter().map(|it| Remark::new("unreadable", it)));
+    match args.output {
+        Output::Text => write!(out, "{}", kogge_plan::text(&plan))?,
+        Output::Markdown => write!(out, "{}", kogge_plan::markdown(&plan))?,
+        Output::Json => writeln!(out, "{}", serde_json::to_string_pretty(&plan)?)?,
+    }
+    if let Some(Remark { about, message }) = plan.errors.first() {
+        let first = format!("{about}: {message}").replace(char::is_control, " ");
+        bail!("a part of the change would fail: {first}");
+    }
+    if args.exit_code && plan.has_changes() {
+        bail!(HasChanges);
+    }
+    Ok(())
+}
+
+/// Returns the request, and a line for each file that could not be read.
+fn request(args: &Args) -> anyhow::Result<(Request, Vec<String>)> {
+    if let Some(name) = args.from.clone().filter(|_| args.files.is_empty()) {
+        let revision = Revision { name, kustomization: args.kustomization.clone() };
+        return Ok((Request::Revision(revision), Vec::new()));
+    }
+    let found = input::read(&args.files, args.recursive, args.from.as_deref())?;
+    if found.manifests.is_empty() && found.unreadable.is_empty() {
+        bail!("the files contain no objects; to read subdirectories, add -R");
+    }
+    let files = Files {
+        manifests: found.manifests,
+        namespace: args.namespace.as_deref().unwrap_or("default").to_owned(),
+        field_manager: args.field_manager.clone(),
+    };
+    Ok((Request::Files(files), found.unreadable))
+}

@@ -1,0 +1,19 @@
+//! A plan: the effect that a change would have on each cluster. This crate has no IO.
+//!
+//! The hub computes a [`Plan`] for a [`Request`], and `kogge plan` prints it. Reading order:
+//! `request` and `plan` are their messages, `fields` compares two versions of an object,
+//! `sections` turns a plan into lines, and `print` formats these as text or Markdown.
+
+mod fields;
+mod plan;
+mod print;
+mod request;
+mod sections;
+
+pub use self::{
+    fields::{Field, compare},
+    plan::{Action, Change, Clusters, Move, Plan, Remark, Share},
+    print::{markdown, text},
+    request::{Files, Manifest, PATH, Request, Revision},
+    sections::list,
+};

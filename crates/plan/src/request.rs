@@ -1,0 +1,43 @@
+//! The request for a plan.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The hub's route. It takes a [`Request`] by POST.
+pub const PATH: &str = "/kogge/v1/plan";
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Request {
+    Files(Files),
+    Revision(Revision),
+}
+
+/// Objects that the caller would apply.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Files {
+    pub manifests: Vec<Manifest>,
+    /// The namespace of objects that specify none.
+    pub namespace: String,
+    /// `None` selects kubectl for objects that it has applied, and `kogge apply` for the others.
+    pub field_manager: Option<String>,
+}
+
+/// An object, and its file and line as `web.yaml:12`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Manifest {
+    pub value: Value,
+    pub place: String,
+}
+
+/// A revision that the hub's Kustomizations would apply.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Revision {
+    /// A branch, a tag, a full reference or a commit.
+    pub name: String,
+    /// `NAME` or `NAMESPACE/NAME`. `None` selects all that the caller may read.
+    pub kustomization: Option<String>,
+}

@@ -1,0 +1,203 @@
+//! Turns a plan into titled lists of lines, which text and Markdown share.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use similar::{ChangeTag, TextDiff};
+
+use crate::{
+    fields::Field,
+    plan::{Action, Change, Move, Plan, Remark, Share},
+};
+
+/// The number of names that a list shows.
+const NAMES: usize = 8;
+/// With more different clusters, each change is shown once, under all clusters that get it.
+const DIFFERENT_CLUSTERS: usize = 6;
+/// The number of characters of a value, and of changed lines of a text.
+const VALUE_CHARS: usize = 160;
+const TEXT_LINES: usize = 40;
+/// Longer texts are not compared line by line, since that takes quadratic time.
+const COMPARED_LINES: usize = 10_000;
+
+pub(crate) struct Section {
+    pub title: String,
+    pub lines: Vec<String>,
+}
+
+/// Joins names. A long list ends with the number of the others.
+pub fn list(names: &[String]) -> String {
+    if names.len() <= NAMES {
+        return names.join(", ");
+    }
+    format!("{} and {} more", names[..NAMES].join(", "), names.len() - NAMES)
+}
+
+/// The revisions, and the changes on the hub and on clusters.
+pub(crate) fn changes(plan: &Plan) -> Vec<Section> {
+    let on_clusters: BTreeSet<_> =
+        plan.clusters.iter().flat_map(|it| &it.changes).map(|it| &it.object).collect();
+    let hub_only = plan.hub.iter().filter(|it| !on_clusters.contains(&it.object));
+    let mut all = Vec::from_iter(section("Revisions", plan.revisions.iter().flat_map(remark)));
+    all.extend(section("Only on the hub", hub_only.flat_map(change)));
+    all.extend(by_cluster(plan).into_iter().filter_map(|it| section(&list(&it.0), it.1)));
+    all.extend(section("Moves", plan.moves.iter().map(moved)));
+    all
+}
+
+pub(crate) fn problems(plan: &Plan) -> Vec<Section> {
+    let all = [("Warnings", &plan.warnings), ("Errors", &plan.errors)];
+    all.into_iter().filter_map(|(title, it)| section(title, it.iter().flat_map(remark))).collect()
+}
+
+/// Counts the changes. The result has no text of users.
+pub(crate) fn summary(plan: &Plan) -> String {
+    let count = |wanted: &dyn Fn(&Change) -> bool| -> usize {
+        let all = plan.clusters.iter();
+        all.map(|it| it.names.len() * it.changes.iter().filter(|it| wanted(it)).count()).sum()
+    };
+    let due = |action| count(&|it| it.action == action && !it.suspended);
+    let counts = [
+        (due(Action::Create), "to create"),
+        (due(Action::Change), "to change"),
+        (due(Action::Delete), "to delete"),
+        (due(Action::Release), "to release"),
+        (count(&|it| it.suspended), "suspended"),
+    ];
+    let counts: Vec<_> =
+        counts.iter().filter(|it| 0 < it.0).map(|it| format!("{} {}", it.0, it.1)).collect();
+    let mut text = match plan.clusters.iter().map(|it| it.names.len()).sum() {
+        0 if plan.incomplete => "No visible changes on clusters.".to_owned(),
+        0 if plan.hub.is_empty() => "No changes.".to_owned(),
+        0 => "No changes on clusters.".to_owned(),
+        clusters => format!("Plan for {}: {}.", counted(clusters, "cluster"), counts.join(", ")),
+    };
+    if !plan.errors.is_empty() {
+        text += &format!(" {}.", counted(plan.errors.len(), "error"));
+    }
+    if plan.incomplete {
+        text += " Some changes are left out, since you may not get the object or its binding.";
+    }
+    text
+}
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Option<Section> {
+    let lines: Vec<_> = lines.into_iter().map(|it| printable(&it)).collect();
+    (!lines.is_empty()).then(|| Section { title: printable(title), lines })
+}
+
+/// Escapes characters that would control a terminal, start a line or reverse the text.
+fn printable(text: &str) -> String {
+    let mut shown = String::new();
+    for it in text.chars() {
+        if it.is_control() || matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}') {
+            shown.extend(it.escape_default());
+        } else {
+            shown.push(it);
+        }
+    }
+    shown
+}
+
+/// Returns names of clusters with their lines.
+fn by_cluster(plan: &Plan) -> Vec<(Vec<String>, Vec<String>)> {
+    let all = plan.clusters.iter();
+    if all.len() <= DIFFERENT_CLUSTERS {
+        let lines = |changes: &[Change]| changes.iter().flat_map(change).collect();
+        return all.map(|it| (it.names.clone(), lines(&it.changes))).collect();
+    }
+    let mut receivers: BTreeMap<Vec<String>, BTreeSet<&String>> = BTreeMap::new();
+    for clusters in all {
+        for it in &clusters.changes {
+            receivers.entry(change(it)).or_default().extend(&clusters.names);
+        }
+    }
+    let mut shared: BTreeMap<Vec<String>, Vec<String>> = BTreeMap::new();
+    for (lines, names) in receivers {
+        shared.entry(names.into_iter().cloned().collect()).or_default().extend(lines);
+    }
+    let mut shared = Vec::from_iter(shared);
+    shared.sort_by_key(|it| std::cmp::Reverse(it.0.len()));
+    shared
+}
+
+fn change(it: &Change) -> Vec<String> {
+    let action = match it.action {
+        Action::Create => "+ create",
+        Action::Change => "~ change",
+        Action::Delete => "- delete",
+        Action::Release => "= release",
+    };
+    let mut head = format!("{action} {}", it.object);
+    if let Some(replicas) = it.replicas.and_then(|it| usize::try_from(it).ok()) {
+        head += &format!(" ({})", counted(replicas, "replica"));
+    }
+    if it.suspended {
+        head += " (waits: dispatching is suspended)";
+    }
+    let fields = it.fields.iter().flat_map(field).map(|it| format!("    {it}"));
+    [head].into_iter().chain(fields).collect()
+}
+
+fn field(it: &Field) -> Vec<String> {
+    let path = &it.path;
+    if it.hidden {
+        return vec![format!("{path}: (hidden)")];
+    }
+    let lines = changed_lines(&it.old, &it.new);
+    if !lines.is_empty() {
+        return [vec![format!("{path}:")], lines].concat();
+    }
+    let shown = |it: &Value| if it.is_null() { "(none)".to_owned() } else { it.to_string() };
+    let (old, new) = (shown(&it.old), shown(&it.new));
+    // Long values start shortly before their first difference.
+    let equal = old.chars().zip(new.chars()).take_while(|it| it.0 == it.1).count();
+    let start = if VALUE_CHARS < old.len().max(new.len()) { equal.saturating_sub(40) } else { 0 };
+    vec![format!("{path}: {} -> {}", excerpt(&old, start), excerpt(&new, start))]
+}
+
+/// Compares two texts of several lines. Empty for other values.
+fn changed_lines(old: &Value, new: &Value) -> Vec<String> {
+    let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return Vec::new() };
+    if !(2..COMPARED_LINES).contains(&old.lines().count().max(new.lines().count())) {
+        return Vec::new();
+    }
+    let diff = TextDiff::from_lines(old, new);
+    let changed = diff.iter_all_changes().filter(|it| it.tag() != ChangeTag::Equal);
+    let mut lines: Vec<_> = changed
+        .map(|it| format!("  {} {}", it.tag(), excerpt(it.value().trim_end_matches('\n'), 0)))
+        .collect();
+    if TEXT_LINES < lines.len() {
+        let more = lines.split_off(TEXT_LINES).len();
+        lines.push(format!("  and {}", counted(more, "more line")));
+    }
+    lines
+}
+
+fn excerpt(text: &str, start: usize) -> String {
+    let mut rest = text.chars().skip(start);
+    let shown: String = rest.by_ref().take(VALUE_CHARS).collect();
+    let dots = |is_cut| if is_cut { "..." } else { "" };
+    format!("{}{shown}{}", dots(0 < start), dots(rest.next().is_some()))
+}
+
+fn moved(it: &Move) -> String {
+    let shares = |all: &[Share], sign: char| {
+        let share = |it: &Share| match it.replicas {
+            Some(replicas) => format!("{} ({sign}{replicas})", it.cluster),
+            None => it.cluster.clone(),
+        };
+        list(&all.iter().map(share).collect::<Vec<_>>())
+    };
+    format!("{}: from {} to {}", it.object, shares(&it.from, '-'), shares(&it.to, '+'))
+}
+
+fn remark(it: &Remark) -> Vec<String> {
+    let mut lines = it.message.lines();
+    let head = format!("{}: {}", it.about, lines.next().unwrap_or_default());
+    [head].into_iter().chain(lines.map(|it| format!("    {it}"))).collect()
+}

@@ -11,6 +11,7 @@ mod condition;
 mod duration;
 mod meta;
 mod row;
+mod schedule;
 mod schema;
 
 pub mod fleet;
@@ -28,6 +29,7 @@ pub use meta::{
     LabelSelector, LabelSelectorRequirement, LocalReference, Object, ObjectMeta, OwnerReference,
 };
 pub use row::{Column, ColumnType, Row};
+pub use schedule::{Schedule, ScheduleError};
 
 /// Returns all kinds that the hub serves in addition to those of Kubernetes.
 pub fn rows() -> Vec<Row> {

@@ -1,16 +1,13 @@
 //! CronJob: creates a Job at each time of a schedule.
-//!
-//! Reading order: `schedule` (parses schedules and finds their times), this file.
 
-mod schedule;
 #[cfg(test)]
 mod tests;
 
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use kogge_api::Schedule;
 use kogge_client::object;
 use serde_json::{Value, json};
 
-use self::schedule::Schedule;
 use super::{
     Effect, Plan,
     cache::Cache,

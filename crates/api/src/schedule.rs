@@ -1,4 +1,4 @@
-//! The schedules of CronJobs: five fields, `@hourly` and the like, or `@every 90s`. Pure.
+//! Cron schedules as Kubernetes reads them: five fields, `@hourly` and the like, or `@every 90s`.
 //!
 //! As in cron, a schedule with both a day of the month and a day of the week needs only one of
 //! them to match.
@@ -20,7 +20,7 @@ const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 const HORIZON: i64 = 9 * 366;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Schedule {
+pub enum Schedule {
     /// A bit for each value of each field. `any_day` and `any_weekday` mean that the field is `*`.
     At {
         fields: [u64; 5],
@@ -31,7 +31,7 @@ pub(super) enum Schedule {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ScheduleError {
+pub enum ScheduleError {
     #[error("expected exactly 5 fields, found {0}")]
     Count(usize),
     #[error("invalid {field} {text:?}")]
@@ -44,7 +44,7 @@ impl Schedule {
     pub fn parse(text: &str) -> Result<Self, ScheduleError> {
         let text = text.trim();
         if let Some(wait) = text.strip_prefix("@every ") {
-            let wait = kogge_api::parse_duration(wait.trim());
+            let wait = crate::parse_duration(wait.trim());
             let wait = wait.ok_or_else(|| ScheduleError::Descriptor(text.to_owned()))?;
             return Ok(Self::Every(Duration::from_secs(wait.as_secs().max(1))));
         }
@@ -67,7 +67,8 @@ impl Schedule {
             fields[at] = field_bits(at, part)
                 .ok_or_else(|| ScheduleError::Field { field, text: (*part).to_owned() })?;
         }
-        let is_any = |part: &str| part.starts_with('*') || part.starts_with('?');
+        // Unlike Vixie cron, Kubernetes and Karmada count `*/2` as a restriction.
+        let is_any = |part: &str| part.split(',').any(|it| matches!(it, "*" | "?" | "*/1" | "?/1"));
         Ok(Self::At { fields, any_day: is_any(parts[2]), any_weekday: is_any(parts[4]) })
     }
 
@@ -85,6 +86,30 @@ impl Schedule {
                     .find(|it| after < *it)
             }
         }
+    }
+
+    /// Whether `time` is a time of this schedule. `@every` can start at any time.
+    pub fn includes(&self, time: Timestamp, zone: &TimeZone) -> bool {
+        let before = time.checked_sub(SignedDuration::from_secs(1)).ok();
+        matches!(self, Self::Every(_)) || before.and_then(|it| self.next(it, zone)) == Some(time)
+    }
+
+    /// Returns the last time up to `now`. `first` is a time of this schedule that has passed.
+    pub fn latest(&self, first: Timestamp, now: Timestamp, zone: &TimeZone) -> Timestamp {
+        let at = |second| Timestamp::from_second(second).unwrap_or(now);
+        let (mut low, mut high) = (first.as_second(), now.as_second());
+        if let Self::Every(wait) = self {
+            return at(high - (high - low) % i64::try_from(wait.as_secs()).unwrap_or(i64::MAX));
+        }
+        // A bisection, since `first` may be a million times ago.
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match self.next(at(middle), zone).filter(|it| *it <= now) {
+                Some(later) => low = later.as_second(),
+                None => high = middle,
+            }
+        }
+        at(low)
     }
 
     fn has_day(&self, date: civil::Date) -> bool {
@@ -185,7 +210,7 @@ mod tests {
     fn either_day_field_is_enough() {
         let from = "2026-11-27T00:00:00Z";
         check("0 0 1 * fri", "UTC", from, &["2026-12-01T00:00:00Z", "2026-12-04T00:00:00Z"]);
-        check("0 0 */10 * tue", "UTC", from, &["2026-12-01T00:00:00Z"]);
+        check("0 0 */10 * tue", "UTC", from, &["2026-12-01T00:00:00Z", "2026-12-08T00:00:00Z"]);
     }
 
     #[test]
@@ -200,6 +225,20 @@ mod tests {
             "2026-10-24T12:00:00Z",
             &["2026-10-25T00:30:00Z", "2026-10-26T01:30:00Z"],
         );
+    }
+
+    #[test]
+    fn latest_time_is_found_after_a_long_pause() {
+        let time = |text: &str| text.parse::<Timestamp>().unwrap();
+        let (first, now) = (time("2020-01-01T00:00:00Z"), time("2026-11-27T22:10:00Z"));
+        for (schedule, want) in [
+            ("* * * * *", "2026-11-27T22:10:00Z"),
+            ("@yearly", "2026-01-01T00:00:00Z"),
+            ("@every 6h", "2026-11-27T18:00:00Z"),
+        ] {
+            let latest = Schedule::parse(schedule).unwrap().latest(first, now, &TimeZone::UTC);
+            assert_eq!(latest, time(want));
+        }
     }
 
     #[test]

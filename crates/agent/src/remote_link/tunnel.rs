@@ -51,8 +51,8 @@ impl RemoteLink {
     }
 }
 
-/// Allows requests that impersonate a user, and reads of the fleet view. So a bug in the hub cannot
-/// give a caller the agent's rights.
+/// Allows requests that impersonate a user, reads of the fleet view, and reads of a namespace's
+/// custom metrics. So a bug in the hub cannot give a caller the agent's rights.
 fn is_allowed(request: &Request<Bytes>) -> bool {
     if request.headers().get(IMPERSONATE_USER).is_some_and(|it| !it.is_empty()) {
         return true;
@@ -63,6 +63,12 @@ fn is_allowed(request: &Request<Bytes>) -> bool {
         ["apis", group, _, rest @ ..] => (*group, rest),
         _ => return false,
     };
+    if group == "custom.metrics.k8s.io" {
+        // Names of metrics may have escapes, such as that of a colon.
+        let path = request.uri().path().to_ascii_lowercase();
+        let is_plain = !segments.contains(&"..") && !path.contains("%2e") && !path.contains("%2f");
+        return request.method() == Method::GET && is_plain && rest.first() == Some(&"namespaces");
+    }
     let (["namespaces", _, rest @ ..] | rest) = rest;
     let ([resource] | [resource, _]) = rest else { return false };
     let is_plain = segments.iter().all(|it| *it != ".." && !it.contains('%'));
@@ -89,5 +95,16 @@ mod tests {
         check("GET", "/api/v1/namespaces/shop/pods/web%2Flog", "", false);
         check("DELETE", "/api/v1/nodes/a", "", false);
         check("DELETE", "/api/v1/nodes/a", "ann", true);
+    }
+
+    #[test]
+    fn agent_reads_custom_metrics_of_namespaces() {
+        let path = |rest: &str| format!("/apis/custom.metrics.k8s.io/v1beta2/{rest}");
+        check("GET", &path("namespaces/shop/pods/*/http%3Arate?labelSelector=a%2Fb"), "", true);
+        check("POST", &path("namespaces/shop/pods/*/rate"), "", false);
+        check("GET", &path("nodes/a/load"), "", false);
+        for name in ["..", "%2E%2E", "a%2Fb"] {
+            check("GET", &path(&format!("namespaces/shop/pods/{name}/rate")), "", false);
+        }
     }
 }

@@ -119,7 +119,7 @@ impl ClusterApi {
         let _ = self.state.subscribe().changed().await;
     }
 
-    /// GETs JSON with the agent's own rights. Only for the kinds of the fleet view.
+    /// GETs JSON with the agent's own rights. Only for the kinds of the fleet view and metrics.
     pub async fn read(&self, path: &str) -> Result<Response<Body>, Failure> {
         let request = Request::get(path).header(header::ACCEPT, "application/json");
         let request = request.body(Bytes::new()).map_err(|it| Failure::bad_request(chain(&it)))?;

@@ -87,7 +87,8 @@ pub fn set_condition(all: &mut Vec<Condition>, mut it: Condition, now: Timestamp
     }
 }
 
-fn whole_seconds(at: Timestamp) -> Timestamp {
+/// Rounds a time down, since Kubernetes writes whole seconds.
+pub fn whole_seconds(at: Timestamp) -> Timestamp {
     Timestamp::from_second(at.as_second()).unwrap_or(at)
 }
 

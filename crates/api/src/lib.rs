@@ -20,10 +20,11 @@ pub mod nodes;
 pub mod policy;
 pub mod rebalancer;
 pub mod rollout;
+pub mod scaling;
 pub mod upstream;
 pub mod work;
 
-pub use condition::{Condition, ConditionStatus, find_condition, set_condition};
+pub use condition::{Condition, ConditionStatus, find_condition, set_condition, whole_seconds};
 pub use duration::{format_duration, parse_duration};
 pub use meta::{
     LabelSelector, LabelSelectorRequirement, LocalReference, Object, ObjectMeta, OwnerReference,
@@ -41,6 +42,7 @@ pub fn rows() -> Vec<Row> {
         nodes::rows(),
         rebalancer::rows(),
         rollout::rows(),
+        scaling::rows(),
     ]
     .concat()
 }

@@ -30,6 +30,8 @@ fn hub_serves_these_kinds() {
     apps.karmada.io/v1alpha1 WorkloadRebalancer workloadrebalancers cluster
     kogge.dev/v1alpha1 StagedRollout stagedrollouts namespaced
     kogge.dev/v1alpha1 ClusterStagedRollout clusterstagedrollouts cluster
+    autoscaling.karmada.io/v1alpha1 FederatedHPA federatedhpas namespaced
+    autoscaling.karmada.io/v1alpha1 CronFederatedHPA cronfederatedhpas namespaced
     ");
 }
 

@@ -71,5 +71,6 @@ pub use self::{
     start::StartError,
     state::{Authorization, Config},
     user::User,
+    verbs::scale::selector_text,
     view::{LabelColumn, Reading, Source, View, ViewRequest},
 };

@@ -11,6 +11,7 @@ mod planned;
 mod pulled;
 #[path = "karmada/real_quotas.rs"]
 mod quotas;
+mod scaled;
 #[path = "karmada/stages_guide.rs"]
 mod stages_guide;
 
@@ -30,6 +31,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("stages", stages_guide::follow),
     ("plan", planned::scenario),
     ("quotas", quotas::clusters_enforce_their_assignments),
+    ("scaling", scaled::scenario),
 ];
 
 #[test]

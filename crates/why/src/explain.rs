@@ -275,7 +275,8 @@ fn problems(observed: &Observed, state: State) -> Vec<String> {
         return problems;
     }
     let is_problem = |it: &&Value| {
-        let is_failure = text(it, "/type").ends_with("Failure") || it["type"] == "Failed";
+        let kind = text(it, "/type");
+        let is_failure = kind.ends_with("Failure") || matches!(kind, "Failed" | "ScalingLimited");
         it["status"] == if is_failure { "True" } else { "False" }
     };
     problems.extend(conditions.filter(is_problem).map(describe));

@@ -13,7 +13,7 @@ mod meta;
 mod patch;
 mod qos;
 mod review;
-mod scale;
+pub(crate) mod scale;
 mod services;
 mod strategy;
 mod token;

@@ -134,7 +134,7 @@ fn value_at<'a>(object: &'a mut Value, path: &str) -> Option<&'a mut Value> {
 }
 
 /// Formats a selector as text. It may be stored as text, a map or a LabelSelector.
-fn selector_text(selector: &Value) -> String {
+pub fn selector_text(selector: &Value) -> String {
     if let Some(text) = selector.as_str() {
         return text.to_owned();
     }

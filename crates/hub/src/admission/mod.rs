@@ -14,6 +14,7 @@ mod pod;
 pub(crate) mod policy;
 mod quota;
 mod rollout;
+mod scaling;
 mod secrets;
 mod taint_policy;
 mod template;
@@ -91,13 +92,10 @@ impl Admission for HubAdmission {
         if self.read_only.contains(&id) && request.user.name != HUB_USER {
             return handover::review(request, self.hub.get().as_deref());
         }
+        let hub = self.hub.get();
+        let server = hub.as_ref().map(|it| it.written.server());
         if is_rollout(&id.0, &id.1) {
-            let hub = self.hub.get();
-            return rollout::review(
-                request,
-                &self.policies,
-                hub.as_ref().map(|it| it.written.server()),
-            );
+            return rollout::review(request, &self.policies, server);
         }
         if !request.subresource.is_empty() {
             return Ok(Vec::new());
@@ -134,9 +132,10 @@ impl Admission for HubAdmission {
             return policy::review(request, &self.policies, &self.cache);
         }
         if id.0 == policies::GROUP && id.1.ends_with("OverridePolicy") {
-            let hub = self.hub.get();
-            let server = hub.as_ref().map(|it| it.written.server());
             return overrides::review(request, &self.policies, server);
+        }
+        if id.0 == kogge_api::scaling::GROUP && id.1.ends_with("FederatedHPA") {
+            return scaling::review(request, server);
         }
         if id.0 == source::GROUP || id.0 == kustomization::GROUP {
             return Ok(Unsupported::of(&id.1, &request.object["spec"]).messages());

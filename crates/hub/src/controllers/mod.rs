@@ -11,6 +11,7 @@ pub(crate) mod placement;
 pub(crate) mod quota;
 pub(crate) mod rebalancer;
 pub(crate) mod rollout;
+pub(crate) mod scaling;
 pub(crate) mod signing;
 pub(crate) mod source;
 pub(crate) mod status;

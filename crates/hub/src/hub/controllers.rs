@@ -11,8 +11,8 @@ use crate::{
         federation::FederationController, history::HistoryController,
         kustomization::KustomizationController, placement::PlacementController,
         quota::QuotaController, rebalancer::RebalancerController, rollout::RolloutController,
-        signing::SigningController, source::SourceController, status::StatusController,
-        works::WorksController,
+        scaling::CronController, scaling::HpaController, signing::SigningController,
+        source::SourceController, status::StatusController, works::WorksController,
     },
     engine::{
         context::Shared,
@@ -95,6 +95,8 @@ impl Controllers {
         start.add(RolloutController::new(hub(), policies(), reports()));
         start.add(HistoryController::new(hub()));
         start.add(RebalancerController::new(hub()));
+        start.add(HpaController::new(hub()));
+        start.add(CronController::new(hub()));
         start.add(SourceController::new(hub(), git.clone()));
         start.add(KustomizationController::new(hub(), git, reports()));
         if let Some(certificates) = certificates {

@@ -4,6 +4,7 @@ mod controllers;
 mod dispatch;
 mod kinds;
 pub(crate) mod rehearsal;
+mod roles;
 mod sets;
 mod upgrade;
 
@@ -127,6 +128,7 @@ impl Hub {
         let client = kogge_client::from_service(server.local(User::system(HUB_USER)));
         upgrade::record(&client, &options.tenancy.policies.reserved).await?;
         record_spread(&client).await?;
+        roles::create(&client).await?;
         let tenants = Tenants::start(options.tenancy, &server, &cache, &client).await;
         let (events, recorded) = Recorder::new();
         let hub: Shared = Arc::new(Context {

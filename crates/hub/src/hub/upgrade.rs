@@ -4,11 +4,14 @@
 //! The Secret of each Cluster gets the server that its token is for. A Namespace that is now
 //! reserved keeps the effect of its policies, and so does one whose policies took over objects.
 //! Pods stay unplaced, since older releases stored them without running them. Override and taint
-//! policies stay inactive, since they would restart or move workloads.
+//! policies and autoscalers stay inactive, since they would change workloads.
 
 use std::collections::BTreeMap;
 
-use kogge_api::fleet::{Cluster, SyncMode};
+use kogge_api::{
+    fleet::{Cluster, SyncMode},
+    scaling,
+};
 use kogge_client::{Client, Error, Resource, object};
 use serde_json::{Value, json};
 
@@ -28,6 +31,7 @@ use crate::{
 };
 
 /// The annotations that mark the steps as done.
+const AUTOSCALERS_DONE: &str = "kogge.dev/autoscalers-recorded";
 const OVERRIDES_DONE: &str = "kogge.dev/overrides-recorded";
 const PODS_DONE: &str = "kogge.dev/pods-recorded";
 const RIGHTS_DONE: &str = "kogge.dev/rights-recorded";
@@ -36,18 +40,20 @@ const TAINTS_DONE: &str = "kogge.dev/taint-policies-recorded";
 /// Must run before users can write to the hub.
 pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), Error> {
     record_rights(client, reserved).await?;
-    deactivate(client, &overrides::KINDS, OVERRIDES_DONE).await?;
-    deactivate(client, &[taint_policy::KIND], TAINTS_DONE).await?;
+    deactivate(client, policies::GROUP, &overrides::KINDS, OVERRIDES_DONE).await?;
+    deactivate(client, policies::GROUP, &[taint_policy::KIND], TAINTS_DONE).await?;
+    let autoscalers = [scaling::HPA_KIND, scaling::CRON_KIND];
+    deactivate(client, scaling::GROUP, &autoscalers, AUTOSCALERS_DONE).await?;
     record_pods(client).await
 }
 
-async fn deactivate(client: &Client, kinds: &[&str], mark: &str) -> Result<(), Error> {
+async fn deactivate(client: &Client, group: &str, kinds: &[&str], mark: &str) -> Result<(), Error> {
     if is_done(client, mark).await? {
         return Ok(());
     }
     let annotation = json!({INACTIVE: "stored by a release that did not apply this kind"});
     for kind in kinds {
-        let resource = client.resource("policy.karmada.io/v1alpha1", kind).await?;
+        let resource = client.resource_of_kind(group, kind).await?;
         for policy in list(client, &resource).await? {
             let (namespace, name) = (object::namespace(&policy), object::name(&policy));
             annotate(client, &resource, (namespace, name), &annotation).await?;

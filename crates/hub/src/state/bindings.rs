@@ -17,9 +17,10 @@ pub(crate) const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespac
 pub(crate) const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
 
 /// Groups of objects that configure the hub, and so never run on clusters.
-const HUB_GROUPS: [&str; 9] = [
+const HUB_GROUPS: [&str; 10] = [
     GROUP,
     "apps.karmada.io",
+    "autoscaling.karmada.io",
     "policy.karmada.io",
     "cluster.karmada.io",
     "federation.k8s.io",

@@ -12,7 +12,8 @@ use serde_json::Value;
 
 pub(crate) const KINDS: [&str; 2] = ["ClusterOverridePolicy", "OverridePolicy"];
 
-/// The annotation that turns an override or taint policy off. Its value is the reason.
+/// The annotation that turns off an override policy, a taint policy or an autoscaler. Its value is
+/// the reason.
 pub(crate) const INACTIVE: &str = "kogge.dev/inactive";
 
 /// The annotation of a binding whose copies keep the settings of a deleted override policy. Its value

@@ -13,7 +13,7 @@ mod metrics;
 mod mirrors;
 mod names;
 mod reads;
-mod responses;
+pub(crate) mod responses;
 #[cfg(test)]
 mod tests;
 

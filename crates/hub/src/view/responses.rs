@@ -14,14 +14,14 @@ use crate::access::ClusterApi;
 pub(super) const MAX_OBJECT: usize = 10 << 20;
 
 /// The largest page of a list.
-pub(super) const MAX_PAGE: usize = 64 << 20;
+pub(crate) const MAX_PAGE: usize = 64 << 20;
 
 /// Longer messages of clusters are cut, since warnings travel in headers.
 const MAX_MESSAGE: usize = 500;
 
 /// A page of a list. Its items are parsed one at a time, since a parsed object is ten times larger.
 #[derive(Deserialize)]
-pub(super) struct Page<'a> {
+pub(crate) struct Page<'a> {
     #[serde(default)]
     pub metadata: PageMeta,
     /// Kubernetes writes `null` for an empty list.
@@ -31,7 +31,7 @@ pub(super) struct Page<'a> {
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct PageMeta {
+pub(crate) struct PageMeta {
     pub resource_version: String,
     #[serde(rename = "continue")]
     pub next: String,
@@ -43,7 +43,7 @@ pub(super) fn collection(resource: &Resource, namespace: Option<&str>) -> String
 }
 
 /// GETs a whole document with the agent's rights.
-pub(super) async fn get(api: &ClusterApi, path: &str, limit: usize) -> Result<Bytes, Failure> {
+pub(crate) async fn get(api: &ClusterApi, path: &str, limit: usize) -> Result<Bytes, Failure> {
     api.collect(success(api, api.read(path).await?).await?, limit).await
 }
 
@@ -71,7 +71,7 @@ pub(super) fn refusal(api: &ClusterApi, code: u16, status: &Value) -> Failure {
     Failure::new(code, reason, format!("cluster {}: {message}", api.name))
 }
 
-pub(super) fn parse<'a, T: Deserialize<'a>>(
+pub(crate) fn parse<'a, T: Deserialize<'a>>(
     api: &ClusterApi,
     json: &'a [u8],
 ) -> Result<T, Failure> {

@@ -4,6 +4,20 @@ apiVersion: v1
 kind: Namespace
 metadata: {name: team-a}
 ---
+# The hub has these two roles by default, under other names. The real server needs them too.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: scaling-view, labels: {rbac.authorization.k8s.io/aggregate-to-view: "true"}}
+rules: [{apiGroups: [autoscaling.karmada.io], resources: [cronfederatedhpas, federatedhpas], verbs: [get, list, watch]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: scaling-edit, labels: {rbac.authorization.k8s.io/aggregate-to-edit: "true"}}
+rules:
+- apiGroups: [autoscaling.karmada.io]
+  resources: [cronfederatedhpas, federatedhpas]
+  verbs: [create, delete, deletecollection, patch, update]
+---
 apiVersion: v1
 kind: Namespace
 metadata: {name: team-b}

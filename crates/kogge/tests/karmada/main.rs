@@ -6,11 +6,14 @@ mod common;
 mod lines;
 #[path = "../planned/mod.rs"]
 mod planned;
+#[path = "../scaled/mod.rs"]
+mod scaled;
 
 mod complaints;
 mod overrides;
 mod plan;
 mod quotas;
+mod scaling;
 mod shop;
 mod stages;
 mod stages_guide;

@@ -71,7 +71,7 @@ pub fn validate(kind: Kind, ty: Type, object: &Value, old: Option<&Value>) -> Ve
 }
 
 /// Validates an object of a built-in kind, without regard to the stored one.
-fn faults(group: &str, kind: &str, object: &Value) -> Vec<Cause> {
+pub fn faults(group: &str, kind: &str, object: &Value) -> Vec<Cause> {
     let mut causes = Causes::default();
     match group {
         "" => objects::validate(kind, object, &mut causes),

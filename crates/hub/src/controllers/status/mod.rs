@@ -84,7 +84,8 @@ impl StatusController {
             let event = Event::about(template, true, refusal.reason, refusal.message);
             self.hub.events.record(event);
         }
-        if let Some(status) = plan.template {
+        // An older release may have placed a kind that now has a controller on the hub.
+        if let Some(status) = plan.template.filter(|_| bindings::may_be_template(key)) {
             let api_version = object::text(template, "/apiVersion");
             match self.hub.replace_status(api_version, key, &status).await.map(drop) {
                 // The hub may have another schema of a custom resource than the cluster.

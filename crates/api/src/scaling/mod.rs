@@ -1,0 +1,96 @@
+//! Karmada's `FederatedHPA` and `CronFederatedHPA`, which set the replicas of a template.
+
+mod cron;
+mod hpa;
+mod hpa_schema;
+
+use serde::Deserialize;
+
+pub use self::{
+    cron::{CronFederatedHpa, CronRule, CronSpec, CronStatus, Execution, ExecutionHistory},
+    hpa::{Behavior, FederatedHpa, HpaSpec, HpaStatus, ScalingPolicy, ScalingRules},
+};
+use crate::{
+    row::{Column, Row},
+    schema::{Schema, count, object, text},
+};
+
+pub const GROUP: &str = "autoscaling.karmada.io";
+pub const API_VERSION: &str = "autoscaling.karmada.io/v1alpha1";
+pub const HPA_KIND: &str = "FederatedHPA";
+pub const CRON_KIND: &str = "CronFederatedHPA";
+
+/// An object in the namespace of the autoscaler.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ScaleTarget {
+    pub api_version: String,
+    pub kind: String,
+    pub name: String,
+}
+
+impl ScaleTarget {
+    pub fn group(&self) -> &str {
+        self.api_version.split_once('/').map_or("", |it| it.0)
+    }
+
+    pub fn is_hpa(&self) -> bool {
+        self.group() == GROUP && self.kind == HPA_KIND
+    }
+}
+
+pub(crate) fn rows() -> Vec<Row> {
+    let kind = Column::text("Reference-Kind", ".spec.scaleTargetRef.kind");
+    let name = Column::text("Reference-Name", ".spec.scaleTargetRef.name");
+    let hpa = Row {
+        group: GROUP,
+        version: "v1alpha1",
+        kind: HPA_KIND,
+        plural: "federatedhpas",
+        singular: "federatedhpa",
+        short_names: &["fhpa"],
+        categories: &["karmada-io"],
+        namespaced: true,
+        has_status: true,
+        read_only: false,
+        schema: hpa_schema::schema().build(),
+        columns: vec![
+            kind.clone(),
+            name.clone(),
+            Column::integer("MinPods", ".spec.minReplicas"),
+            Column::integer("MaxPods", ".spec.maxReplicas"),
+            Column::integer("Replicas", ".status.currentReplicas"),
+            Column::age(),
+            Column::text("Status", ".status.conditions[?(@.type==\"ScalingActive\")].message")
+                .wide(),
+        ],
+    };
+    let cron = Row {
+        kind: CRON_KIND,
+        plural: "cronfederatedhpas",
+        singular: "cronfederatedhpa",
+        short_names: &["cronfhpa"],
+        schema: cron::schema().build(),
+        columns: vec![kind, name, Column::age()],
+        ..hpa
+    };
+    vec![hpa, cron]
+}
+
+fn positive(about: &str) -> Schema {
+    count(about).range(1, i64::from(i32::MAX))
+}
+
+/// A name that can be one segment of a URL's path.
+fn segment(about: &str) -> Schema {
+    text(about).pattern("^[^/%]*[^/%.][^/%]*$")
+}
+
+fn target(about: &str) -> Schema {
+    let fields = [
+        ("apiVersion", text("API version of the object.")),
+        ("kind", segment("Kind of the object.")),
+        ("name", segment("Name of the object.")),
+    ];
+    object(about, fields).required(&["kind", "name"])
+}

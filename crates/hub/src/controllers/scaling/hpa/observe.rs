@@ -1,0 +1,90 @@
+//! Finds the clusters of a FederatedHPA's target, and reads them all at the same time.
+
+use futures::future::join_all;
+use kogge_api::{
+    Condition,
+    scaling::FederatedHpa,
+    work::{BindingSpec, ResourceBinding},
+};
+use kogge_client::{ObjectKey, object};
+use serde_json::Value;
+
+use super::{
+    decide::{ABLE, ACTIVE},
+    proposal::{Share, Workload},
+    read::Query,
+};
+use crate::{controllers::scaling::target, engine::context::Context, state::bindings};
+
+/// The condition that prevents any scaling.
+pub(super) fn obstacle(kind: &str, reason: &str, message: impl Into<String>) -> Condition {
+    Condition::new(kind, false, reason, message)
+}
+
+/// The replicas of a Scale or a manifest.
+pub(super) fn replicas(object: &Value) -> Option<u32> {
+    object::number(object, "/spec/replicas")?.try_into().ok()
+}
+
+pub(super) async fn workload(
+    hub: &Context,
+    hpa: &FederatedHpa,
+    template: &ObjectKey,
+    scale: &Value,
+) -> Result<Workload, Condition> {
+    let current = replicas(scale).unwrap_or(0);
+    if current == 0 {
+        return Ok(Workload { replicas: 0, placed: 0, shares: Vec::new() });
+    }
+    let binding = binding(hub, template)?;
+    let selector = object::text(scale, "/status/selector");
+    if selector.is_empty() {
+        let message = "the scale subresource of the target has no selector";
+        return Err(obstacle(ACTIVE, "InvalidSelector", message));
+    }
+    let resource = &|version: &str, kind: &str| target::resource(hub, version, kind);
+    let query =
+        Query { namespace: &template.namespace, selector, metrics: &hpa.spec.metrics, resource };
+    let is_divided = bindings::is_divided(&binding);
+    let (mut shares, mut placed) = (Vec::new(), 0_u32);
+    for cluster in &binding.clusters {
+        let assigned = if is_divided { cluster.replicas.unwrap_or(0) } else { current };
+        placed = if is_divided { placed.saturating_add(assigned) } else { current };
+        shares.push(share(hub, &query, template, (&cluster.name, assigned)));
+    }
+    let shares = join_all(shares).await.into_iter().flatten().collect();
+    Ok(Workload { replicas: current, placed, shares })
+}
+
+fn binding(hub: &Context, template: &ObjectKey) -> Result<BindingSpec, Condition> {
+    let stored = hub.cache.value(&bindings::key_for(template));
+    let reason = match stored.and_then(|it| serde_json::from_value::<ResourceBinding>(it).ok()) {
+        Some(binding) if !binding.spec.clusters.is_empty() => return Ok(binding.spec),
+        Some(_) => "FailedGetTargetClusters",
+        None => "FailedGetBinding",
+    };
+    Err(obstacle(ABLE, reason, format!("the target runs nowhere; run: kogge why {template}")))
+}
+
+/// `None` if the cluster should run no pods.
+async fn share(
+    hub: &Context,
+    query: &Query<'_>,
+    template: &ObjectKey,
+    (cluster, assigned): (&str, u32),
+) -> Option<Share> {
+    let overridden = hub.works.overridden(cluster, template);
+    let own = overridden.iter().find(|it| it.work.key == *template);
+    let own = own.and_then(|it| replicas(&serde_json::from_slice(&it.work.manifest).ok()?));
+    let replicas = own.unwrap_or(assigned);
+    let reading = match hub.apis.get(cluster) {
+        _ if replicas == 0 => return None,
+        _ if hub.works.is_autoscaled(cluster, template) => Err(format!(
+            "cluster {cluster} sets the replicas itself; remove the target's \
+             HorizontalPodAutoscaler or its label retain-replicas"
+        )),
+        Some(api) => query.read(&api).await,
+        None => Err(format!("cluster {cluster} is not connected")),
+    };
+    Some(Share { replicas, reading })
+}

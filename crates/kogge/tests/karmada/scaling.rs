@@ -1,0 +1,71 @@
+//! FederatedHPA and CronFederatedHPA across restarts, and their admission.
+
+use std::fs;
+
+use crate::{
+    common::{Kubectl, up_with},
+    scaled::{self, cron, hpa},
+};
+
+#[test]
+fn autoscalers_scale_templates_across_restarts_and_upgrades() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let start = || up_with(&data, &["--members", "2"], &[]);
+    let running = start();
+    scaled::scenario(&hub, &["member1", "member2"].map(|it| hub.member(it)));
+    check_admission(&hub);
+
+    hub.line("create deployment web --image=nginx:1.29").ok();
+    hub.send("apply", YEARLY);
+    hub.shows("get cronfhpa yearly -o yaml", "nextExecutionTime");
+    let missed = r#"{"status":{"executionHistories":[{"ruleName":"a","nextExecutionTime":"2020-01-01T00:00:00Z"}]}}"#;
+    hub.line(&format!("patch cronfhpa yearly --subresource=status --type=merge -p {missed}")).ok();
+    drop(running);
+
+    let running = start();
+    hub.member("member2").shows("get deploy web", "3/3");
+    hub.line("annotate namespace kube-system kogge.dev/autoscalers-recorded-").ok();
+    drop(running);
+
+    let _running = start();
+    hub.shows("events --for cronfhpa/yearly", "remove its annotation kogge.dev/inactive");
+}
+
+const YEARLY: &str = "apiVersion: autoscaling.karmada.io/v1alpha1
+kind: CronFederatedHPA
+metadata: {name: yearly}
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}
+  rules: [{name: a, schedule: '@yearly', targetReplicas: 3}]";
+
+fn check_admission(hub: &Kubectl) {
+    hub.line("create rolebinding edit --clusterrole=edit --user=jane").ok();
+    hub.shows("auth can-i create fhpa --as=jane", "yes");
+    let create = |manifest: &str| {
+        let file = hub.kubeconfig.with_file_name("autoscaler.yaml");
+        fs::write(&file, manifest).expect("written");
+        hub.line(&format!("--as=jane create --dry-run=server -o yaml -f {}", file.display()))
+    };
+    let (hpa, cron) = (hpa(), cron());
+    let plain = hpa.split("  metrics:").next().expect("a first part");
+    assert!(create(plain).ok().contains("averageUtilization: 80"));
+    let external = "{metric: {name: a}, target: {type: Value, value: 1}}";
+    create(&format!("{hpa}  - {{type: External, external: {external}}}")).warns("not supported");
+    for (manifest, good, bad, error) in [
+        (hpa, "apps/v1", "example.com/v1", "jane may not patch or scale"),
+        (hpa, "minReplicas: 2", "minReplicas: 0", "spec.minReplicas"),
+        (hpa, "minReplicas: 2", "minReplicas: 9", "spec.maxReplicas"),
+        (hpa, "averageUtilization: 10", "averageValue: much", "positive quantity"),
+        (hpa, "type: Resource", "type: Pods", "spec.metrics[0].pods: Required"),
+        (cron, "0 8", "0 25", "invalid hour"),
+        (cron, "Berlin", "Luebeck", "spec.rules[0].timeZone"),
+        (cron, "night", "day", "another rule has this name"),
+        (cron, "Replicas: 5", "Replicas: 50", "spec.rules[0].targetMinReplicas"),
+        (YEARLY, "targetReplicas", "targetMinReplicas", "targetReplicas: Required"),
+        (YEARLY, "Replicas: 3", "Replicas: -3", "spec.rules[0].targetReplicas"),
+    ] {
+        create(&manifest.replace(good, bad)).fails(error);
+    }
+}

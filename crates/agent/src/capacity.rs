@@ -50,7 +50,7 @@ impl Capacity {
 
     /// Probes the cluster, and reports each change. Never returns.
     pub async fn run(mut self) {
-        let mut state = ClusterState::default();
+        let mut state = ClusterState { accepts_slices: true, ..ClusterState::default() };
         let mut reported = None;
         let (mut failures, mut round) = (0, 0_u32);
         let mut changes = self.view.changes();

@@ -114,6 +114,7 @@ mod tests {
             deleting,
             preserved,
             scaled: false,
+            imported: false,
             fields,
         })
     }

@@ -47,6 +47,10 @@ pub const FIELD_MANAGER: &str = "kogge";
 /// The label of every object that kogge owns on a cluster.
 pub const MANAGED_LABEL: &str = "kogge.dev/managed";
 
+/// Karmada's label of an EndpointSlice that is a copy from another cluster, and its value.
+pub const IMPORTED_SLICE_LABEL: (&str, &str) =
+    ("endpointslice.kubernetes.io/managed-by", "endpointslice-controller.karmada.io");
+
 /// The annotation of an object that keeps running on its cluster when the hub stops managing it.
 pub const PRESERVED_ANNOTATION: &str = "kogge.dev/preserve-on-deletion";
 

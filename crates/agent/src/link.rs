@@ -211,6 +211,10 @@ pub struct ClusterState {
     pub exported: ExportedServices,
     /// The number of objects that kogge owns on the cluster. `None` until all of them are listed.
     pub owned: Option<usize>,
+    /// False for older agents. After their first work for an EndpointSlice they would delete the
+    /// cluster's own slices, which inherit kogge's label from their Service.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepts_slices: bool,
 }
 
 /// Services that the cluster exports to others with ServiceExports.

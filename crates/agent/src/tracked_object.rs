@@ -7,7 +7,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::{
-    FIELD_MANAGER, MANAGED_LABEL, PRESERVED_ANNOTATION,
+    FIELD_MANAGER, IMPORTED_SLICE_LABEL, MANAGED_LABEL, PRESERVED_ANNOTATION,
     heal_backoff::HealBackoff,
     link::{Propagation, Work},
     repair::PendingRepair,
@@ -82,6 +82,8 @@ pub(crate) struct Meta {
     pub preserved: bool,
     /// A program other than Kubernetes' own autoscaler scales it.
     pub scaled: bool,
+    /// It is an EndpointSlice of another cluster.
+    pub imported: bool,
     /// The fields that kogge owns on it, as `FieldsV1`.
     pub fields: Option<Arc<str>>,
 }
@@ -105,7 +107,8 @@ pub(crate) struct Counted {
 
 impl Counted {
     pub fn of(tracked: &TrackedObject) -> Self {
-        let owned = matches!(&tracked.live, Live::Present(meta) if meta.owned);
+        // Imported slices come and go in large numbers, so they neither trigger nor weaken the guard.
+        let owned = matches!(&tracked.live, Live::Present(meta) if meta.owned && !meta.imported);
         let unrequested = owned && tracked.desired.is_none() && !tracked.removal_requested;
         Self { owned, unrequested }
     }
@@ -114,16 +117,20 @@ impl Counted {
 impl Meta {
     pub fn of(object: &Value) -> Self {
         let fields = owned_fields(object);
+        // Controllers copy labels, for example from a Service to its EndpointSlices.
+        let is_labelled = kogge_client::object::label(object, MANAGED_LABEL) == Some("true")
+            && object.pointer("/metadata/ownerReferences/0").is_none();
         Self {
             uid: kogge_client::object::uid(object).to_owned(),
             version: version(object),
             generation: kogge_client::object::number(object, "/metadata/generation").unwrap_or(0),
-            owned: fields.is_some()
-                || kogge_client::object::label(object, MANAGED_LABEL) == Some("true"),
+            owned: fields.is_some() || is_labelled,
             deleting: kogge_client::object::is_deleting(object),
             preserved: kogge_client::object::annotation(object, PRESERVED_ANNOTATION)
                 == Some("true"),
             scaled: is_scaled_by_program(object),
+            imported: kogge_client::object::label(object, IMPORTED_SLICE_LABEL.0)
+                == Some(IMPORTED_SLICE_LABEL.1),
             fields,
         }
     }

@@ -145,6 +145,30 @@ async fn the_deletion_guard_counts_anew_after_each_deletion() {
     assert_eq!(state.tally.unrequested_of_owned(), (0, 0));
 }
 
+#[tokio::test]
+async fn the_deletion_guard_does_not_count_imported_slices() {
+    let mut state = state(client(), BTreeSet::new());
+    let (label, value) = crate::IMPORTED_SLICE_LABEL;
+    let mut all = vec![owned(5); 30];
+    for (n, slice) in all.iter_mut().enumerate() {
+        slice["kind"] = "EndpointSlice".into();
+        slice["metadata"]["name"] = format!("a{n}").into();
+        slice["metadata"]["labels"][label] = value.into();
+    }
+    state.on_desired(Desired::Complete);
+    state.on_list(&kind("EndpointSlice"), &all, 6);
+    assert!(matches!(state.next_step(Instant::now()), Some(Step::Delete { .. })));
+}
+
+#[tokio::test]
+async fn an_object_that_inherits_the_label_is_not_deleted() {
+    let (mut state, mut child) = (state(client(), BTreeSet::new()), owned(5));
+    child["metadata"]["ownerReferences"] = json!([{"kind": "Service", "name": "web"}]);
+    state.on_desired(Desired::Complete);
+    state.on_list(&kind("ConfigMap"), &[child], 6);
+    assert!(state.next_step(Instant::now()).is_none());
+}
+
 struct ReportRecorder(std::sync::Mutex<Vec<String>>);
 
 impl HubLink for ReportRecorder {

@@ -21,6 +21,7 @@ pub mod policy;
 pub mod rebalancer;
 pub mod rollout;
 pub mod scaling;
+pub mod services;
 pub mod upstream;
 pub mod work;
 
@@ -43,6 +44,7 @@ pub fn rows() -> Vec<Row> {
         rebalancer::rows(),
         rollout::rows(),
         scaling::rows(),
+        services::rows(),
     ]
     .concat()
 }

@@ -32,6 +32,8 @@ fn hub_serves_these_kinds() {
     kogge.dev/v1alpha1 ClusterStagedRollout clusterstagedrollouts cluster
     autoscaling.karmada.io/v1alpha1 FederatedHPA federatedhpas namespaced
     autoscaling.karmada.io/v1alpha1 CronFederatedHPA cronfederatedhpas namespaced
+    multicluster.x-k8s.io/v1alpha1 ServiceExport serviceexports namespaced
+    multicluster.x-k8s.io/v1alpha1 ServiceImport serviceimports namespaced
     ");
 }
 

@@ -58,6 +58,7 @@ impl CustomKinds {
 
     /// The reason why the names are refused: another kind of the group has them.
     fn conflict(&self, base: &[Arc<Resource>], name: &str, row: &KindRow) -> Option<String> {
+        let base = base.iter().filter(|it| !it.is_replaced_by(&row.group, &row.plural));
         let others = self.definitions.iter().filter(|(other, _)| *other != name);
         let others = others.flat_map(|(_, it)| it.rows.iter()).chain(base);
         let mut others = others.filter(|it| it.group == row.group);
@@ -101,6 +102,7 @@ fn version_row(version: &Value) -> VersionRow {
         create_only: false,
         read_only: false,
         no_collection: false,
+        replaceable: false,
         schema: version["schema"]["openAPIV3Schema"].clone(),
         status: version["subresources"].get("status").is_some_and(|it| !it.is_null()),
         scale: scale.is_object().then(|| ScalePaths {

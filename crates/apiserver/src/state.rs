@@ -73,7 +73,10 @@ impl State {
 
     /// Replaces the custom kinds.
     pub fn set_custom_kinds(&self, custom: impl Iterator<Item = Arc<Resource>>) {
-        self.registry.set(Registry::new(self.fixed.iter().cloned().chain(custom)));
+        let custom: Vec<_> = custom.collect();
+        let stays =
+            |it: &&Arc<Resource>| !custom.iter().any(|by| it.is_replaced_by(&by.group, &by.plural));
+        self.registry.set(Registry::new(self.fixed.iter().filter(stays).chain(&custom).cloned()));
     }
 
     pub fn views(&self) -> impl Iterator<Item = &Arc<dyn View>> {

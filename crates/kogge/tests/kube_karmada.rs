@@ -12,6 +12,7 @@ mod pulled;
 #[path = "karmada/real_quotas.rs"]
 mod quotas;
 mod scaled;
+mod services;
 #[path = "karmada/stages_guide.rs"]
 mod stages_guide;
 
@@ -32,6 +33,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("plan", planned::scenario),
     ("quotas", quotas::clusters_enforce_their_assignments),
     ("scaling", scaled::scenario),
+    ("services", services::run),
 ];
 
 #[test]
@@ -42,7 +44,7 @@ fn policies_work_on_real_clusters() {
     let real = NAMES.map(|it| Cluster::start(&binary, &Options::named(it)).unwrap());
     let _nodes = [0, 1].map(|it| sim_nodes_with(dir.path(), NAMES[it], &real[it], &["--metrics"]));
     hub.ok(&["join", NAMES[0], "--cluster-kubeconfig", path(real[0].kubeconfig())]);
-    let _agent = agent(&dir.path().join("agent"), real[1].kubeconfig(), &hub.token(&[NAMES[1]]));
+    let _agent = agent(&dir.path().join("agent"), real[1].kubeconfig(), &hub.local_token(NAMES[1]));
     for name in NAMES {
         hub.kubectl.wait(&["get", "cluster", name], "True");
     }

@@ -49,7 +49,8 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn serves(&self, api_version: &str, kind: &str) -> bool {
+    /// True while the cluster's kinds are unknown.
+    pub fn serves(&self, api_version: &str, kind: &str) -> bool {
         let Some(apis) = &self.apis else { return true };
         apis.get(api_version).is_some_and(|kinds| kinds.contains(kind))
     }

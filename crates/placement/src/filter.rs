@@ -137,7 +137,10 @@ pub fn filter(
     if let Some(taint) = untolerated(&cluster.taints, tolerations) {
         return Some(Omitted::Tainted(show(taint)));
     }
-    if !cluster.serves(template.api_version, template.kind) {
+    // The hub acts on these kinds itself.
+    let needs_no_api = matches!(template.kind, "ServiceExport" | "ServiceImport")
+        && template.api_version.starts_with("multicluster.x-k8s.io/");
+    if !needs_no_api && !cluster.serves(template.api_version, template.kind) {
         return Some(Omitted::NotServed(format!("{} {}", template.api_version, template.kind)));
     }
     (!takes_new(cluster, tolerations)).then_some(Omitted::NotReady)

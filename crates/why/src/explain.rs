@@ -271,7 +271,8 @@ fn problems(observed: &Observed, state: State) -> Vec<String> {
         return problems;
     }
     let fails = [State::Unhealthy, State::Unknown, State::NotApplied, State::HubOnly];
-    if !fails.contains(&state) {
+    // An export or import can be applied everywhere and still lack its endpoints.
+    if !fails.contains(&state) && observed.key.group != "multicluster.x-k8s.io" {
         return problems;
     }
     let is_problem = |it: &&Value| {

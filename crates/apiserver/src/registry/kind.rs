@@ -34,6 +34,7 @@ pub struct Resource {
     /// Whether a CustomResourceDefinition or the embedder defines the kind.
     pub custom: bool,
     pub(crate) is_served: bool,
+    pub(crate) is_replaceable: bool,
     pub(crate) is_storage_version: bool,
     /// The storage prefix `/group/plural/`. The core group is `core`.
     pub(crate) prefix: String,
@@ -104,6 +105,7 @@ impl Resource {
             open_api: version.schema.clone(),
             custom,
             is_served: !version.not_served,
+            is_replaceable: version.replaceable,
             is_storage_version: version.name == storage,
         }
     }
@@ -120,6 +122,10 @@ impl Resource {
     /// `deployments.apps`, the format of messages.
     pub fn qualified(&self) -> String {
         qualified(&self.plural, &self.group)
+    }
+
+    pub(crate) fn is_replaced_by(&self, group: &str, plural: &str) -> bool {
+        self.is_replaceable && self.is(group, plural)
     }
 
     pub(crate) fn is(&self, group: &str, plural: &str) -> bool {

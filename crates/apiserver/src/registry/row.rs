@@ -37,6 +37,8 @@ pub struct VersionRow {
     pub read_only: bool,
     /// Whether `deletecollection` is missing.
     pub no_collection: bool,
+    /// Whether a CustomResourceDefinition with the same plural replaces this row. The objects stay.
+    pub replaceable: bool,
     /// An OpenAPI v3 schema as in a CustomResourceDefinition. `Null` allows any fields.
     pub schema: Value,
     pub status: bool,

@@ -7,6 +7,7 @@
 
 mod agents;
 mod handover;
+mod import;
 mod job;
 mod namespace;
 mod overrides;
@@ -147,12 +148,13 @@ impl Admission for HubAdmission {
         if id.0 == "batch" && id.1 == "Job" {
             job::set_selector(&mut request.object, &request.old);
         }
-        let causes = pod::faults(request, &self.cache);
+        let causes = [pod::faults(request, &self.cache), import::faults(request)].concat();
         if !causes.is_empty() {
             return Err(invalid(request, causes));
         }
         let mut warnings = template::advise(request, &self.policies, &self.cache);
         warnings.extend(pod::advise(request));
+        warnings.extend(import::advise(request));
         Ok(warnings)
     }
 

@@ -12,6 +12,7 @@ pub(crate) mod quota;
 pub(crate) mod rebalancer;
 pub(crate) mod rollout;
 pub(crate) mod scaling;
+pub(crate) mod services;
 pub(crate) mod signing;
 pub(crate) mod source;
 pub(crate) mod status;

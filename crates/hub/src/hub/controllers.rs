@@ -7,12 +7,23 @@ use tokio::task::JoinSet;
 
 use crate::{
     controllers::{
-        autoscaler::AutoscalerController, cluster::ClusterController, failover::FailoverController,
-        federation::FederationController, history::HistoryController,
-        kustomization::KustomizationController, placement::PlacementController,
-        quota::QuotaController, rebalancer::RebalancerController, rollout::RolloutController,
-        scaling::CronController, scaling::HpaController, signing::SigningController,
-        source::SourceController, status::StatusController, works::WorksController,
+        autoscaler::AutoscalerController,
+        cluster::ClusterController,
+        failover::FailoverController,
+        federation::FederationController,
+        history::HistoryController,
+        kustomization::KustomizationController,
+        placement::PlacementController,
+        quota::QuotaController,
+        rebalancer::RebalancerController,
+        rollout::RolloutController,
+        scaling::CronController,
+        scaling::HpaController,
+        services::{DefinitionsController, ServicesController},
+        signing::SigningController,
+        source::SourceController,
+        status::StatusController,
+        works::WorksController,
     },
     engine::{
         context::Shared,
@@ -43,6 +54,7 @@ pub(super) struct Controllers {
     pub failover: Handle,
     pub placement: Handle,
     pub quota: Handle,
+    pub services: Handle,
     pub status: Handle,
     pub works: Handle,
     /// Every controller, also those without a field.
@@ -97,12 +109,24 @@ impl Controllers {
         start.add(RebalancerController::new(hub()));
         start.add(HpaController::new(hub()));
         start.add(CronController::new(hub()));
+        let services = start.add(ServicesController::new(hub(), reports()));
+        start.add(DefinitionsController(hub()));
         start.add(SourceController::new(hub(), git.clone()));
         start.add(KustomizationController::new(hub(), git, reports()));
         if let Some(certificates) = certificates {
             start.add(SigningController::new(hub(), certificates));
         }
-        Self { autoscaler, cluster, failover, placement, quota, status, works, all: start.all }
+        Self {
+            autoscaler,
+            cluster,
+            failover,
+            placement,
+            quota,
+            services,
+            status,
+            works,
+            all: start.all,
+        }
     }
 
     pub fn enqueue_affected(&self, change: &Changed) {

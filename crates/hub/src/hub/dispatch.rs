@@ -23,6 +23,7 @@ use crate::{
         policies::Policies,
         quotas::is_quota,
         rollouts::is_rollout,
+        services,
     },
 };
 
@@ -109,6 +110,10 @@ impl Dispatch {
         let (overrides, cluster) = (self.policies.overrides(), self.override_target(&change.key));
         if self.policies.refresh(&self.hub.cache, &change.key) {
             for key in self.hub.cache.templates() {
+                // The cluster may have received or lost the definition of the kind.
+                if is_cluster(&change.key) && services::is_export_or_import(&key) {
+                    self.controllers.works.enqueue(key.clone());
+                }
                 self.controllers.placement.enqueue(key);
             }
         }
@@ -188,6 +193,8 @@ impl Dispatch {
                     }
                     to.status.enqueue(template);
                 }
+                ReportEvent::Service(import) => to.services.enqueue(import),
+                ReportEvent::Importers => self.enqueue_services(),
                 ReportEvent::FleetHealth => to.failover.enqueue(failover::key()),
                 ReportEvent::Drift { cluster, drift } => self.record_drift(&cluster, &drift),
                 ReportEvent::Cluster(name) => {
@@ -203,6 +210,12 @@ impl Dispatch {
                     to.autoscaler.enqueue(key);
                 }
             }
+        }
+    }
+
+    pub fn enqueue_services(&self) {
+        for key in services::exports_and_imports(&self.hub.cache) {
+            self.controllers.services.enqueue(services::import_key(&key));
         }
     }
 

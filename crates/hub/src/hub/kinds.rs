@@ -20,6 +20,8 @@ fn row(it: kogge_api::Row) -> KindRow {
         columns: columns.collect(),
         status: it.has_status,
         schema: it.schema,
+        // Other implementations of this API need their own versions and fields.
+        replaceable: it.group == kogge_api::services::GROUP,
         ..VersionRow::default()
     };
     let owned = |names: &[&str]| names.iter().map(|it| (*it).to_owned()).collect();

@@ -98,6 +98,8 @@ impl Dispatch {
         self.controllers.quota.caught_up().await;
         self.controllers.placement.caught_up().await;
         self.controllers.works.caught_up().await;
+        self.enqueue_services();
+        self.controllers.services.caught_up().await;
     }
 
     /// Completes the set of a ready cluster after every template has been placed with it. If the

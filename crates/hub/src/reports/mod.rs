@@ -70,6 +70,10 @@ pub(crate) enum ReportEvent {
     FleetHealth,
     /// The placement status of a template changed. Its binding may be unchanged.
     Placement(ObjectKey),
+    /// The endpoints or the clusters of a ServiceImport changed.
+    Service(ObjectKey),
+    /// A cluster has begun or ceased to accept imported slices.
+    Importers,
     Autoscaler {
         cluster: String,
         name: String,
@@ -117,7 +121,11 @@ impl Reports {
     }
 
     pub fn record(&self, cluster: &str, report: Report) {
+        let before = matches!(report, Report::Cluster(_)).then(|| self.accepts_slices(cluster));
         let event = self.lock().record(cluster, report);
+        if before.is_some_and(|it| it != self.accepts_slices(cluster)) {
+            self.send(ReportEvent::Importers);
+        }
         if let ReportEvent::Drift { drift, .. } = &event {
             let (reports, key) = (self.clone(), drift.key.clone());
             tokio::spawn(async move { reports.send_if_restored(&key, event).await });
@@ -151,6 +159,10 @@ impl Reports {
         self.send(ReportEvent::Placement(template.clone()));
     }
 
+    pub fn notify_service(&self, import: &ObjectKey) {
+        self.send(ReportEvent::Service(import.clone()));
+    }
+
     pub fn notify_fleet_health(&self) {
         self.send(ReportEvent::FleetHealth);
     }
@@ -182,6 +194,15 @@ impl Reports {
     /// Whether the cluster is ready, by its agent's last report.
     pub fn ready(&self, cluster: &str) -> Option<Result<(), Unready>> {
         self.lock().clusters.get(cluster).and_then(|it| it.ready.clone())
+    }
+
+    /// Whether the agent may receive imported slices. `None` unless the cluster is ready.
+    pub fn accepts_slices(&self, cluster: &str) -> Option<bool> {
+        self.lock()
+            .clusters
+            .get(cluster)
+            .filter(|it| it.ready == Some(Ok(())))
+            .map(|it| it.accepts_slices)
     }
 
     /// The free capacity of a cluster's nodes. `None` if it has not been reported yet.

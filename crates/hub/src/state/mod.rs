@@ -15,5 +15,6 @@ pub(crate) mod recovery;
 pub(crate) mod reserved;
 pub(crate) mod revisions;
 pub(crate) mod rollouts;
+pub(crate) mod services;
 pub(crate) mod unplaced;
 pub(crate) mod upgrades;

@@ -1,23 +1,22 @@
-//! Lists and watches one kind on one cluster, and writes its objects to the mirror.
+//! Lists and watches one kind on one cluster, and writes its objects to a [`Sink`].
 //!
 //! Unlike `kogge_client::watch`, a feed never holds a whole list, and limits all sizes: the hub must
 //! survive any answer of a cluster.
 
-use std::{collections::BTreeMap, convert::Infallible, pin::pin, sync::Arc, time::Duration};
+use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
 use http_body_util::BodyExt as _;
-use kogge_apiserver::{Mirror, Resource, status::Failure};
+use kogge_apiserver::{Resource, status::Failure};
 use kogge_client::{chain, encode, object};
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 use tokio::{
-    sync::watch,
     task::coop::consume_budget,
-    time::{Instant, sleep_until, timeout},
+    time::{Instant, sleep_until, timeout, timeout_at},
 };
 
-use super::responses::{self, MAX_PAGE, Page};
+use super::responses::{self, MAX_OBJECT, MAX_PAGE, Page};
 use crate::access::ClusterApi;
 
 /// The objects of a failed cluster stay for this long, so that a short fault disturbs no watcher.
@@ -37,7 +36,7 @@ const LONGEST_RETRY: Duration = Duration::from_secs(10);
 
 /// The state of one cluster in a mirror.
 #[derive(Clone, Debug)]
-pub(super) enum Progress {
+pub(crate) enum Progress {
     /// The first list has been running since this time.
     Listing(Instant),
     Live,
@@ -46,13 +45,28 @@ pub(super) enum Progress {
     Missing(String),
 }
 
-pub(super) type ProgressByCluster = watch::Sender<BTreeMap<String, Progress>>;
+/// Holds the objects of one feed.
+pub(crate) trait Sink {
+    /// Converts an object for the other methods. `None` if it is invalid.
+    fn convert(object: Value, resource: &Resource, cluster: &str) -> Option<Value>;
 
-pub(super) struct Feed {
+    /// Returns the bytes of all objects.
+    fn upsert(&self, object: &Value) -> usize;
+
+    fn remove(&self, object: &Value);
+
+    /// Marks all objects. An upsert clears the mark.
+    fn mark_stale(&self);
+
+    fn remove_stale(&self);
+
+    fn report(&self, progress: Progress);
+}
+
+pub(crate) struct Feed<S> {
     pub api: Arc<ClusterApi>,
     pub resource: Arc<Resource>,
-    pub mirror: Arc<Mirror>,
-    pub progress: ProgressByCluster,
+    pub sink: S,
 }
 
 #[derive(Deserialize)]
@@ -62,55 +76,56 @@ struct Event<'a> {
     object: &'a RawValue,
 }
 
-impl Feed {
+impl<S: Sink> Feed<S> {
     /// Follows the cluster through all failures. Never returns.
     pub async fn run(&self) {
-        self.report(Progress::Listing(Instant::now()));
-        let mut version = self.list_until_done().await;
+        self.sink.report(Progress::Listing(Instant::now()));
+        let mut version = self.list_until_done(Instant::now()).await;
         let mut delay = FIRST_RETRY;
         loop {
-            self.report(Progress::Live);
+            self.sink.report(Progress::Live);
             let started = Instant::now();
             let Err(failure) = self.follow(version).await;
             // An expired resourceVersion is normal. It only requires a new list.
             if failure.code != 410 {
-                self.report(Progress::Outdated(failure.message.clone()));
+                self.sink.report(Progress::Outdated(failure.message.clone()));
             }
             if LONGEST_RETRY < started.elapsed() {
                 delay = FIRST_RETRY;
             }
             self.back_off(&mut delay).await;
-            let mut listed = pin!(self.list_until_done());
-            version = if let Ok(version) = timeout(GRACE, &mut listed).await {
+            let deadline = Instant::now() + GRACE;
+            let mut listed = pin!(self.list_until_done(deadline));
+            version = if let Ok(version) = timeout_at(deadline, &mut listed).await {
                 version
             } else {
                 // A list that is under way keeps the objects that it has received.
-                self.mirror.remove_stale(&self.api.name);
-                self.report(Progress::Missing(failure.message));
+                self.sink.remove_stale();
+                self.sink.report(Progress::Missing(failure.message));
                 listed.await
             };
         }
     }
 
     /// Lists until that succeeds. Returns the resourceVersion of the list.
-    async fn list_until_done(&self) -> String {
-        let (cluster, mut delay) = (&self.api.name, FIRST_RETRY);
-        self.mirror.mark_stale(cluster);
+    /// Earlier objects outlast failures until `keep_until`.
+    async fn list_until_done(&self, keep_until: Instant) -> String {
+        let mut delay = FIRST_RETRY;
+        self.sink.mark_stale();
         loop {
             let failure = match self.list().await {
                 Ok(version) => {
-                    self.mirror.remove_stale(cluster);
+                    self.sink.remove_stale();
                     return version;
                 }
                 Err(failure) => failure,
             };
-            self.mirror.mark_stale(cluster);
-            let before = self.progress.borrow().get(cluster).cloned();
-            if matches!(before, Some(Progress::Live | Progress::Outdated(_))) {
-                self.report(Progress::Outdated(failure.message));
+            self.sink.mark_stale();
+            if Instant::now() < keep_until {
+                self.sink.report(Progress::Outdated(failure.message));
             } else {
-                self.mirror.remove_stale(cluster);
-                self.report(Progress::Missing(failure.message));
+                self.sink.remove_stale();
+                self.sink.report(Progress::Missing(failure.message));
             }
             self.back_off(&mut delay).await;
         }
@@ -183,7 +198,7 @@ impl Feed {
             "ADDED" | "MODIFIED" => self.upsert(event.object)?,
             "DELETED" => {
                 // Watchers get the last state of the object with its deletion.
-                self.upsert(event.object)?.inspect(|it| self.mirror.remove(&self.api.name, it))
+                self.upsert(event.object)?.inspect(|it| self.sink.remove(it))
             }
             _ => Some(responses::parse(&self.api, event.object.get().as_bytes())?),
         };
@@ -198,7 +213,7 @@ impl Feed {
 
     fn upsert(&self, json: &RawValue) -> Result<Option<Value>, Failure> {
         let Some(object) = self.convert(json) else { return Ok(None) };
-        if MAX_BYTES < self.mirror.upsert(&self.api.name, &object) {
+        if MAX_BYTES < self.sink.upsert(&object) {
             return Err(self.api.too_large(MAX_BYTES));
         }
         Ok(Some(object))
@@ -206,20 +221,19 @@ impl Feed {
 
     /// Skips an unreadable object, so that one user cannot hide a whole cluster from the others.
     fn convert(&self, json: &RawValue) -> Option<Value> {
-        let converted = responses::object(&self.api, &self.resource, json.get().as_bytes());
         let (cluster, kind) = (&self.api.name, &self.resource.kind);
+        let json = Some(json.get()).filter(|it| it.len() <= MAX_OBJECT);
+        let converted =
+            json.and_then(|it| S::convert(serde_json::from_str(it).ok()?, &self.resource, cluster));
+        if converted.is_none() {
+            tracing::warn!(cluster, kind, "skipped an unreadable object");
+        }
         converted
-            .inspect_err(|_| tracing::warn!(cluster, kind, "skipped an unreadable object"))
-            .ok()
     }
 
     /// Waits for the delay and doubles it. Returns early if the cluster may be back.
     async fn back_off(&self, delay: &mut Duration) {
         let _ = timeout(*delay, self.api.changed()).await;
         *delay = (*delay * 2).min(LONGEST_RETRY);
-    }
-
-    fn report(&self, progress: Progress) {
-        self.progress.send_modify(|all| drop(all.insert(self.api.name.clone(), progress)));
     }
 }

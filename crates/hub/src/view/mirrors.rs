@@ -10,12 +10,17 @@ use jiff::Timestamp;
 use kogge_apiserver::{Mirror, MirrorReader, Resource};
 use kogge_model::locks;
 use kogge_store::Store;
+use serde_json::Value;
 use tokio::{
+    sync::watch,
     task::JoinSet,
     time::{Instant, sleep, timeout_at},
 };
 
-use super::feed::{Feed, Progress, ProgressByCluster};
+use super::{
+    feed::{Feed, Progress, Sink},
+    names,
+};
 use crate::access::{ClusterApi, ClusterApis};
 
 /// The time that a list waits for a cluster.
@@ -24,6 +29,8 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(2);
 /// A mirror is dropped after this time without a reader.
 const IDLE_TIME: Duration = Duration::from_mins(10);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
+
+type ProgressByCluster = watch::Sender<BTreeMap<String, Progress>>;
 
 pub(super) struct Mirrors {
     apis: ClusterApis,
@@ -138,9 +145,43 @@ async fn run_feeds(
             feeds.entry(name).or_insert_with(|| {
                 let (resource, mirror, progress) =
                     (resource.clone(), mirror.clone(), progress.clone());
-                let feed = Feed { api: api.clone(), resource, mirror, progress };
+                let sink = MirrorSink { cluster: api.name.clone(), mirror, progress };
+                let feed = Feed { api: api.clone(), resource, sink };
                 (api, JoinSet::from_iter([async move { feed.run().await }]))
             });
         }
+    }
+}
+
+/// The part of a mirror that belongs to one cluster.
+struct MirrorSink {
+    cluster: String,
+    mirror: Arc<Mirror>,
+    progress: ProgressByCluster,
+}
+
+impl Sink for MirrorSink {
+    fn convert(object: Value, resource: &Resource, cluster: &str) -> Option<Value> {
+        names::on_fleet(object, resource, cluster)
+    }
+
+    fn upsert(&self, object: &Value) -> usize {
+        self.mirror.upsert(&self.cluster, object)
+    }
+
+    fn remove(&self, object: &Value) {
+        self.mirror.remove(&self.cluster, object);
+    }
+
+    fn mark_stale(&self) {
+        self.mirror.mark_stale(&self.cluster);
+    }
+
+    fn remove_stale(&self) {
+        self.mirror.remove_stale(&self.cluster);
+    }
+
+    fn report(&self, progress: Progress) {
+        self.progress.send_modify(|all| drop(all.insert(self.cluster.clone(), progress)));
     }
 }

@@ -24,6 +24,7 @@ use kogge_agent::remote_link::VIEWED;
 use kogge_apiserver::{ApiServer, Registry, RequestInfo, Resource};
 use kogge_store::Store;
 
+pub(crate) use self::feed::{Feed, Progress, Sink};
 use self::mirrors::Mirrors;
 use crate::{
     access::{ClusterApi, ClusterApis},

@@ -11,12 +11,15 @@ use kogge_client::ObjectKey;
 use serde_json::Value;
 use tokio::sync::mpsc;
 
+use super::endpoints::ImportedSlices;
 use crate::state::quotas::is_quota;
 
 #[derive(Default)]
 pub(super) struct ClusterWorks {
     /// The claimed works, by object and then by template.
     pub objects: BTreeMap<ObjectKey, BTreeMap<ObjectKey, ClaimedWork>>,
+    /// The EndpointSlices among them, by ServiceImport.
+    pub imported: BTreeMap<ObjectKey, ImportedSlices>,
     pub autoscalers: BTreeMap<String, Value>,
     pub listeners: Vec<mpsc::UnboundedSender<Desired>>,
     /// Objects that were released while no agent listened.
@@ -47,6 +50,8 @@ pub(super) enum Completeness {
     Partial,
     /// All templates are being placed since this join.
     Begun(u64),
+    /// All templates are placed, but the slices of an import are not known yet.
+    Placed,
     Complete,
 }
 
@@ -98,6 +103,17 @@ impl ClusterWorks {
         } else {
             Desired::Remove { key, asked, propagation: Propagation::Foreground }
         });
+    }
+
+    /// Completes a placed set, unless the agent would then delete imported slices that must stay.
+    pub fn complete_if_known(&mut self) {
+        if self.completeness == Completeness::Placed
+            && !self.imported.values().any(|it| it.is_partial)
+        {
+            self.completeness = Completeness::Complete;
+            self.notify(&Desired::Autoscalers(self.autoscalers.clone()));
+            self.notify(&Desired::Complete);
+        }
     }
 
     pub fn winners(&self) -> impl Iterator<Item = &Arc<Work>> {

@@ -9,6 +9,7 @@
 
 pub(crate) mod claims;
 mod cluster;
+pub(crate) mod endpoints;
 mod kept;
 pub(crate) mod overridden;
 pub(crate) mod render;
@@ -251,9 +252,8 @@ impl Works {
         let mut inner = self.lock();
         let Some(works) = inner.clusters.get_mut(cluster) else { return };
         if works.completeness == Completeness::Begun(join) {
-            works.completeness = Completeness::Complete;
-            works.notify(&Desired::Autoscalers(works.autoscalers.clone()));
-            works.notify(&Desired::Complete);
+            works.completeness = Completeness::Placed;
+            works.complete_if_known();
         }
     }
 

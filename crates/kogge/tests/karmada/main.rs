@@ -6,14 +6,22 @@ mod common;
 mod lines;
 #[path = "../planned/mod.rs"]
 mod planned;
+#[path = "../pulled/mod.rs"]
+mod pulled;
 #[path = "../scaled/mod.rs"]
 mod scaled;
+#[path = "../services/mod.rs"]
+mod services;
+#[allow(dead_code, reason = "other tests use the rest of it")]
+#[path = "../faults/wire.rs"]
+mod wire;
 
 mod complaints;
 mod overrides;
 mod plan;
 mod quotas;
 mod scaling;
+mod service_faults;
 mod shop;
 mod stages;
 mod stages_guide;

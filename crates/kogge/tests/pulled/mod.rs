@@ -174,6 +174,11 @@ impl Hub {
         args.skip(1).collect()
     }
 
+    /// Like `token`, for an agent that listens only on loopback.
+    pub fn local_token(&self, cluster: &str) -> Vec<String> {
+        [self.token(&[cluster]), vec!["--gossip-address=127.0.0.1:0".to_owned()]].concat()
+    }
+
     pub fn apply(&self, file: &str, text: &str) {
         let path = self.dir.join(file);
         fs::write(&path, text).unwrap();

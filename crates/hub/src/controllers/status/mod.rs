@@ -12,6 +12,7 @@ mod decide;
 mod observe;
 mod pace;
 mod report;
+mod services;
 mod target;
 
 use std::{sync::Mutex, time::Duration};

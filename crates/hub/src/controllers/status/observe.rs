@@ -20,6 +20,7 @@ use crate::{
         bindings,
         cache::Object,
         quotas::{HELD, usage::with_placed_replicas},
+        services,
     },
 };
 
@@ -44,7 +45,10 @@ impl StatusController {
                 ..target
             }
         });
-        let targets = targets.collect();
+        let mut targets: Vec<Target> = targets.collect();
+        if services::is_export_or_import(template) {
+            self.observe_service(&object, &mut targets);
+        }
         let mut written = self.hub.written.of(&object);
         if let Some(held) = binding.as_ref().filter(|it| it.metadata.annotations.contains_key(HELD))
         {

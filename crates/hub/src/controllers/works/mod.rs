@@ -26,6 +26,7 @@ use crate::{
         kinds::cluster_key,
         policies::Policies,
         reserved::allows_overwrite,
+        services,
     },
     works::{
         TemplateClaims,
@@ -147,11 +148,17 @@ impl WorksController {
         let namespace = namespace_of(&key);
         let on_hub = namespace.as_ref().and_then(|it| self.hub.cache.value(it));
         let on_hub = on_hub.map(|it| self.hub.written.of(&it));
+        // A ServiceImport has no other dependency.
+        let derived = services::derived_service(&content.template);
         let placed = Placed {
             template: &content.template,
             binding,
             namespace: namespace.as_ref().map(|it| (it.name.as_str(), on_hub.as_ref())),
-            dependencies: &content.dependencies,
+            dependencies: if derived.is_some() {
+                derived.as_slice()
+            } else {
+                &content.dependencies
+            },
             autoscaled: &self.autoscaled(&key),
             awaits_old_copy: self.awaits_old_copy(&key, binding),
             takes_over,
@@ -163,6 +170,12 @@ impl WorksController {
             with_defaults: &|it| self.hub.written.with_defaults(it),
         };
         let mut wanted = claims(&placed);
+        for cluster in services::without_copy(&content.template, input.clusters) {
+            wanted
+                .claims
+                .entry(cluster.to_owned())
+                .and_modify(|all| all.retain(|it| it.key != key));
+        }
         let overridden = overridden::apply(&input, &mut wanted);
         (wanted, overridden)
     }
@@ -343,6 +356,9 @@ impl Controller for WorksController {
         self.hub.works.set(key, wanted, deleted);
         if self.hub.works.set_overridden(key, overridden) || is_restaged {
             self.reports.notify_placement(key);
+        }
+        if services::is_import(key) {
+            self.reports.notify_service(key);
         }
         Ok(again)
     }

@@ -1,0 +1,57 @@
+//! Creates the CustomResourceDefinition of ServiceExport or ServiceImport if a policy names it.
+//!
+//! Karmada always stores both, and its users place them by name. The hub serves the kinds without
+//! them. If it stored them from the start, a policy for all objects would install them everywhere.
+
+use kogge_api::services::{GROUP, definition};
+use kogge_client::{Apply, Error, ObjectKey, object};
+use serde_json::Value;
+
+use crate::{
+    engine::{
+        context::Shared,
+        runner::{Controller, Requeue},
+    },
+    state::{cache::Changed, policies},
+};
+
+const DEFINITION: &str = "CustomResourceDefinition";
+const POLICY: &str = "ClusterPropagationPolicy";
+
+pub(crate) struct DefinitionsController(pub Shared);
+
+/// The definitions of the group that a policy names.
+fn named_by(policy: &Value) -> Vec<ObjectKey> {
+    let selectors = object::items(policy, "/spec/resourceSelectors").iter();
+    let names = selectors.filter(|it| it["kind"] == DEFINITION).map(|it| object::text(it, "/name"));
+    let key = |name| ObjectKey::new("apiextensions.k8s.io", DEFINITION, "", name);
+    names.filter(|it| it.ends_with(GROUP)).map(key).collect()
+}
+
+impl Controller for DefinitionsController {
+    const NAME: &'static str = "service-definitions";
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        match &change.object {
+            Some(policy) if key.kind == POLICY => named_by(&policy.value()),
+            None if key.kind == DEFINITION => vec![key.clone()],
+            _ => Vec::new(),
+        }
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let hub = &self.0;
+        let policies = hub.cache.values(policies::GROUP, POLICY);
+        if hub.cache.get(key).is_none()
+            && policies.iter().any(|it| named_by(it).contains(key))
+            && let Some(definition) = definition(&key.name)
+        {
+            let resource = hub.resource("apiextensions.k8s.io/v1", DEFINITION).await?;
+            // Without force, a definition that a user has just created stays.
+            let options = Apply { manager: "kogge-services", force: false, dry_run: false };
+            hub.client.apply(&resource, &definition, options).await?;
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,75 @@
+//! Reads the EndpointSlices of clusters, and builds their imported copies. Pure.
+
+use kogge_agent::IMPORTED_SLICE_LABEL;
+use kogge_api::services::{GROUP, IMPORT};
+use kogge_client::{ObjectKey, object};
+use serde_json::{Value, json};
+
+use crate::state::services::{DERIVED, derived_key, is_headless};
+
+pub(super) const API_VERSION: &str = "discovery.k8s.io/v1";
+
+const SERVICE_NAME: &str = "kubernetes.io/service-name";
+const HEADLESS: &str = "service.kubernetes.io/headless";
+
+/// The labels that KEP-1645 requires.
+const IMPORT_NAME: &str = "multicluster.kubernetes.io/service-name";
+const SOURCE_CLUSTER: &str = "multicluster.kubernetes.io/source-cluster";
+
+/// The part of a slice that the hub keeps in memory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Slice {
+    /// The name, ports and endpoints as JSON text, which is far smaller than its parsed form.
+    Local(String),
+    /// A copy from this cluster. It is never exported again.
+    Imported(String),
+}
+
+impl Slice {
+    /// Returns the slice with the key of the import that it would belong to. That is always in the
+    /// slice's own namespace.
+    pub fn read(slice: &Value) -> Option<(ObjectKey, Self)> {
+        let key = |name| ObjectKey::new(GROUP, IMPORT, object::namespace(slice), name);
+        let service = object::label(slice, SERVICE_NAME)?;
+        let manager = object::label(slice, IMPORTED_SLICE_LABEL.0);
+        if manager.is_some_and(|it| it.ends_with(".karmada.io")) {
+            let import = service.strip_prefix(DERIVED)?;
+            // A copy that was adopted from Karmada has its source only in its name.
+            let name = object::name(slice).strip_prefix("imported-")?;
+            let in_name = name.rsplit_once(&format!("-{import}-")).map(|it| it.0);
+            let source = object::label(slice, SOURCE_CLUSTER).or(in_name)?.to_owned();
+            return Some((key(import), Self::Imported(source)));
+        }
+        let mut kept = json!({"metadata": {"name": object::name(slice)}});
+        for field in ["addressType", "endpoints", "ports"] {
+            if !slice[field].is_null() && slice[field] != json!([]) {
+                kept[field] = slice[field].clone();
+            }
+        }
+        Some((key(service), Self::Local(kept.to_string())))
+    }
+
+    pub fn bytes(&self) -> usize {
+        let (Self::Local(text) | Self::Imported(text)) = self;
+        text.len()
+    }
+}
+
+/// The copy of an exporter's slice, with Karmada's name and labels.
+pub(super) fn imported(import: &Value, exporter: &str, slice: &Value) -> Value {
+    let key = ObjectKey::of(import);
+    let (managed_by, manager) = IMPORTED_SLICE_LABEL;
+    let mut labels = json!({
+        SERVICE_NAME: derived_key(&key).name, managed_by: manager,
+        IMPORT_NAME: key.name, SOURCE_CLUSTER: exporter,
+    });
+    if is_headless(import) {
+        labels[HEADLESS] = "".into();
+    }
+    let name = format!("imported-{exporter}-{}", object::name(slice));
+    let mut copy = slice.clone();
+    copy["apiVersion"] = API_VERSION.into();
+    copy["kind"] = "EndpointSlice".into();
+    copy["metadata"] = json!({"name": name, "namespace": key.namespace, "labels": labels});
+    copy
+}

@@ -1,0 +1,70 @@
+//! One watch of EndpointSlices for each cluster that a service needs. It ends with its last user.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex},
+};
+
+use kogge_apiserver::Resource;
+use kogge_client::ObjectKey;
+use kogge_model::locks;
+use tokio::task::JoinSet;
+
+use super::index::SliceIndex;
+use crate::{access::ClusterApis, engine::context::Context, reports::Reports, view::Feed};
+
+pub(super) struct Watches {
+    apis: ClusterApis,
+    resource: Arc<Resource>,
+    reports: Reports,
+    running: Mutex<BTreeMap<String, Running>>,
+}
+
+struct Running {
+    index: SliceIndex,
+    _task: JoinSet<()>,
+}
+
+impl Watches {
+    pub fn new(hub: &Context, reports: Reports) -> Self {
+        let registry = hub.written.server().registry();
+        let resource = registry.find("discovery.k8s.io", "v1", "endpointslices");
+        let resource = resource.expect("EndpointSlice is a built-in kind").clone();
+        Self { apis: hub.apis.clone(), resource, reports, running: Mutex::default() }
+    }
+
+    pub fn get(&self, cluster: &str) -> Option<SliceIndex> {
+        locks::lock(&self.running).get(cluster).map(|it| it.index.clone())
+    }
+
+    /// Replaces the clusters that are watched for a service.
+    pub fn set(&self, service: &ObjectKey, clusters: &BTreeSet<String>) {
+        let mut running = locks::lock(&self.running);
+        running.retain(|name, it| clusters.contains(name) || it.index.unsubscribe(service));
+        for name in clusters {
+            let it = running.entry(name.clone()).or_insert_with(|| self.start(name));
+            it.index.subscribe(service);
+        }
+    }
+
+    fn start(&self, cluster: &str) -> Running {
+        let index = SliceIndex::new(self.reports.clone());
+        let task = follow(self.apis.clone(), cluster.into(), self.resource.clone(), index.clone());
+        Running { index, _task: JoinSet::from_iter([task]) }
+    }
+}
+
+/// Feeds the index, also after the cluster has left and joined again.
+async fn follow(apis: ClusterApis, cluster: String, resource: Arc<Resource>, index: SliceIndex) {
+    let mut clusters = apis.subscribe();
+    while clusters.wait_for(|all| all.contains_key(&cluster)).await.is_ok() {
+        let Some(api) = apis.get(&cluster) else { continue };
+        let feed = Feed { api, resource: resource.clone(), sink: index.clone() };
+        let left =
+            clusters.wait_for(|all| all.get(&cluster).is_none_or(|it| !Arc::ptr_eq(it, &feed.api)));
+        tokio::select! {
+            () = feed.run() => {}
+            _ = left => {}
+        }
+    }
+}

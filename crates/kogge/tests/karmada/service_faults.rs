@@ -1,0 +1,131 @@
+//! Services across clusters with bad input, churn, restarts and a dead cluster.
+
+use std::fs;
+
+use kogge_testkit::Process;
+
+use crate::{
+    common::{Kubectl, up_with},
+    pulled::{Hub, Member, POLICY, agent},
+    services::{self, DEFINITIONS, block, follow_guide, wait_copied},
+    wire::Wire,
+};
+
+/// Reaches the derived Service, and must not reach the slices.
+const OVERRIDE: &str = "
+apiVersion: policy.karmada.io/v1alpha1
+kind: OverridePolicy
+metadata: {name: all}
+spec:
+  targetCluster: {clusterNames: [member2]}
+  overriders: {labelsOverrider: [{operator: add, value: {overridden: 'yes'}}]}";
+
+const MOVE_MARKER: &str = "
+apiVersion: policy.karmada.io/v1alpha1
+kind: PropagationPolicy
+metadata: {name: marker}
+spec:
+  preemption: Always
+  resourceSelectors: [{apiVersion: v1, kind: ConfigMap, name: marker}]
+  placement:
+    clusterAffinity: {clusterNames: [member1]}
+    clusterTolerations: [{operator: Exists}]";
+
+#[test]
+fn services_reach_other_clusters() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
+    let _running = up_with(&dir.path().join("fleet"), &["--members", "2"], &[]);
+    let clusters = ["member1", "member2"].map(|it| hub.member(it));
+    services::run(&hub, &clusters);
+    hub.send("-n east apply", OVERRIDE);
+    clusters[1].shows("-n east get services -l overridden", "derived-cart");
+    assert_eq!(clusters[1].line("-n east get endpointslices -l overridden").ok(), "");
+
+    let patch = |spec: &str| {
+        hub.line(&format!(r#"-n east patch svcim cart --type=merge -p {{"spec":{{{spec}}}}}"#))
+    };
+    patch(r#""type":"Headless""#).fails("spec.type: Invalid value");
+    patch(r#""ports":[{"port":1},{"port":2}]"#).fails("spec.ports[0].name: Required");
+    patch(r#""ips":["10.0.0.1"]"#).warns("spec.ips is stored");
+    hub.line("-n east wait svcim cart --for=condition=Unsupported").ok();
+}
+
+#[test]
+fn endpoints_survive_restarts_and_leave_with_a_dead_cluster() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let Some(mut hub) = Hub::or_skip(dir.path(), "1h") else { return };
+    let members = ["member1", "member2"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
+    let [one, two] = members.each_ref().map(|it| &it.kubectl);
+    let (wire, _exporter) = join_through_wire(&hub, one);
+    let token = hub.local_token("member2");
+    let start_agent = || agent(&dir.path().join("agent"), &two.kubeconfig, &token);
+    let running = start_agent();
+    hub.kubectl.send("apply", POLICY);
+    hub.kubectl.send("apply", DEFINITIONS);
+    two.shows("get crds", "serviceimports");
+    // A new agent discovers the kinds at once.
+    drop(running);
+    let _running = start_agent();
+    follow_guide(&hub.kubectl, "shop", block("yaml\n"));
+    two.shows("-n shop get serviceimports", "cart");
+
+    let stored = versions(&hub.kubectl, "svcex,svcim");
+    churn(one, two);
+    let copies = versions(two, "services,endpointslices");
+    restart(&mut hub, two);
+    assert_eq!(versions(&hub.kubectl, "svcex,svcim"), stored);
+    wire.cut();
+    restart(&mut hub, two);
+    assert_eq!(versions(two, "services,endpointslices"), copies);
+
+    hub.kubectl.line("annotate cluster member1 kogge.dev/dead-after=1s").ok();
+    two.shows("-n shop get endpointslices -o jsonpath={.items}", "[]");
+    hub.kubectl.shows("-n shop get serviceimports", "member1 is dead");
+    wire.mend();
+    wait_copied("shop", one, two, 2);
+}
+
+/// Starts an agent that reaches its cluster through a wire.
+fn join_through_wire(hub: &Hub, cluster: &Kubectl) -> (Wire, Process) {
+    let server = cluster.line("config view -o jsonpath={..server}").ok();
+    let address = server.trim_start_matches("https://");
+    let (wire, wired) = (Wire::to(address), cluster.kubeconfig.with_extension("wired"));
+    let direct = fs::read_to_string(&cluster.kubeconfig).expect("a kubeconfig");
+    fs::write(&wired, direct.replace(address, &wire.address)).expect("written");
+    (wire, agent(&wired.with_extension("agent"), &wired, &hub.local_token("member1")))
+}
+
+fn versions(of: &Kubectl, kinds: &str) -> String {
+    of.line(&format!("-n shop get {kinds} -o jsonpath={{.items[*].metadata.resourceVersion}}")).ok()
+}
+
+/// Returns after the importer's agent has deleted the objects that its new set lacks.
+fn restart(hub: &mut Hub, importer: &Kubectl) {
+    hub.process.kill().expect("the hub ends");
+    hub.restart();
+    hub.kubectl.line("-n shop create configmap marker").ok();
+    importer.shows("-n shop get configmaps", "marker");
+    // The agent delays this deletion as long as that of a missing object.
+    hub.kubectl.send("-n shop apply", MOVE_MARKER);
+    importer.wait_gone(&["-n", "shop", "get", "configmap", "marker"]);
+    hub.kubectl.line("-n shop delete configmap/marker propagationpolicy/marker").ok();
+}
+
+/// Adds and removes more slices than the guard against mass deletions allows.
+fn churn(exporter: &Kubectl, importer: &Kubectl) {
+    let slice = |n| {
+        format!(
+            "apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {{name: extra-{n}, labels: {{kubernetes.io/service-name: cart}}}}
+addressType: IPv4
+endpoints: [{{addresses: [10.9.0.{n}]}}]"
+        )
+    };
+    let slices = (1..=20).map(slice).collect::<Vec<_>>().join("\n---\n");
+    for (verb, count) in [("create", 22), ("delete --wait=false", 2)] {
+        exporter.send(&format!("-n shop {verb}"), &slices);
+        wait_copied("shop", exporter, importer, count);
+    }
+}

@@ -1,6 +1,6 @@
-//! Measures decisions per second on one core, with 100 clusters, 1,000 policies and all strategies.
+//! Measures decisions per second on one core, with 100 clusters and 1,000 policies.
 //!
-//! `cargo bench -p kogge-placement`
+//! `cargo xtask bench decide`
 
 use std::collections::BTreeMap;
 use std::hint::black_box;
@@ -24,8 +24,9 @@ fn clusters() -> Vec<Cluster> {
     (0..CLUSTERS).map(one).collect()
 }
 
-fn placement(i: u32) -> Value {
-    let strategy = match i % 4 {
+/// The first two `strategies` are static.
+fn placement(i: u32, strategies: u32) -> Value {
+    let strategy = match i % strategies {
         0 => json!({"replicaSchedulingType": "Duplicated"}),
         1 => json!({}),
         2 => json!({"weightPreference": {"dynamicWeight": "AvailableReplicas"}}),
@@ -41,7 +42,7 @@ fn placement(i: u32) -> Value {
 }
 
 /// Creates a policy that selects by name, by label or by expression, in turn.
-fn policy(i: u32) -> Policy {
+fn policy(i: u32, strategies: u32) -> Policy {
     let mut selector = json!({"apiVersion": "apps/v1", "kind": "Deployment"});
     match i % 3 {
         0 => selector["name"] = format!("app-{i}").into(),
@@ -51,14 +52,19 @@ fn policy(i: u32) -> Policy {
                 {"key": "app", "operator": "In", "values": [format!("app-{i}")]}]});
         }
     }
-    let spec = json!({"resourceSelectors": [selector], "placement": placement(i)});
+    let spec = json!({"resourceSelectors": [selector], "placement": placement(i, strategies)});
     let spec: PolicySpec = serde_json::from_value(spec).expect("a policy as users write it");
     Policy { namespace: None, name: format!("policy-{i}"), spec }
 }
 
 fn main() {
+    measure("static rules", 2);
+    measure("all strategies", 4);
+}
+
+fn measure(title: &str, strategies: u32) {
     let clusters = clusters();
-    let index = PolicyIndex::new((0..POLICIES).map(policy).collect());
+    let index = PolicyIndex::new((0..POLICIES).map(|i| policy(i, strategies)).collect());
     let labels: Vec<BTreeMap<String, String>> =
         (0..POLICIES).map(|i| [("app".to_owned(), format!("app-{i}"))].into()).collect();
     let room = |it: &Cluster| u32::try_from(it.name.len()).unwrap_or(0) * 10;
@@ -88,6 +94,7 @@ fn main() {
             previous_group: None,
             mode: Mode::Steady,
             moved_off: &BTreeMap::new(),
+            peers: &[],
         });
         placed += black_box(decision).targets.len();
     }
@@ -95,6 +102,6 @@ fn main() {
     let rate = f64::from(DECISIONS) / took.as_secs_f64();
     #[expect(clippy::print_stdout, reason = "a benchmark's result")]
     {
-        println!("{DECISIONS} decisions in {took:.2?}: {rate:.0}/s ({placed} targets)");
+        println!("{title}: {DECISIONS} decisions in {took:.2?}: {rate:.0}/s ({placed} targets)");
     }
 }

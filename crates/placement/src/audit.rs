@@ -3,12 +3,17 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::names::qualified_name;
+use serde::Deserialize as _;
+use serde_json::Value;
+
 use crate::cluster::Cluster;
 use crate::filter::matches;
 use crate::policy::{
     ClusterAffinity, DivisionPreference, Placement, PolicySpec, Preemption, PurgeMode,
     SchedulingType, SpreadConstraint, Strategy,
 };
+use crate::workload_affinity::WorkloadAffinity;
 
 /// A mistake in a policy, with the path of the field.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,12 +52,30 @@ pub fn contradictions(spec: &PolicySpec) -> Vec<Finding> {
         }
     }
     found.extend(ambiguous_spread(&placement.spread_constraints));
+    found.extend(placement.workload_affinity.as_ref().and_then(invalid_workload_affinity));
     if spec.propagate_deps == Some(false) && spec.has_application_failover() {
         let message = "Invalid value: false: must be true while spec.failover.application is set; \
                        otherwise workloads move without their ConfigMaps and Secrets";
         found.push(Finding::new("spec.propagateDeps", message));
     }
     found
+}
+
+fn invalid_workload_affinity(value: &Value) -> Option<Finding> {
+    let field = "spec.placement.workloadAffinity";
+    let terms = match WorkloadAffinity::deserialize(value) {
+        Ok(terms) => terms,
+        Err(error) => return Some(Finding::new(field, error.to_string())),
+    };
+    if terms.affinity.is_some() && terms.affinity == terms.anti_affinity {
+        return Some(Finding::new(field, "Forbidden: both terms have one groupByLabelKey"));
+    }
+    let named = [("affinity", terms.affinity), ("antiAffinity", terms.anti_affinity)];
+    named.into_iter().find_map(|(name, term)| {
+        let key = term?.group_by_label_key;
+        let message = format!("Invalid value: {key:?}: {}", qualified_name(&key).err()?);
+        Some(Finding::new(format!("{field}.{name}.groupByLabelKey"), message))
+    })
 }
 
 fn ambiguous_spread(constraints: &[SpreadConstraint]) -> Vec<Finding> {
@@ -87,6 +110,10 @@ pub fn without_effect(spec: &PolicySpec) -> Vec<Finding> {
 
 fn unused_selectors(spec: &PolicySpec) -> Vec<Finding> {
     let mut found = Vec::new();
+    if spec.association {
+        let message = "has no effect, as in Karmada: use spec.propagateDeps";
+        found.push(Finding::new("spec.association", message));
+    }
     for (i, it) in spec.resource_selectors.iter().enumerate() {
         let field = format!("spec.resourceSelectors[{i}]");
         if !it.name.is_empty() && it.label_selector.is_some() {
@@ -183,7 +210,7 @@ pub fn unknown_clusters(placement: &Placement, clusters: &[Cluster]) -> Vec<Find
 }
 
 /// Returns every affinity in a placement, with its path.
-fn affinities(placement: &Placement) -> Vec<(String, &ClusterAffinity)> {
+pub(crate) fn affinities(placement: &Placement) -> Vec<(String, &ClusterAffinity)> {
     let one = placement.cluster_affinity.iter().map(|it| ("clusterAffinity".to_owned(), it));
     let groups = placement.cluster_affinities.iter().enumerate();
     let overflow = groups.clone().flat_map(|(i, group)| {
@@ -222,7 +249,7 @@ pub fn fits_any(placement: &Placement, clusters: &[Cluster]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 
@@ -255,6 +282,19 @@ mod tests {
         check(contradictions, &failover(&json!(false)), &["spec.propagateDeps"]);
         check(contradictions, &failover(&json!(true)), &[]);
         check(contradictions, &failover(&Value::Null), &[]);
+    }
+
+    #[test]
+    fn mistakes_in_workload_affinity_are_found() {
+        let by = |key: &str| json!({ "groupByLabelKey": key });
+        for (terms, field) in [
+            (json!({"affinity": by("a"), "antiAffinity": by("a")}), ""),
+            (json!({"antiaffinity": by("a")}), ""),
+            (json!({"affinity": by("a b")}), ".affinity.groupByLabelKey"),
+        ] {
+            let spec = placement(&json!({ "workloadAffinity": terms }));
+            check(contradictions, &spec, &[&format!("spec.placement.workloadAffinity{field}")]);
+        }
     }
 
     #[test]

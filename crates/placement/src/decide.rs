@@ -3,7 +3,7 @@
 
 mod messages;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use self::messages::{summary, too_little_room, unmet_spread};
@@ -11,12 +11,11 @@ use crate::cluster::Cluster;
 pub use crate::divide::Mode;
 use crate::divide::{by_tier, by_weight};
 use crate::filter::{Omitted, filter, matches, takes_new};
-use crate::policy::{
-    ClusterAffinity, OverflowAffinity, Placement, SpreadConstraint, StaticWeight, Strategy,
-};
+use crate::policy::{ClusterAffinity, OverflowAffinity, Placement, StaticWeight, Strategy};
 use crate::select::Template;
 use crate::spread::{self, Candidate, sort};
 use crate::webster::Tie;
+use crate::workload_affinity::{Groups, Peer};
 
 /// The input of a decision.
 #[derive(Clone, Copy)]
@@ -28,12 +27,39 @@ pub struct Request<'a> {
     pub room: &'a dyn Fn(&Cluster) -> u32,
     /// The replicas of the last decision, by cluster.
     pub previous: &'a BTreeMap<String, u32>,
-    /// The group of `clusterAffinities` in use. An earlier group is used again only if neither this
-    /// one nor a later one fits, or if `mode` is [`Mode::Fresh`].
+    /// The group of `clusterAffinities` in use. An earlier group is used again if `mode` is
+    /// [`Mode::Fresh`], or if the template loses a cluster and no other group fits.
     pub previous_group: Option<&'a str>,
     pub mode: Mode,
     /// The clusters that the template was moved off after a failure, and why.
     pub moved_off: &'a BTreeMap<String, String>,
+    /// The other workloads of the namespace that have a `workloadAffinity`.
+    pub peers: &'a [&'a Peer],
+}
+
+impl Request<'_> {
+    /// The clusters of the last decision that have neither failed nor left, sorted by name.
+    fn remaining_targets(&self) -> Vec<Target> {
+        let kept = |it: &Cluster| {
+            let had = *self.previous.get(&it.name)?;
+            let replicas = self.template.replicas.map(|_| had);
+            let leaves = it.deleting || self.moved_off.contains_key(&it.name);
+            (!leaves).then(|| Target { name: it.name.clone(), replicas })
+        };
+        let mut targets: Vec<Target> = self.clusters.iter().filter_map(kept).collect();
+        targets.sort_by(|a, b| a.name.cmp(&b.name));
+        targets
+    }
+
+    /// The clusters on which an affinity group can stay. One unhealthy workload moves no group.
+    fn usable_clusters(&self) -> BTreeSet<&str> {
+        let has_failed = |it: &Cluster| {
+            let evicts = it.taints.iter().any(|taint| taint.effect == "NoExecute");
+            self.moved_off.contains_key(&it.name) && (evicts || !it.ready)
+        };
+        let usable = self.clusters.iter().filter(|it| !it.deleting && !has_failed(it));
+        usable.map(|it| it.name.as_str()).collect()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +114,8 @@ pub fn decide(request: &Request<'_>) -> Decision {
     let (earlier, rest) = groups.split_at(first.unwrap_or(0));
     let may_overflow =
         request.template.replicas.is_some() && request.placement.is_divided_by_room();
-    for group in rest.iter().chain(earlier) {
+    let loses_cluster = || request.remaining_targets().len() < request.previous.len();
+    for group in rest.iter().chain(earlier.iter().filter(|_| loses_cluster())) {
         let overflow = if may_overflow { &group.overflow_affinities[..] } else { &[] };
         let mut decision = decide_in(request, Some(&group.affinity), overflow);
         decision.group = Some(group.affinity_name.clone());
@@ -106,18 +133,19 @@ fn decide_in(
     overflow: &[OverflowAffinity],
 ) -> Decision {
     let (mut candidates, mut omitted) = candidates(request, affinity, overflow);
+    let strategy = request.placement.strategy();
+    let divided = strategy != Strategy::Duplicated && request.template.replicas.is_some();
+    let needed = request.template.replicas.filter(|_| divided).map(u64::from);
+    if let Some(targets) = needed.and_then(|it| unchanged_division(request, it)) {
+        let why = Omitted::NotNeeded { by_capacity: !matches!(strategy, Strategy::Static(_)) };
+        let unused = candidates.iter().filter(|it| it.previous_replicas.is_none());
+        omitted.extend(unused.map(|it| (it.name.to_owned(), why.clone())));
+        return succeeded(request, targets, omitted);
+    }
     if candidates.is_empty() {
         return failed(request, Reason::NoClusterFit, omitted, 0, "");
     }
     sort(&mut candidates);
-    let strategy = request.placement.strategy();
-    let divided = strategy != Strategy::Duplicated && request.template.replicas.is_some();
-    let needed = request.template.replicas.filter(|_| divided).map(u64::from);
-    if let Some(targets) = needed.and_then(|it| unchanged_division(request, &candidates, it)) {
-        let why = Omitted::NotNeeded { by_capacity: !matches!(strategy, Strategy::Static(_)) };
-        omitted.extend(candidates.iter().map(|it| (it.name.to_owned(), why.clone())));
-        return succeeded(request, targets, omitted);
-    }
     let has_same_rules = request.mode == Mode::SameRules;
     // Fixed weights ignore free room and spread constraints, also for kinds without replicas.
     let chosen = match strategy {
@@ -144,21 +172,12 @@ fn decide_in(
 }
 
 /// Returns the last division if it can stay: the placement and the number of replicas are the same,
-/// and every cluster may keep its replicas.
-fn unchanged_division(
-    request: &Request<'_>,
-    candidates: &[Candidate<'_>],
-    wanted: u64,
-) -> Option<Vec<Target>> {
-    let kept = |it: &Candidate<'_>| {
-        let replicas = u32::try_from(it.previous_replicas?).ok();
-        Some(Target { name: it.name.to_owned(), replicas })
-    };
-    let mut targets: Vec<Target> = candidates.iter().filter_map(kept).collect();
-    let placed: u64 = candidates.iter().filter_map(|it| it.previous_replicas).sum();
-    let stay = !targets.is_empty() && targets.len() == request.previous.len() && placed == wanted;
-    targets.sort_by(|a, b| a.name.cmp(&b.name));
-    (request.mode == Mode::SameRules && stay).then_some(targets)
+/// and no cluster has failed or left. A cluster keeps its share even if it no longer matches.
+fn unchanged_division(request: &Request<'_>, wanted: u64) -> Option<Vec<Target>> {
+    let placed: u64 = request.previous.values().map(|it| u64::from(*it)).sum();
+    let is_same = request.mode == Mode::SameRules && placed == wanted;
+    let targets = is_same.then(|| request.remaining_targets())?;
+    (!targets.is_empty() && targets.len() == request.previous.len()).then_some(targets)
 }
 
 /// Returns the clusters that pass the filters, and why the others do not.
@@ -170,10 +189,8 @@ fn candidates<'a>(
     let mut candidates = Vec::new();
     let mut omitted = BTreeMap::new();
     let most = request.template.replicas.unwrap_or(0);
-    // Karmada ranks the clusters of a region by name if the template needs no room.
-    let ignores_room = most == 0
-        && request.template.kind != "Pod"
-        && !request.placement.spread_constraints.iter().all(SpreadConstraint::is_by_cluster);
+    let groups = Groups::of(request.placement, request.template);
+    let grouped = groups.map(|it| (it, request.usable_clusters()));
     for cluster in request.clusters {
         if let Some(why) = request.moved_off.get(&cluster.name) {
             omitted.insert(cluster.name.clone(), Omitted::MovedOff(why.clone()));
@@ -184,6 +201,10 @@ fn candidates<'a>(
         let is_running = previous_replicas.is_some();
         let (tier, affinity) = tier_of(cluster, affinity, overflow);
         let why = filter(request.template, affinity, tolerations, cluster, is_running);
+        let why = why.or_else(|| {
+            let (groups, usable) = grouped.as_ref().filter(|_| !is_running)?;
+            groups.conflict(cluster, request.peers, usable)
+        });
         if let Some(why) = why.or_else(|| spread::missing_value(request.placement, cluster)) {
             omitted.insert(cluster.name.clone(), why);
             continue;
@@ -192,7 +213,8 @@ fn candidates<'a>(
         let room = match (request.room)(cluster) {
             // The cluster keeps its replicas and gets no more.
             _ if !takes_new(cluster, tolerations) => 0,
-            _ if ignores_room => 0,
+            // Karmada ranks clusters by name if the template needs no room.
+            _ if most == 0 => 0,
             u32::MAX => most,
             room => room,
         };
@@ -233,7 +255,7 @@ fn divide(
     };
     let tie = Tie::of(request.template.uid);
     let assigned = if let Strategy::Static(weights) = strategy {
-        by_weight(u64::from(wanted), &weights_of(weights, request.clusters, chosen), tie)
+        by_weight(u64::from(wanted), &weights_of(weights, chosen), tie)
     } else {
         let aggregated = strategy == Strategy::Aggregated;
         by_tier(u64::from(wanted), chosen, aggregated, request.mode, tie)
@@ -276,32 +298,22 @@ fn same_for_each(
 }
 
 /// Returns the weight of each cluster: the largest of all rules that match it.
-fn weights_of<'a>(
-    rules: &[StaticWeight],
-    clusters: &[Cluster],
-    chosen: &[Candidate<'a>],
-) -> Vec<(&'a str, u64)> {
+fn weights_of<'a>(rules: &[StaticWeight], chosen: &[Candidate<'a>]) -> Vec<(&'a str, u64)> {
     if rules.is_empty() {
         return chosen.iter().map(|it| (it.name, 1)).collect();
     }
-    let by_name: BTreeMap<&str, &Cluster> =
-        clusters.iter().map(|it| (it.name.as_str(), it)).collect();
-    let weight = |name: &str| {
-        let cluster = by_name.get(name)?;
+    let weight = |cluster: &Cluster| {
         let matching = rules.iter().filter(|it| matches(&it.target_cluster, cluster));
         matching.map(|it| u64::from(it.weight)).max()
     };
-    chosen.iter().map(|it| (it.name, weight(it.name).unwrap_or(0))).collect()
+    chosen.iter().map(|it| (it.name, weight(it.cluster).unwrap_or(0))).collect()
 }
 
 fn succeeded(
     request: &Request<'_>,
     targets: Vec<Target>,
-    mut omitted: BTreeMap<String, Omitted>,
+    omitted: BTreeMap<String, Omitted>,
 ) -> Decision {
-    for target in &targets {
-        omitted.remove(&target.name);
-    }
     let list = targets.iter().map(|it| match it.replicas {
         Some(replicas) => format!("{} {replicas}", it.name),
         None => it.name.clone(),
@@ -321,14 +333,7 @@ fn failed(
     fit: usize,
     why: &str,
 ) -> Decision {
-    let kept = |it: &Cluster| {
-        let had = *request.previous.get(&it.name)?;
-        let replicas = request.template.replicas.map(|_| had);
-        let leaves = it.deleting || request.moved_off.contains_key(&it.name);
-        (!leaves).then(|| Target { name: it.name.clone(), replicas })
-    };
-    let mut targets: Vec<Target> = request.clusters.iter().filter_map(kept).collect();
-    targets.sort_by(|a, b| a.name.cmp(&b.name));
+    let targets = request.remaining_targets();
     let mut message = summary(request.clusters.len(), fit, &omitted, why);
     if !targets.is_empty() {
         let names: Vec<&str> = targets.iter().map(|it| it.name.as_str()).collect();

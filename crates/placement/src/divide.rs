@@ -93,7 +93,10 @@ fn by_room(
         Mode::Fresh => (replicas, votes_by(capacity), Assignment::new()),
         _ if assigned == replicas => return Ok(kept),
         _ if replicas < assigned => {
-            (replicas, votes_by(|it| it.previous_replicas.unwrap_or(0)), Assignment::new())
+            let mut parties = votes_by(|it| it.previous_replicas.unwrap_or(0));
+            // Among equal shares, Karmada keeps the first in the binding. Ours is sorted by name.
+            parties.sort_by_key(|it| it.0.name);
+            (replicas, parties, Assignment::new())
         }
         _ => (replicas - assigned, votes_by(|it| it.room), kept),
     };

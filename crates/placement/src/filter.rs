@@ -42,6 +42,16 @@ pub enum Omitted {
     OtherSpreadGroup(String),
     /// The cluster matches only an overflow affinity, and earlier clusters have enough room.
     OverflowNotNeeded,
+    /// A workload of the same affinity group does not run on the cluster.
+    LacksPeer {
+        group: String,
+        peer: String,
+    },
+    /// A workload of the same anti-affinity group runs on the cluster.
+    RunsPeer {
+        group: String,
+        peer: String,
+    },
 }
 
 impl Omitted {
@@ -56,6 +66,8 @@ impl Omitted {
             Self::Reserved(_) => "reserved the namespace",
             Self::Leaving => "being removed",
             Self::MovedOff(_) => "excluded after a failure",
+            Self::LacksPeer { .. } => "did not match the workload affinity",
+            Self::RunsPeer { .. } => "did not match the workload anti-affinity",
             Self::NoWeight => "had no weight",
             Self::NoRoom => "had no room",
             Self::NoShare => "got no share",
@@ -86,6 +98,12 @@ impl fmt::Display for Omitted {
             }
             Self::Leaving => f.write_str("it is being removed from the fleet"),
             Self::MovedOff(why) => write!(f, "the workload was moved away {why}"),
+            Self::LacksPeer { group, peer } => {
+                write!(f, "it does not run {peer} of the affinity group {group}")
+            }
+            Self::RunsPeer { group, peer } => {
+                write!(f, "it runs {peer} of the anti-affinity group {group}")
+            }
             Self::NoWeight => f.write_str("the policy's weights give it no replicas"),
             Self::NoRoom => f.write_str("it has no room for a replica"),
             Self::NoShare => f.write_str("the other clusters got all replicas"),

@@ -4,10 +4,12 @@
 //! and `spread` (the clusters), `webster` and `divide` (the replicas), `decide` (the whole
 //! decision), `dependencies` (ConfigMaps and other objects that a template needs), `failover`
 //! (moves off failed clusters), `audit` (mistakes in a policy).
+//! `workload_affinity` is a further filter. `changes` finds the changes that affect a decision.
 //! `overrides` changes a template for each cluster, and `stages` orders the clusters of a rollout.
 //! The invariants are in docs/internals/placement.md.
 
 pub mod audit;
+mod changes;
 pub mod cluster;
 pub mod decide;
 pub mod dependencies;
@@ -21,6 +23,7 @@ mod selector;
 mod spread;
 pub mod stages;
 pub mod webster;
+pub mod workload_affinity;
 
 pub use cluster::Cluster;
 pub use decide::{Decision, Mode, Reason, Request, Target, decide};

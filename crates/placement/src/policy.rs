@@ -11,6 +11,8 @@ pub struct PolicySpec {
     pub resource_selectors: Vec<ResourceSelector>,
     /// See [`PolicySpec::brings_dependencies`].
     pub propagate_deps: Option<bool>,
+    /// Deprecated. It has no effect in Karmada either.
+    pub association: bool,
     pub placement: Placement,
     pub priority: i32,
     pub preemption: Preemption,
@@ -141,6 +143,7 @@ pub struct Placement {
     pub cluster_tolerations: Vec<Toleration>,
     pub spread_constraints: Vec<SpreadConstraint>,
     pub replica_scheduling: Option<ReplicaScheduling>,
+    /// Untyped, since earlier releases stored any value.
     pub workload_affinity: Option<Value>,
 }
 
@@ -270,7 +273,7 @@ impl Placement {
         self.strategy() != Strategy::Duplicated
     }
 
-    pub(crate) fn is_divided_by_room(&self) -> bool {
+    pub fn is_divided_by_room(&self) -> bool {
         matches!(self.strategy(), Strategy::Dynamic | Strategy::Aggregated)
     }
 }

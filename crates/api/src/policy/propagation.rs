@@ -11,7 +11,7 @@ pub(super) fn spec() -> (&'static str, Schema) {
         "Objects to place, and their clusters.",
         [
             ("resourceSelectors", resource_selectors("Objects to place.").at_least_one()),
-            ("association", boolean("Deprecated: use propagateDeps.")),
+            ("association", boolean("Deprecated and without effect. Use propagateDeps.")),
             (
                 "propagateDeps",
                 boolean(
@@ -91,7 +91,13 @@ pub(crate) fn placement() -> Schema {
             ("clusterTolerations", toleration_schema()),
             ("spreadConstraints", spread_constraints()),
             ("replicaScheduling", replica_scheduling()),
-            ("workloadAffinity", anything("Affinity and anti-affinity to other workloads.")),
+            (
+                "workloadAffinity",
+                anything(
+                    "Keeps workloads with one value of a label together (affinity.groupByLabelKey) \
+                     or apart (antiAffinity.groupByLabelKey).",
+                ),
+            ),
         ],
     )
 }

@@ -46,6 +46,9 @@ pub struct BindingSpec {
     pub suspension: Option<Suspension>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preserve_resources_on_deletion: Option<bool>,
+    /// The groups that the placement's `workloadAffinity` gives the template.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub workload_affinity_groups: Option<Value>,
     /// Bindings of the templates that use this object.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub required_by: Vec<Value>,
@@ -157,6 +160,9 @@ pub struct BindingStatus {
     pub scheduler_observed_generation: i64,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub scheduler_observed_affinity_name: String,
+    /// The same value under Karmada's name.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub scheduler_observing_affinity_name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_scheduled_time: Option<Timestamp>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -266,6 +272,7 @@ fn spec() -> Schema {
                 list("Moves off failed clusters.", anything("A move off a failed cluster.")),
             ),
             ("requiredBy", list("Bindings of objects that use this one.", anything("A binding."))),
+            ("workloadAffinityGroups", anything("Its affinityGroup and antiAffinityGroup.")),
             ("schedulerName", text("Name of the scheduler.")),
             ("failover", anything("As in the policy.")),
             ("suspension", anything("As in the policy.")),
@@ -308,9 +315,10 @@ fn status() -> Schema {
                 integer("Generation of this binding that the scheduler last handled."),
             ),
             (
-                "schedulerObservedAffinityName",
+                "schedulerObservingAffinityName",
                 text("Group of spec.placement.clusterAffinities in use."),
             ),
+            ("schedulerObservedAffinityName", text("Same as schedulerObservingAffinityName.")),
             ("lastScheduledTime", time("Time of the last placement.")),
             ("conditions", conditions()),
             ("aggregatedStatus", list("Report of each cluster.", object("A report.", item))),

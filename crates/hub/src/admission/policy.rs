@@ -242,7 +242,7 @@ mod tests {
             &[
                 "spec.suspension.scheduling is not supported yet, so this policy places nothing \
                  while it is set",
-                "spec.association is stored, but has no effect yet",
+                "spec.association has no effect, as in Karmada: use spec.propagateDeps",
             ],
         );
         check(

@@ -107,9 +107,9 @@ impl Dispatch {
     }
 
     fn dispatch(self: &Arc<Self>, change: &Changed) {
-        let (overrides, cluster) = (self.policies.overrides(), self.override_target(&change.key));
+        let (overrides, cluster) = (self.policies.overrides(), self.cluster(&change.key));
         if self.policies.refresh(&self.hub.cache, &change.key) {
-            for key in self.hub.cache.templates() {
+            for key in self.affected_templates(&change.key, cluster.as_ref()) {
                 // The cluster may have received or lost the definition of the kind.
                 if is_cluster(&change.key) && services::is_export_or_import(&key) {
                     self.controllers.works.enqueue(key.clone());
@@ -128,9 +128,17 @@ impl Dispatch {
         }
     }
 
-    /// The cluster with this key, if the fleet has override policies.
-    fn override_target(&self, key: &ObjectKey) -> Option<Cluster> {
-        if !is_cluster(key) || self.policies.overrides().is_empty() {
+    /// The templates to place again after a change. `before` is the earlier state of a cluster.
+    fn affected_templates(&self, key: &ObjectKey, before: Option<&Cluster>) -> Vec<ObjectKey> {
+        let some = before.and_then(|it| self.policies.affected_by_labels(it, &self.cluster(key)?));
+        some.unwrap_or_else(|| {
+            let all = self.hub.cache.templates().into_iter();
+            all.filter(|it| key.namespace.is_empty() || it.namespace == key.namespace).collect()
+        })
+    }
+
+    fn cluster(&self, key: &ObjectKey) -> Option<Cluster> {
+        if !is_cluster(key) {
             return None;
         }
         self.policies.clusters().iter().find(|it| it.name == key.name).cloned()
@@ -146,7 +154,7 @@ impl Dispatch {
     ) {
         let now = self.policies.overrides();
         let changed = if Arc::ptr_eq(before, &now) {
-            now.retargeted(cluster, self.override_target(key).as_ref())
+            now.retargeted(cluster, self.cluster(key).as_ref())
         } else {
             [before.difference(&now), now.difference(before)].concat()
         };

@@ -6,9 +6,11 @@
 pub(crate) mod bindings;
 pub(crate) mod cache;
 pub(crate) mod departures;
+pub(crate) mod followers;
 pub(crate) mod kinds;
 pub(crate) mod node_history;
 pub(crate) mod overrides;
+pub(crate) mod peers;
 pub(crate) mod policies;
 pub(crate) mod quotas;
 pub(crate) mod recovery;

@@ -1,6 +1,6 @@
 //! An index of the override policies.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ptr, sync::Arc};
 
 use kogge_client::{ObjectKey, object};
 use kogge_placement::{
@@ -22,7 +22,7 @@ pub(crate) const FROZEN: &str = "kogge.dev/frozen-template";
 
 /// Policies by namespace and name. The namespace of ClusterOverridePolicies is empty.
 #[derive(Debug, Default)]
-pub(crate) struct Overrides(BTreeMap<String, BTreeMap<String, OverridePolicy>>);
+pub(crate) struct Overrides(BTreeMap<String, BTreeMap<String, Arc<OverridePolicy>>>);
 
 impl Overrides {
     pub fn new(stored: impl Iterator<Item = Value>) -> Self {
@@ -36,9 +36,19 @@ impl Overrides {
         // The hub refuses policies with faults, but an older release may have stored one.
         for it in read.filter(|it| it.faults().is_empty()) {
             let scope = all.0.entry(it.namespace.clone().unwrap_or_default()).or_default();
-            scope.insert(it.name.clone(), it);
+            scope.insert(it.name.clone(), Arc::new(it));
         }
         all
+    }
+
+    /// Returns the index after the write or the deletion of one policy. It shares the others.
+    pub fn replacing(&self, key: &ObjectKey, stored: Option<Value>) -> Self {
+        let mut all = self.0.clone();
+        let scope = all.entry(key.namespace.clone()).or_default();
+        scope.remove(&key.name);
+        scope.extend(Self::new(stored.into_iter()).0.into_values().flatten());
+        all.retain(|_, it| !it.is_empty());
+        Self(all)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -49,7 +59,7 @@ impl Overrides {
     pub fn candidates(&self, key: &ObjectKey) -> Vec<&OverridePolicy> {
         let own = self.0.get(&key.namespace).filter(|_| !key.namespace.is_empty());
         let in_scope = self.0.get("").into_iter().chain(own).flat_map(BTreeMap::values);
-        let active = in_scope.filter(|it| it.spec != OverrideSpec::default());
+        let active = in_scope.map(Arc::as_ref).filter(|it| it.spec != OverrideSpec::default());
         active.filter(|it| it.may_select(&key.kind, &key.name)).collect()
     }
 
@@ -63,7 +73,11 @@ impl Overrides {
 
     /// The policies that `other` lacks, or has with another spec.
     pub fn difference(&self, other: &Self) -> Vec<&OverridePolicy> {
-        self.all().filter(|it| other.get(it.namespace.as_deref(), &it.name) != Some(*it)).collect()
+        let differs = |own: &&OverridePolicy| {
+            let found = other.get(own.namespace.as_deref(), &own.name);
+            found.is_none_or(|it| !ptr::eq(it, *own) && it != *own)
+        };
+        self.all().filter(differs).collect()
     }
 
     /// The policies that have other rules for a cluster after its change.
@@ -79,11 +93,11 @@ impl Overrides {
     }
 
     fn get(&self, namespace: Option<&str>, name: &str) -> Option<&OverridePolicy> {
-        self.0.get(namespace.unwrap_or_default())?.get(name)
+        self.0.get(namespace.unwrap_or_default())?.get(name).map(Arc::as_ref)
     }
 
     fn all(&self) -> impl Iterator<Item = &OverridePolicy> {
-        self.0.values().flat_map(BTreeMap::values)
+        self.0.values().flat_map(BTreeMap::values).map(Arc::as_ref)
     }
 }
 

@@ -14,8 +14,10 @@ use serde_json::Value;
 use crate::state::{
     bindings,
     cache::Cache,
+    followers::Followers,
     kinds::LEAVING,
     overrides::{self, Overrides},
+    peers::PeerIndex,
     quotas::Quotas,
     reserved::{self, PolicyRights, Reserved},
 };
@@ -30,6 +32,8 @@ pub(crate) struct Policies {
     reserved: Arc<RwLock<Reserved>>,
     all_overwrite: bool,
     quotas: Quotas,
+    pub followers: Followers,
+    pub peers: PeerIndex,
 }
 
 impl Policies {
@@ -58,7 +62,7 @@ impl Policies {
             return true;
         }
         if changed.group == GROUP && overrides::KINDS.contains(&changed.kind.as_str()) {
-            self.read_overrides(cache);
+            self.read_override(cache, changed);
             let depends = |it: &Policy| it.spec.dependent_overrides.contains(&changed.name);
             let is_awaited = self.index().policies().iter().any(depends);
             if is_awaited {
@@ -91,6 +95,17 @@ impl Policies {
         self.read_policies(cache);
         self.read_clusters(cache);
         self.quotas.read(cache);
+        for (key, binding) in cache.all(bindings::GROUP, "ResourceBinding") {
+            self.peers.record(&key, Some(&binding));
+        }
+    }
+
+    /// The templates that a change of a cluster affects. `None` if more than its labels changed.
+    pub fn affected_by_labels(&self, before: &Cluster, now: &Cluster) -> Option<Vec<ObjectKey>> {
+        let relabelled = Cluster { labels: now.labels.clone(), ..before.clone() };
+        let is_affected = |it: &&Policy| it.spec.placement.is_affected_by_labels(before, now);
+        let index = self.index();
+        (relabelled == *now).then(|| self.followers.of(index.policies().iter().filter(is_affected)))
     }
 
     /// Returns whether the Namespace became reserved or open.
@@ -110,6 +125,12 @@ impl Policies {
             all.filter(|(key, _)| key.namespace.is_empty() || !self.is_reserved(&key.namespace));
         let read = Arc::new(Overrides::new(open.map(|it| it.1.value())));
         *locks::write(&self.overrides) = read;
+    }
+
+    fn read_override(&self, cache: &Cache, key: &ObjectKey) {
+        let is_open = key.namespace.is_empty() || !self.is_reserved(&key.namespace);
+        let read = self.overrides().replacing(key, cache.value(key).filter(|_| is_open));
+        *locks::write(&self.overrides) = Arc::new(read);
     }
 
     pub fn overrides(&self) -> Arc<Overrides> {

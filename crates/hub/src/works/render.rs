@@ -41,7 +41,8 @@ pub(crate) fn render(template: &Value, mode: Mode, variant: &Variant) -> Arc<Wor
     for (key, value) in &variant.labels {
         object["metadata"]["labels"][key.as_str()] = value.as_str().into();
     }
-    if let Some(replicas) = variant.replicas {
+    // A binding from Karmada counts a Pod as one replica, but a Pod has no such field.
+    if let Some(replicas) = variant.replicas.filter(|_| !kogge_sync::pod::is_pod(template)) {
         let field = if object["kind"] == "Job" { "parallelism" } else { "replicas" };
         object["spec"][field] = replicas.into();
     }

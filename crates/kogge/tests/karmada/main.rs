@@ -18,8 +18,10 @@ mod wire;
 
 mod complaints;
 mod overrides;
+mod placement;
 mod plan;
 mod quotas;
+mod recorded;
 mod scaling;
 mod service_faults;
 mod shop;

@@ -1,5 +1,6 @@
 mod overflow;
 mod topology;
+mod workload_affinity;
 
 use proptest::{prelude::*, strategy::Strategy};
 use serde_json::{Value, json};
@@ -20,6 +21,8 @@ struct Case {
     previous: BTreeMap<String, u32>,
     group: Option<&'static str>,
     mode: Mode,
+    moved_off: BTreeMap<String, String>,
+    peers: Vec<Peer>,
 }
 
 fn named(pairs: &[(&str, u32)]) -> BTreeMap<String, u32> {
@@ -36,6 +39,8 @@ impl Case {
             previous: BTreeMap::new(),
             group: None,
             mode: Mode::Steady,
+            moved_off: BTreeMap::new(),
+            peers: Vec::new(),
         }
     }
 
@@ -48,6 +53,8 @@ impl Case {
         let template = Template {
             api_version: "apps/v1",
             kind: "Deployment",
+            namespace: "shop",
+            labels: &[("app".to_owned(), "shop".to_owned())].into(),
             replicas,
             ..Template::default()
         };
@@ -59,7 +66,8 @@ impl Case {
             previous: &self.previous,
             previous_group: self.group,
             mode: self.mode,
-            moved_off: &BTreeMap::new(),
+            moved_off: &self.moved_off,
+            peers: &Vec::from_iter(&self.peers),
         })
     }
 
@@ -190,12 +198,19 @@ fn new_cluster_gets_replicas_when_replicas_or_policy_change() {
         ..Case::new(&even, rooms).had(had)
     };
     same_rules(&ROOMS, &[("a", 5), ("b", 4)]).check(12, "a=4 b=4 c=4");
-    // A cluster has left the fleet, or the policy excludes it now.
+    // A cluster has left the fleet.
     same_rules(&ROOMS[1..], &[("a", 5), ("b", 4)]).check(9, "b=5 c=4");
-    let mut excluded = same_rules(&ROOMS, &[("a", 5), ("b", 4)]);
-    excluded.placement.cluster_affinity =
-        Some(ClusterAffinity { exclude: vec!["a".into()], ..ClusterAffinity::default() });
-    excluded.check(9, "b=5 c=4");
+}
+
+#[test]
+fn cluster_that_lost_its_label_keeps_its_share_until_the_replicas_change() {
+    let mut placement = divided(&json!({}));
+    placement["clusterAffinity"] = json!({"labelSelector": {"matchLabels": {"tier": "gold"}}});
+    let mut case = Case { mode: Mode::SameRules, ..Case::new(&placement, &ROOMS).had(&[("a", 5)]) };
+    case.clusters[1].labels.insert("tier".into(), "gold".into());
+    case.check(5, "a=5");
+    assert_eq!(case.decide(Some(5)).omitted["a"], Omitted::LabelsDiffer);
+    case.check(6, "b=6");
 }
 
 #[test]

@@ -8,12 +8,16 @@ const MAX_BYTES: usize = 400;
 /// Returns the changed image. `None` if it is invalid before or after the change.
 pub(super) fn change(image: &str, overrider: &ImageOverrider) -> Option<String> {
     let [mut registry, mut repository, mut version] = split(image)?.map(str::to_owned);
+    // As in Karmada, a suffix such as `-arm` skips an image without a tag.
+    let is_skipped = overrider.component == ImageComponent::Tag
+        && separator(&format!("{version}{}", overrider.value)).is_none();
     let component = match overrider.component {
         ImageComponent::Registry => &mut registry,
         ImageComponent::Repository => &mut repository,
         ImageComponent::Tag => &mut version,
     };
     match overrider.operator {
+        PatchOperator::Add if is_skipped => {}
         PatchOperator::Add => component.push_str(&overrider.value),
         PatchOperator::Remove => component.clear(),
         PatchOperator::Replace => component.clone_from(&overrider.value),
@@ -41,7 +45,7 @@ pub(super) fn separator(version: &str) -> Option<&'static str> {
         return (is_word(version) && version.len() <= 128).then_some(":");
     };
     let is_hash = 32 <= hex.len() && hex.bytes().all(|it| it.is_ascii_hexdigit());
-    (is_word(algorithm) && is_hash).then_some("@")
+    (algorithm.starts_with(char::is_alphabetic) && is_word(algorithm) && is_hash).then_some("@")
 }
 
 fn is_word(text: &str) -> bool {

@@ -75,12 +75,13 @@ fn list(draft: &mut Draft, field: &str, overrider: &ListOverrider) -> Result<(),
     } else {
         items.extend(overrider.value.iter().map(|it| json!(it)));
     }
-    let path = format!("{path}/{field}");
-    if !items.is_empty() {
-        return draft.patch(Add, &path, &items.into());
+    let is_empty = items.is_empty();
+    draft.patch(Add, &format!("{path}/{field}"), &items.into())?;
+    // An API server does not store an empty list. A later overrider can still append to it.
+    if is_empty && let Some(Value::Object(sent)) = draft.sent.pointer_mut(&path) {
+        sent.remove(field);
     }
-    // An API server does not store an empty list.
-    if container[field].is_null() { Ok(()) } else { draft.patch(Remove, &path, &Value::Null) }
+    Ok(())
 }
 
 /// `replace` and `remove` skip keys that the object lacks.

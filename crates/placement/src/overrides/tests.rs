@@ -62,7 +62,7 @@ fn components_of_an_image_change_separately() {
         ("web:1", "Tag", "replace", &digest, Some(&pinned)),
         (&pinned, "Tag", "remove", "", Some("web")),
         (&both, "Repository", "add", "2", Some("web2:1")),
-        ("web", "Tag", "add", "-arm", None),
+        ("web", "Tag", "add", "-arm", Some("web")),
         ("web:1", "Repository", "remove", "", None),
     ] {
         let overrider = json!({"component": component, "operator": operator, "value": value});

@@ -28,7 +28,7 @@ pub(crate) fn missing_value(placement: &Placement, cluster: &Cluster) -> Option<
 }
 
 /// Chooses from the sorted candidates. With `has_same_rules`, a template that is not divided keeps
-/// its clusters while they meet the constraints.
+/// its clusters while they meet the constraints and its replicas stay the same.
 pub(crate) fn select<'a>(
     placement: &Placement,
     sorted: &[Candidate<'a>],
@@ -45,15 +45,16 @@ pub(crate) fn select<'a>(
     check_minimums(&limits, sorted)?;
     let running: Vec<_> =
         sorted.iter().filter(|it| it.previous_replicas.is_some()).copied().collect();
+    let each = u64::from(replicas.unwrap_or(0));
+    let is_scaled = running.iter().all(|it| it.previous_replicas != Some(each));
     // The scores of regions follow free capacity. A new choice would move copies back and forth.
-    if has_same_rules && needed.is_none() && limits.allow(&running) {
+    if has_same_rules && !is_scaled && needed.is_none() && limits.allow(&running) {
         return Ok(Search::new(&limits, sorted, 0).keep_running());
     }
     let preferred = match limits.regions() {
         Some(regions) => {
-            let replicas = u64::from(replicas.unwrap_or(0));
             let demand =
-                regions::Demand { regions, clusters: limits.clusters, replicas, is_divided };
+                regions::Demand { regions, clusters: limits.clusters, replicas: each, is_divided };
             regions::select(sorted, &demand).ok_or(TooFew::Combinations)?
         }
         None => clusters::select(constraints, sorted, needed)?,
@@ -81,6 +82,9 @@ pub(crate) fn omitted(
     candidates: &[Candidate<'_>],
     chosen: &[Candidate<'_>],
 ) -> Vec<(String, Omitted)> {
+    if chosen.len() == candidates.len() {
+        return Vec::new();
+    }
     let topologies = placement.spread_constraints.iter().filter(|it| !it.is_by_cluster());
     let in_use: Vec<_> = topologies.map(|it| (it, it.groups(chosen))).collect();
     let reason = |cluster: &Cluster| {

@@ -45,6 +45,22 @@ impl Usage {
         self.groups[candidate].iter().copied().filter(|&it| self.counts[it] == 0)
     }
 
+    /// Whether `open` candidates with a total `size` of `wanted` may fit within the maximum.
+    fn may_hold(&self, open: &[usize], wanted: u64, size: impl Fn(usize) -> u64) -> bool {
+        if wanted == 0 || self.counts.len() <= self.bounds.max {
+            return true;
+        }
+        let (mut in_used, mut in_new) = (0, vec![0; self.counts.len()]);
+        for &it in open {
+            match self.new_groups(it).next() {
+                Some(group) => in_new[group] += size(it),
+                None => in_used += size(it),
+            }
+        }
+        in_new.sort_unstable_by_key(|it| Reverse(*it));
+        wanted <= in_used + in_new.iter().take(self.bounds.max - self.used).sum::<u64>()
+    }
+
     /// Whether `slots` of the `open` candidates may still meet the minimum.
     fn may_reach(&self, open: &[usize], slots: usize) -> bool {
         let missing = self.bounds.min.saturating_sub(self.used);
@@ -132,8 +148,13 @@ impl<'s, 'a> Search<'s, 'a> {
             capacities.sort_by_key(|it| Reverse(*it));
             capacities[..slots].iter().sum::<u64>()
         };
-        self.clusters.min <= self.chosen.len() + slots
-            && self.topologies.iter().all(|it| it.may_reach(open, slots))
+        let missing = self.clusters.min.saturating_sub(self.chosen.len());
+        let may_hold = |it: &Usage| {
+            it.may_hold(open, missing as u64, |_| 1)
+                && it.may_hold(open, missing_room, |at| self.sorted[at].capacity())
+        };
+        missing <= slots
+            && self.topologies.iter().all(|it| it.may_reach(open, slots) && may_hold(it))
             && (missing_room == 0 || missing_room <= most_room())
     }
 

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use kogge_api::work::{BindingSpec, EvictionTask, ObjectReference, ReplicaRequirements};
 use kogge_client::object::{self, text};
 use kogge_model::Resources;
-use kogge_placement::{Placement, Policy, Target, policy::ConflictResolution};
+use kogge_placement::{
+    Placement, Policy, Target, policy::ConflictResolution, workload_affinity::Groups,
+};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::suspended;
@@ -13,7 +16,7 @@ use crate::{
     controllers::placement::available_replicas,
     state::{
         bindings::{self, AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
-        overrides, quotas,
+        overrides, policies, quotas,
     },
 };
 
@@ -59,9 +62,11 @@ pub(super) fn last_policy(binding: &Value) -> Option<Policy> {
 
 /// Whether the binding was decided by the same placement.
 pub(super) fn has_placement(binding: Option<&Value>, placement: &Placement) -> bool {
-    let last = binding.and_then(|it| it.pointer("/spec/placement")).cloned();
-    last.and_then(|it| serde_json::from_value::<Placement>(it).ok())
-        .is_some_and(|it| it == *placement)
+    last_placement(binding).is_some_and(|it| it == *placement)
+}
+
+pub(super) fn last_placement(binding: Option<&Value>) -> Option<Placement> {
+    Placement::deserialize(&binding?["spec"]["placement"]).ok()
 }
 
 pub(super) fn previous(binding: Option<&Value>) -> BTreeMap<String, u32> {
@@ -92,6 +97,8 @@ pub(super) fn spec(
 ) -> BindingSpec {
     let requirements = available_replicas::requirements(template);
     let suspension = suspended::of(policy);
+    let labels = policies::labels(template);
+    let groups = Groups::of(&policy.spec.placement, &policies::template(template, &labels));
     BindingSpec {
         resource: ObjectReference {
             api_version: text(template, "/apiVersion").to_owned(),
@@ -118,6 +125,7 @@ pub(super) fn spec(
         graceful_eviction_tasks: tasks(binding),
         suspension,
         preserve_resources_on_deletion: policy.spec.preserve_resources_on_deletion.filter(|it| *it),
+        workload_affinity_groups: groups.map(|it| without_nulls(json!(it))),
         ..BindingSpec::default()
     }
 }

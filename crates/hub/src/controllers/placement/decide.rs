@@ -10,11 +10,11 @@ use super::{
     binding::{annotations, group, has_annotations, last_policy, previous, spec, tasks},
     explain::{awaited_overrides, explain, name_of, unsupported},
     place::{fingerprint, is_lazy, place, state_in_force},
-    quota, rebalance, unselected,
+    quota, rebalance, suspended, unselected,
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{bindings, quotas::usage::Room, unplaced},
+    state::{bindings, peers::Peers, quotas::usage::Room, unplaced},
 };
 
 /// One template with its policy, its binding and the clusters, at one instant.
@@ -31,6 +31,15 @@ pub(crate) struct Observed {
     /// The number of replicas that fit on each cluster. `u32::MAX` if it is unknown.
     pub available_replicas: BTreeMap<String, u32>,
     pub binding: Option<Value>,
+    pub peers: Peers,
+}
+
+impl Observed {
+    pub(super) fn has_workload_affinity(&self) -> bool {
+        let is_grouped = |it: &Value| it["spec"]["placement"]["workloadAffinity"].is_object();
+        self.policy.as_ref().is_some_and(|it| it.spec.placement.workload_affinity.is_some())
+            || self.binding.as_ref().is_some_and(is_grouped)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -123,7 +132,8 @@ fn write(
 ) -> Option<Effect> {
     let binding = seen.binding.as_ref();
     let is_placed = decided.reason == Reason::Success;
-    let is_taken_up = is_placed || older.is_some();
+    let is_applied = is_placed && !suspended::delays_division(policy, &decided.targets, binding);
+    let is_taken_up = is_applied || older.is_some();
     // No template has an empty hash, so a new placement that failed is tried again.
     let hash = || if is_taken_up { fingerprint(template) } else { String::new() };
     let placed_template = is_lazy(policy).then(hash);
@@ -134,10 +144,12 @@ fn write(
         applied.spec.preserve_resources_on_deletion = policy.spec.preserve_resources_on_deletion;
     }
     let mut targets = decided.targets.clone();
-    // If no group has capacity, the one in use stays.
-    let in_use = if is_placed { decided.group.as_deref() } else { group(binding) };
-    // Clusters that stay keep the placement that divided the replicas, since the new one failed.
-    if !is_placed
+    // If no group has capacity, the one in use stays, unless the last cluster is lost.
+    let kept_group =
+        || group(binding).filter(|_| !targets.is_empty() || previous(binding).is_empty());
+    let in_use = if is_placed { decided.group.as_deref() } else { kept_group() };
+    // Clusters that stay keep the placement that divided the replicas, until the new one applies.
+    if !is_applied
         && !targets.is_empty()
         && let Some(last) = binding.and_then(last_policy)
     {

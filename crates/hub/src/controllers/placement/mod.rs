@@ -65,6 +65,8 @@ pub(crate) struct PlacementController {
     policies: Policies,
     reports: Reports,
     placement_statuses: PlacementStatuses,
+    /// Workloads with a `workloadAffinity` are placed one at a time, so each one finds its peers.
+    peer_turn: tokio::sync::Mutex<()>,
 }
 
 impl PlacementController {
@@ -74,7 +76,31 @@ impl PlacementController {
         reports: Reports,
         placement_statuses: PlacementStatuses,
     ) -> Self {
-        Self { hub, policies, reports, placement_statuses }
+        Self {
+            hub,
+            policies,
+            reports,
+            placement_statuses,
+            peer_turn: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Observes a template, and records the policy by which a cluster's labels affect it.
+    fn observe(&self, key: &ObjectKey) -> Observed {
+        // A label may change after the clusters were read and before the policy is recorded.
+        self.policies.followers.set(key, None);
+        let seen = observe(&self.hub, &self.policies, &self.reports, key);
+        if seen.policy.is_none() && seen.binding.is_none() {
+            self.policies.followers.remove(key);
+        } else {
+            let policy = place::sole_policy(
+                seen.policy.as_ref(),
+                seen.binding.as_ref(),
+                seen.quota.is_some(),
+            );
+            self.policies.followers.set(key, policy);
+        }
+        seen
     }
 
     /// A template that was deleted keeps its binding while its policy suspends one of its clusters.
@@ -87,9 +113,12 @@ impl PlacementController {
     }
 
     /// Decides again if another template has taken the room in the quota meanwhile.
-    fn decide_and_reserve(&self, key: &ObjectKey) -> (Observed, Plan, Option<Reservation>) {
+    fn decide_and_reserve(
+        &self,
+        key: &ObjectKey,
+        mut seen: Observed,
+    ) -> (Observed, Plan, Option<Reservation>) {
         loop {
-            let seen = observe(&self.hub, &self.policies, &self.reports, key);
             let plan = decide(&seen);
             let Some((before, after)) = quota::usage_change(&seen, &plan) else {
                 return (seen, plan, None);
@@ -97,6 +126,7 @@ impl PlacementController {
             if let Some(reservation) = self.policies.quotas().reserve(key, &before, after) {
                 return (seen, plan, Some(reservation));
             }
+            seen = self.observe(key);
         }
     }
 
@@ -200,15 +230,26 @@ pub(crate) fn observe_with(
     let available = |it: &Cluster| {
         available_replicas::count(reports.free_capacity(&it.name).as_deref(), &requirements)
     };
-    let available_replicas = clusters.iter().map(|it| (it.name.clone(), available(it))).collect();
     let quota = policies.quotas().room(key);
-    Observed { template, policy, quota, passed_over, clusters, available_replicas, binding }
+    let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
+    let needs_room = sole_policy.is_none_or(|it| it.spec.placement.needs_room());
+    let counted = clusters.iter().filter(|_| needs_room);
+    let available_replicas = counted.map(|it| (it.name.clone(), available(it))).collect();
+    let peers = policies.peers.of(&key.namespace);
+    Observed { template, policy, quota, passed_over, clusters, available_replicas, binding, peers }
 }
 
 impl Controller for PlacementController {
     const NAME: &'static str = "placement";
     const PAUSED_IN_RECOVERY: bool = true;
     const CONCURRENCY: usize = 64;
+
+    fn index(&self, change: &Changed) -> Vec<ObjectKey> {
+        if !bindings::is_binding(&change.key) {
+            return Vec::new();
+        }
+        self.policies.peers.refresh(&change.key, change.object.as_ref())
+    }
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         if change.is_status_only() {
@@ -224,7 +265,11 @@ impl Controller for PlacementController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
-        let (seen, plan, _reservation) = self.decide_and_reserve(key);
+        let (_peer_turn, seen) = match self.observe(key) {
+            seen if !seen.has_workload_affinity() => (None, seen),
+            _ => (Some(self.peer_turn.lock().await), self.observe(key)),
+        };
+        let (seen, plan, _reservation) = self.decide_and_reserve(key, seen);
         let is_staged = || seen.binding.is_some() && self.hub.rollouts.of(key, None).is_some();
         if seen.template.is_none() && (self.holds_deletion(seen.binding.as_ref()) || is_staged()) {
             return Ok(Some(SUSPENSION_CHECK));

@@ -2,15 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::object;
+use kogge_client::{ObjectKey, object};
 use kogge_placement::{
-    Cluster, Decision, Mode, Policy, Reason, Request, Target, decide as plan_placement,
-    policy::ActivationPreference,
+    Cluster, Decision, Mode, Placement, Policy, Reason, Request, Target, decide as plan_placement,
+    policy::ActivationPreference, workload_affinity::Peer,
 };
 use serde_json::Value;
 
 use super::{
-    binding::{PLACED_TEMPLATE, group, has_placement, last_policy, previous, tasks},
+    binding::{
+        PLACED_TEMPLATE, group, has_placement, last_placement, last_policy, previous, tasks,
+    },
     decide::Observed,
     labels, rebalance,
 };
@@ -42,6 +44,18 @@ pub(super) fn state_in_force(seen: &Observed, template: &Value, policy: &Policy)
         return None;
     }
     last_policy(binding)
+}
+
+/// Returns the policy, unless an older placement in the binding may apply instead of its own.
+pub(super) fn sole_policy<'a>(
+    policy: Option<&'a Policy>,
+    binding: Option<&Value>,
+    has_quota: bool,
+) -> Option<&'a Policy> {
+    policy.filter(|it| {
+        let may_wait = has_quota || is_lazy(it) || !it.spec.missing_overrides.is_empty();
+        !may_wait || has_placement(binding, &it.spec.placement)
+    })
 }
 
 pub(super) fn is_lazy(policy: &Policy) -> bool {
@@ -124,20 +138,48 @@ fn plan(
     let binding = seen.binding.as_ref();
     let mode = if rebalance::is_due(binding) {
         Mode::Fresh
-    } else if has_placement(binding, placement) {
+    } else if last_placement(binding).is_some_and(|it| it.has_same_rules(placement, group(binding)))
+    {
         Mode::SameRules
     } else {
         Mode::Steady
     };
     let earlier = rebalance::earlier_rules(binding, placement);
-    plan_placement(&Request {
-        template: &policies::template(template, &labels),
+    let (mut planned, mut previous) = (policies::template(template, &labels), previous(binding));
+    let is_one_replica = counts_as_replica(template, placement, mode, previous.len());
+    if is_one_replica {
+        planned.replicas = Some(1);
+        previous = previous.into_keys().map(|it| (it, 1)).collect();
+    }
+    let mut decided = plan_placement(&Request {
+        template: &planned,
         placement: earlier.as_ref().unwrap_or(placement),
         clusters,
         room: &|it| seen.available_replicas.get(&it.name).copied().unwrap_or(u32::MAX),
-        previous: &previous(binding),
+        previous: &previous,
         previous_group: group(binding),
         mode,
         moved_off,
-    })
+        peers: &peers(seen, template, placement),
+    });
+    for it in decided.targets.iter_mut().filter(|_| is_one_replica) {
+        it.replicas = None;
+    }
+    decided
+}
+
+/// Whether the template is a Pod that the planner places as one replica. Earlier releases copied
+/// a divided Pod to every cluster. These `copies` stay until the placement changes.
+fn counts_as_replica(template: &Value, placement: &Placement, mode: Mode, copies: usize) -> bool {
+    let has_earlier_copies = mode == Mode::SameRules && 1 < copies;
+    kogge_sync::pod::is_pod(template)
+        && if placement.is_divided() { !has_earlier_copies } else { placement.needs_room() }
+}
+
+fn peers<'a>(seen: &'a Observed, template: &Value, placement: &Placement) -> Vec<&'a Peer> {
+    if placement.workload_affinity.is_none() {
+        return Vec::new();
+    }
+    let own = bindings::key_for(&ObjectKey::of(template)).name;
+    seen.peers.iter().filter(|it| *it.0 != own).map(|(_, (_, peer))| peer).collect()
 }

@@ -26,9 +26,21 @@ fn has_newer_fields(placement: &Placement) -> bool {
         || placement.cluster_affinities.iter().any(|it| !it.overflow_affinities.is_empty())
 }
 
+/// The `maxGroups` of a constraint without a field and a label. Earlier releases failed on it.
+fn unnamed_limit(placement: &Placement) -> Option<usize> {
+    let it = placement.spread_constraints.iter().find(|it| it.is_by_cluster())?;
+    let is_static = placement.is_divided() && !placement.is_divided_by_room();
+    let applies = it.spread_by_field.is_empty() && 0 < it.max_groups && !is_static;
+    applies.then_some(it.max_groups as usize)
+}
+
+fn exceeds_unnamed_limit(binding: Option<&Value>, placement: &Placement) -> bool {
+    unnamed_limit(placement).is_some_and(|it| it < previous(binding).len())
+}
+
 /// Whether an earlier release placed the template by this placement, and ignored a part of it.
 fn has_earlier_rules(binding: Option<&Value>, placement: &Placement) -> bool {
-    has_newer_fields(placement)
+    (has_newer_fields(placement) || exceeds_unnamed_limit(binding, placement))
         && binding.is_some_and(|it| annotation(it, PLACEMENT_RULES).is_none())
         && has_placement(binding, placement)
         && !previous(binding).is_empty()
@@ -41,6 +53,9 @@ pub(super) fn earlier_rules(binding: Option<&Value>, placement: &Placement) -> O
     }
     let mut earlier = placement.clone();
     earlier.spread_constraints.retain(SpreadConstraint::is_by_cluster);
+    if exceeds_unnamed_limit(binding, placement) {
+        earlier.spread_constraints[0].max_groups = u32::try_from(previous(binding).len()).ok()?;
+    }
     for group in &mut earlier.cluster_affinities {
         group.overflow_affinities.clear();
     }
@@ -57,7 +72,8 @@ pub(super) fn annotations(
     let done = binding
         .and_then(|it| if is_rebalanced { triggered_at(it) } else { annotation(it, REBALANCED) });
     let mut all = Vec::from_iter(done.map(|it| (REBALANCED, it.to_owned())));
-    if has_newer_fields(placement) && (is_rebalanced || !has_earlier_rules(binding, placement)) {
+    let has_version = has_newer_fields(placement) || unnamed_limit(placement).is_some();
+    if has_version && (is_rebalanced || !has_earlier_rules(binding, placement)) {
         all.push((PLACEMENT_RULES, CURRENT_RULES.to_owned()));
     }
     all
@@ -76,7 +92,7 @@ pub(super) fn explain(
         return Some("a rebalance waits until the policy's suspension ends");
     }
     has_earlier_rules(binding, placement).then_some(
-        "an earlier release placed it without overflowAffinities and spread it only by cluster; \
+        "an earlier release placed it without overflowAffinities and some spreadConstraints; \
          to apply the whole placement, change the placement or create a WorkloadRebalancer",
     )
 }

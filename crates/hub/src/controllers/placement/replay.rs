@@ -2,12 +2,12 @@
 //!
 //! docs/internals/placement.md describes the input and the output. Scripts depend on both.
 
+mod summary;
+
 use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
-use kogge_agent::link::FreeCapacity;
 use kogge_api::{find_condition, fleet, work::ResourceBinding};
-use kogge_client::object::{annotation, text};
-use kogge_model::Resources;
+use kogge_client::object::{annotation, name, namespace, text};
 use kogge_placement::{Cluster, Placement, Policy, PolicyIndex, PolicySpec, audit};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -21,6 +21,7 @@ use super::{
 };
 use crate::state::{
     bindings::{AFFINITY_NAME, claim},
+    peers::peer,
     policies,
 };
 
@@ -40,6 +41,8 @@ struct Case {
     policy: Value,
     clusters: Vec<Value>,
     binding: Option<Value>,
+    #[serde(default)]
+    peers: Vec<Value>,
 }
 
 /// Returns the decision for `{template, policy, clusters, binding}`.
@@ -54,6 +57,11 @@ pub fn replay(case: &Value) -> Result<Value, InvalidCase> {
         _ => before,
     });
     let mut output = json!(preview(&seen));
+    if seen.template.as_ref().is_some_and(kogge_sync::pod::is_pod) {
+        for it in output["clusters"].as_array_mut().into_iter().flatten() {
+            it["replicas"] = 1.into();
+        }
+    }
     output["affinityName"] = json!(group);
     output["reason"] = plan.decision.as_ref().map_or("NoPolicy", |it| &it.reason).into();
     Ok(output)
@@ -72,13 +80,22 @@ fn observe(case: Case) -> Result<Observed, InvalidCase> {
     let (mut clusters, mut available_replicas) = (Vec::new(), BTreeMap::new());
     for (i, object) in case.clusters.into_iter().enumerate() {
         let field = format!("clusters[{i}]");
-        let room = room(&field, &object, &requirements)?;
+        let room = summary::room(&object, &requirements)
+            .map_err(|error| invalid(format!("{field}.status.resourceSummary"), error))?;
         let cluster = cluster(&field, object)?;
         if available_replicas.insert(cluster.name.clone(), room).is_some() {
             return Err(invalid(field, format!("duplicate name {:?}", cluster.name)));
         }
         clusters.push(cluster);
     }
+    // A case that was written by hand may leave out the APIs of all clusters.
+    if clusters.iter().any(|it| it.apis.is_some()) {
+        for it in &mut clusters {
+            it.apis.get_or_insert_default();
+        }
+    }
+    let peers = case.peers.iter().filter(|it| namespace(it) == namespace(&template));
+    let peers = Arc::new(peers.filter_map(|it| Some((name(it).to_owned(), peer(it)?))).collect());
     let (template, clusters) = (Some(template), Arc::new(clusters));
     Ok(Observed {
         template,
@@ -88,6 +105,7 @@ fn observe(case: Case) -> Result<Observed, InvalidCase> {
         clusters,
         available_replicas,
         binding,
+        peers,
     })
 }
 
@@ -108,20 +126,6 @@ fn cluster(field: &str, mut object: Value) -> Result<Cluster, InvalidCase> {
     let mut cluster = policies::cluster(object).ok_or_else(|| invalid(field, "not a Cluster"))?;
     cluster.ready |= find_condition(&typed.status.conditions, "Ready").is_none();
     Ok(cluster)
-}
-
-/// Counts the replicas that fit. A Cluster lists no nodes, so its summary counts as one node.
-fn room(field: &str, cluster: &Value, one: &Resources) -> Result<u32, InvalidCase> {
-    let summary = &cluster["status"]["resourceSummary"];
-    let read = |part: &str| {
-        let field = format!("{field}.status.resourceSummary.{part}");
-        Resources::from_value(&summary[part]).map_err(|error| invalid(field, error))
-    };
-    let mut free = read("allocatable")?;
-    free.subtract(&read("allocated")?);
-    free.subtract(&read("allocating")?);
-    let nodes = [FreeCapacity { free, nodes: 1 }];
-    Ok(available_replicas::count(summary.is_object().then_some(&nodes[..]), one))
 }
 
 /// Moves Karmada's record of the last decision to the fields in which the hub keeps it.

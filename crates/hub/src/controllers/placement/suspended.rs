@@ -5,7 +5,7 @@ use kogge_client::{ObjectKey, object};
 use kogge_placement::{Policy, Target};
 use serde_json::Value;
 
-use super::binding::{previous, tasks};
+use super::binding::{last_policy, previous, tasks};
 use crate::state::{
     bindings::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
     policies,
@@ -38,6 +38,18 @@ pub(super) fn clusters(
     }
     clusters.sort_by(|a, b| a.name.cmp(&b.name));
     clusters
+}
+
+/// Whether a suspended cluster keeps a share of the last division that `targets` would change.
+pub(super) fn delays_division(
+    policy: &Policy,
+    targets: &[Target],
+    binding: Option<&Value>,
+) -> bool {
+    let Some(suspension) = of(policy) else { return false };
+    policy.spec.placement.is_divided()
+        && binding.and_then(last_policy).is_some_and(|it| it.spec.placement.is_divided())
+        && clusters(targets, Some(&suspension), binding) != clusters(targets, None, binding)
 }
 
 /// The policy that placed a binding's template.

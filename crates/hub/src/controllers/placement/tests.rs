@@ -74,6 +74,7 @@ impl Life {
             clusters: Arc::new(self.clusters.iter().map(cluster).collect()),
             available_replicas: BTreeMap::new(),
             binding: self.binding.clone(),
+            peers: Arc::default(),
         }
     }
 

@@ -1,4 +1,5 @@
-//! Keeps workloads in place whose policy got a `spreadByLabel` in an earlier release.
+//! Keeps workloads in place whose policy got a constraint without `spreadByField` in an earlier
+//! release.
 //!
 //! That release could not write such a constraint into a binding. It would now count as a change
 //! of the placement. Once the binding has it, it waits like the other rules in `rebalance`.
@@ -48,9 +49,9 @@ pub(crate) async fn record_spread(client: &Client) -> Result<(), Error> {
 /// The bindings of a lazy policy keep their own placement until their templates change.
 fn binding_patch(policy: &Value) -> Option<Value> {
     let all = policy.pointer("/spec/placement/spreadConstraints")?.as_array()?;
-    let has_label = all.iter().any(|it| !text(it, "/spreadByLabel").is_empty());
+    let lacks_field = all.iter().any(|it| text(it, "/spreadByField").is_empty());
     let is_lazy = policy["spec"]["activationPreference"] == "Lazy";
-    (has_label && !is_lazy).then(|| json!({"spec": {"placement": {"spreadConstraints": all}}}))
+    (lacks_field && !is_lazy).then(|| json!({"spec": {"placement": {"spreadConstraints": all}}}))
 }
 
 #[cfg(test)]
@@ -58,9 +59,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_spread_by_label_is_copied_to_bindings() {
+    fn only_spread_without_a_field_is_copied_to_bindings() {
         let by = |key: &str| json!({"spec": {"placement": {"spreadConstraints": [{key: "zone"}]}}});
         assert_eq!(binding_patch(&by("spreadByLabel")), Some(by("spreadByLabel")));
+        assert!(binding_patch(&by("maxGroups")).is_some());
         assert_eq!(binding_patch(&by("spreadByField")), None);
     }
 }

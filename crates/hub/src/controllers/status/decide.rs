@@ -172,9 +172,7 @@ fn binding_status(seen: &Observed, binding: &ResourceBinding) -> BindingStatus {
             let condition = Condition::new(UNSUPPORTED, true, "NotActedOn", message);
             set_condition(&mut status.conditions, condition, seen.now);
         }
-        status.scheduler_observed_generation = binding.metadata.generation;
-        let group = binding.metadata.annotations.get(bindings::AFFINITY_NAME);
-        status.scheduler_observed_affinity_name = group.cloned().unwrap_or_default();
+        record_decision(&mut status, binding, decision.scheduled.then_some(seen.now));
     }
     match &seen.failover {
         Some(it) => {
@@ -192,6 +190,22 @@ fn binding_status(seen: &Observed, binding: &ResourceBinding) -> BindingStatus {
     }
     set_condition(&mut status.conditions, report::fully_applied(&seen.targets), seen.now);
     status
+}
+
+/// Sets the scheduler's fields. `scheduled_at` is `None` if the decision failed.
+fn record_decision(
+    status: &mut BindingStatus,
+    binding: &ResourceBinding,
+    scheduled_at: Option<Timestamp>,
+) {
+    let is_new = status.scheduler_observed_generation != binding.metadata.generation;
+    if let Some(at) = scheduled_at.filter(|_| is_new || status.last_scheduled_time.is_none()) {
+        status.last_scheduled_time = Timestamp::from_second(at.as_second()).ok();
+    }
+    status.scheduler_observed_generation = binding.metadata.generation;
+    let group = binding.metadata.annotations.get(bindings::AFFINITY_NAME);
+    status.scheduler_observed_affinity_name = group.cloned().unwrap_or_default();
+    status.scheduler_observing_affinity_name = group.cloned().unwrap_or_default();
 }
 
 /// The expected object on a cluster, with the fields that its author wrote. Clusters set their own

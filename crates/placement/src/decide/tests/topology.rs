@@ -88,6 +88,8 @@ fn search_ends_for_a_thousand_clusters() {
     assert_eq!(decide(&[("region", 250, 400), ("cluster", 700, 700)]).targets.len(), 700);
     assert_eq!(decide(&[("zone", 250, 250), ("cluster", 900, 900)]).targets.len(), 900);
     let message = decide(&[("zone", 1, 20), ("cluster", 81, 81)]).message;
+    assert!(message.contains("no set of clusters"), "{message}");
+    let message = decide(&[("zone", 1, 20), ("region", 41, 500)]).message;
     assert!(message.contains("too many combinations"), "{message}");
 }
 

@@ -18,6 +18,7 @@ fn seen(binding: Option<Value>) -> Observed {
         clusters: Arc::default(),
         available_replicas: BTreeMap::new(),
         binding,
+        peers: Arc::default(),
     }
 }
 

@@ -87,3 +87,40 @@ fn impossible_rebalance_removes_nothing_and_waits() {
     life.clusters.extend(["au", "za"]);
     life.check("au=1 cn=1 eu=1 us=1");
 }
+
+#[test]
+fn unnamed_constraint_of_an_earlier_release_waits_for_a_rebalance() {
+    let mut life = Life::new(1, [policy("", "all", &on(&["eu", "us"]))]);
+    life.run();
+    let mut one = json!({"placement": {"spreadConstraints": [{"maxGroups": 1}]}});
+    life.policies = vec![policy("", "all", &one)];
+    life.binding.as_mut().unwrap()["spec"]["placement"] = one["placement"].take();
+    life.check("eu=1 us=1");
+    life.request_rebalance(1);
+    life.check("eu=1");
+}
+
+#[test]
+fn earlier_copies_of_a_divided_pod_wait_for_a_rebalance() {
+    let pods = json!({"resourceSelectors": [{"apiVersion": "v1", "kind": "Pod"}]});
+    let mut life = Life::new(1, [policy("", "all", &with(even(), &pods))]);
+    life.template = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "tool"}});
+    life.clusters.truncate(2);
+    life.check("eu=null");
+    life.binding.as_mut().unwrap()["spec"]["clusters"] = json!([{"name": "eu"}, {"name": "us"}]);
+    life.check("eu=null us=null");
+    life.request_rebalance(1);
+    life.check("eu=null");
+}
+
+#[test]
+fn division_that_changed_during_a_suspension_applies_after_it() {
+    let mut life = Life::new(6, [policy("", "all", &even())]);
+    life.run();
+    let mut changed = with(even(), &json!({"suspension": {"dispatching": true}}));
+    changed["placement"]["clusterAffinity"] = json!({"exclude": ["cn"]});
+    life.policies = vec![policy("", "all", &changed)];
+    life.check("cn=2 eu=2 us=2");
+    life.policies[0].spec.suspension = None;
+    life.check("eu=3 us=3");
+}

@@ -147,3 +147,33 @@ fn commit_adds_and_deletes_objects_in_stages() {
     hub.kogge("rollout undo web").ok();
     rest.shows(NAMES, "<web a>");
 }
+
+#[test]
+fn selectors_and_other_rollouts_release_no_change_early() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let (canary, rest) = (hub.member("member1"), hub.member("member2"));
+    let _running = up_with(&data, &TWO, &[]);
+    hub.send("apply", &application("web", "a"));
+    hub.line("rollout status deploy/web --timeout=1m").ok();
+    hub.send("apply", &ROLLOUT.replace("Deployment", "DaemonSet"));
+    hub.shows(STATUS, "1 Complete");
+    hub.send("apply", ROLLOUT);
+    hub.shows(STATUS, "2 Complete");
+
+    hub.line("set image deploy/web web=web:2").ok();
+    hub.shows(STATUS, "3 WaitingForApproval");
+    let first = ROLLOUT.replace("name: web", "name: first");
+    hub.send("apply", &first.replace("canary,", "canary, soak: 1h,"));
+    hub.shows("get stagedrollout first", "1 Complete");
+    assert_eq!(rest.line(WEB).ok(), "<1,web:1>");
+    hub.kogge("rollout approve web").ok();
+    hub.shows("get stagedrollout first", "2 Complete");
+    hub.shows(STATUS, "4 Complete");
+
+    hub.line("delete deploy web").ok();
+    canary.wait_gone(&["get", "deploy", "web"]);
+    hub.shows("get stagedrollout first", "3 Soaking");
+    assert_eq!(rest.line(WEB).ok(), "<1,web:2>");
+}

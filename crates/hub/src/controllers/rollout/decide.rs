@@ -8,6 +8,7 @@ use kogge_api::{
     rollout::{Phase, Progress, RolloutRequest, RolloutStatus, StageStatus},
     set_condition,
 };
+use kogge_client::ObjectKey;
 use kogge_placement::stages::Stage;
 
 use super::gate::{Gate, Rating};
@@ -40,21 +41,30 @@ pub(super) struct Observed<'a> {
 
 #[derive(Clone, Debug)]
 pub(super) enum Change {
-    /// The objects are the first revision, or equal the stable one again. They need no test.
+    /// Clusters have already run these objects, so they need no test.
     Proven,
     /// The differences from the stable revision.
     Untested(Vec<String>),
 }
 
 impl Change {
-    pub fn of(rollout: &Rollout, present: &Revision) -> Option<Self> {
+    pub fn of(
+        rollout: &Rollout,
+        present: &Revision,
+        exists: impl Fn(&ObjectKey) -> bool,
+    ) -> Option<Self> {
         let status = &rollout.status;
         let since = |number| rollout.revision(number).map(|it| present.changes_since(it));
         if since(status.revision).is_some_and(|it| it.is_empty()) {
             return None;
         }
         let changes = since(status.stable_revision);
-        if status.revision == 0 || changes.as_ref().is_some_and(Vec::is_empty) {
+        let complete =
+            rollout.revision(status.revision).filter(|_| status.phase == Phase::Complete);
+        if status.revision == 0
+            || complete.is_some_and(|it| present.only_reselects(it, exists))
+            || changes.as_ref().is_some_and(Vec::is_empty)
+        {
             return Some(Self::Proven);
         }
         let changes = changes.unwrap_or_default();
@@ -167,21 +177,26 @@ fn gate_of(seen: &Observed<'_>, index: usize) -> Gate {
 /// Updates the progress of a stage. Returns `None` if the stage has passed.
 fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) -> Option<Step> {
     let (rating, why) = (gate.rating, &gate.reason);
+    let soak = parse_duration(&stage.soak).unwrap_or_default();
+    let age = |it| Duration::try_from(now.duration_since(it)).unwrap_or_default();
     let healthy = match rating {
         Rating::Empty => return None,
         Rating::Healthy => true,
         Rating::Unhealthy | Rating::Failed => false,
-        Rating::Skipped | Rating::Unknown | Rating::Changing => progress.healthy,
+        // Time without reports is no soak.
+        Rating::Skipped | Rating::Silent => progress.healthy && soak <= age(progress.since),
+        Rating::Unknown | Rating::Changing => progress.healthy,
     };
     if healthy != progress.healthy {
-        progress.relapses += u32::from(!healthy);
+        progress.relapses += u32::from(Rating::Unhealthy <= rating);
         (progress.healthy, progress.since) = (healthy, now);
     }
-    let elapsed = Duration::try_from(now.duration_since(progress.since)).unwrap_or_default();
-    let soak = parse_duration(&stage.soak).unwrap_or_default();
+    let elapsed = age(progress.since);
     let timeout = parse_duration(&stage.timeout).unwrap_or(DEFAULT_TIMEOUT);
     Some(match rating {
-        Rating::Skipped | Rating::Unknown => (Phase::Progressing, format!("waits: {why}")),
+        Rating::Skipped | Rating::Unknown | Rating::Silent => {
+            (Phase::Progressing, format!("waits: {why}"))
+        }
         _ if healthy && elapsed < soak => {
             (Phase::Soaking, format!("is healthy, and soaks for {}", stage.soak))
         }

@@ -30,6 +30,8 @@ pub(super) enum Rating {
     Changing,
     /// The hub has no current report.
     Unknown,
+    /// The cluster does not answer.
+    Silent,
     Unhealthy,
     /// The object will not become healthy by itself.
     Failed,
@@ -61,7 +63,10 @@ impl RolloutController {
         let status = &rollout.status;
         let Some(newest) = rollout.revision(status.revision) else { return Vec::new() };
         let is_placed = |it: &&ObjectKey| self.hub.cache.get(&bindings::key_for(it)).is_some();
-        let templates: Vec<&ObjectKey> = newest.objects.keys().filter(is_placed).collect();
+        let stable = rollout.revision(status.stable_revision).into_iter();
+        let deleted =
+            stable.flat_map(|it| it.objects.keys()).filter(|it| self.hub.cache.get(it).is_none());
+        let templates: Vec<_> = newest.objects.keys().chain(deleted).filter(is_placed).collect();
         let of_cluster = |cluster: &&Cluster| {
             templates.iter().map(|it| self.rate_template(rollout, it, cluster)).max()
         };
@@ -73,20 +78,20 @@ impl RolloutController {
     fn rate_template(&self, rollout: &Rollout, key: &ObjectKey, cluster: &Cluster) -> Gate {
         let (works, name) = (&self.hub.works, &cluster.name);
         let rated = |rating, reason: &str| Gate::new(rating, reason).about(key, name);
-        if cluster.is_dead() {
-            return Gate::new(Rating::Skipped, &format!("cluster {name} is dead"));
-        }
         let Some(staging) = works.staging(key) else { return Gate::unreported().about(key, name) };
         let Some(copy) = staging.copies.get(name).filter(|_| staging.rollout == rollout.key) else {
             return Gate::default();
         };
+        if cluster.is_dead() {
+            return Gate::new(Rating::Skipped, &format!("cluster {name} is dead"));
+        }
         if let Some(task) = staging.evictions.iter().find(|it| it.from_cluster == *name) {
             let has_failed = task.reason == APPLICATION_FAILURE;
             let rating = if has_failed { Rating::Failed } else { Rating::Skipped };
             return rated(rating, &format!("moved away {}", task.message));
         }
         if !cluster.ready {
-            return Gate::new(Rating::Unknown, &format!("cluster {name} is not ready"));
+            return Gate::new(Rating::Silent, &format!("cluster {name} is not ready"));
         }
         if copy.revision != rollout.status.revision {
             return Gate::unreported().about(key, name);
@@ -98,7 +103,8 @@ impl RolloutController {
             let report = self.reports.object_on(key, name).unwrap_or_default();
             Some(rate(&*works.get(name, key)?, report, (self.hub.now)()).about(key, name))
         };
-        let own = rate_object(key).unwrap_or_default();
+        // A deleted template has no work. Its absence has to soak as well.
+        let own = rate_object(key).unwrap_or_else(|| Gate::new(Rating::Healthy, ""));
         if own.rating == Rating::Skipped {
             return own;
         }

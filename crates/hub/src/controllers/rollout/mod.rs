@@ -63,12 +63,12 @@ impl RolloutController {
         }
         let is_checked = !rollout.status.phase.is_final();
         let stable = rollout.revision(rollout.status.stable_revision);
-        let is_whole = |it: &Revision| {
-            it.objects.iter().all(|(key, it)| it.is_dependency || self.hub.cache.get(key).is_some())
-        };
+        let exists = |key: &ObjectKey| self.hub.cache.get(key).is_some();
+        let is_whole =
+            |it: &Revision| it.objects.iter().all(|(key, it)| it.is_dependency || exists(key));
         Observed {
             rollout,
-            change: present.and_then(|it| Change::of(rollout, it)),
+            change: present.and_then(|it| Change::of(rollout, it, exists)),
             cluster_counts: clusters.iter().map(Vec::len).collect(),
             gates: if is_checked { self.gates(rollout, &clusters) } else { Vec::new() },
             can_restore_stable: stable.is_some_and(is_whole),
@@ -135,7 +135,10 @@ impl Controller for RolloutController {
             || key.kind == "Namespace"
             || key.group == policies::GROUP
             || is_rollout(&key.group, &key.kind);
-        if !is_input || change.is_status_only() {
+        // A rollout that completes may hand templates over to another one.
+        let is_complete =
+            || self.hub.rollouts.get(key).is_some_and(|it| it.status.phase == Phase::Complete);
+        if !is_input || (change.is_status_only() && !is_complete()) {
             return Vec::new();
         }
         let is_in_scope = |it: &ObjectKey| {

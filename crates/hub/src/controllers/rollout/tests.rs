@@ -130,9 +130,15 @@ fn scaling_neither_restarts_the_soak_nor_stops() {
 
 #[test]
 fn stage_without_reports_neither_passes_nor_stops() {
-    for rating in [Unknown, Skipped] {
+    for rating in [Unknown, Silent, Skipped] {
         Run::new().after(9_000, &[rating]).is(Progressing, [2, 1]);
     }
+}
+
+#[test]
+fn time_without_reports_is_no_soak() {
+    let mut run = Run::new();
+    run.after(0, &[Healthy]).after(1, &[Silent]).after(9_000, &[Healthy]).is(Soaking, [2, 1]);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::{
 
 use kogge_api::{
     Object, ObjectMeta,
-    rollout::{CLUSTER_KIND, GROUP, KIND, RolloutStatus},
+    rollout::{CLUSTER_KIND, GROUP, KIND, Phase, RolloutStatus},
 };
 use kogge_client::ObjectKey;
 use kogge_model::locks;
@@ -134,7 +134,16 @@ impl Rollouts {
         let needs = |it: &Revision| {
             it.objects.get(key).is_some_and(|found| found.is_dependency || template.is_none())
         };
-        let selecting = template.and_then(|template| covering().find(|it| it.selects(template)));
+        // A new rollout must not release the changes that another one holds back.
+        let is_busy = |it: &Rollout| {
+            it.status.phase != Phase::Complete
+                && it
+                    .in_use()
+                    .chain(it.revision(it.status.revision))
+                    .any(|it| it.objects.contains_key(key))
+        };
+        let selecting = covering().filter(|it| template.is_some_and(|found| it.selects(found)));
+        let selecting = selecting.min_by_key(|it| !is_busy(it));
         selecting.or_else(|| covering().find(|it| it.in_use().any(needs))).cloned()
     }
 }

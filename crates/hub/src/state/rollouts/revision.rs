@@ -69,6 +69,25 @@ impl Revision {
         Self { objects, policies, overrides }
     }
 
+    /// Whether the only difference is that running templates have entered or left the rollout, with
+    /// their dependencies and their own override policies. `exists` looks at the hub's objects.
+    pub fn only_reselects(&self, older: &Self, exists: impl Fn(&ObjectKey) -> bool) -> bool {
+        let keys = || self.objects.keys().chain(older.objects.keys());
+        let is_untouched = |key| match (older.objects.get(key), self.objects.get(key)) {
+            (Some(before), Some(now)) => {
+                before.content == now.content
+                    && older.overrides.candidates(key) == self.overrides.candidates(key)
+            }
+            (None, Some(now)) => !now.is_new,
+            (_, None) => exists(key),
+        };
+        self.templates().ne(older.templates()) && keys().all(is_untouched)
+    }
+
+    fn templates(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.objects.iter().filter(|it| !it.1.is_dependency).map(|it| it.0)
+    }
+
     /// Returns the objects and policies that differ: `added`, `changed` or `removed`.
     pub fn changes_since<'a>(&'a self, older: &'a Self) -> Vec<(&'a ObjectKey, &'static str)> {
         let mut changes = Vec::new();

@@ -25,6 +25,8 @@ pub struct Cluster {
     pub joining: Option<(Join, Value)>,
     /// The ClusterRoles that give Karmada its rights.
     pub roles: Vec<Value>,
+    /// The usual name of the role with which Karmada applies objects, if the cluster lacks it.
+    pub missing_role: Option<String>,
     /// The patch that adds Karmada's labels, topology and taints.
     facts: Value,
     /// Whether `client` has Karmada's credentials.
@@ -64,8 +66,9 @@ impl Cluster {
         }
         let facts = facts(original, stored.as_ref().unwrap_or(&Value::Null));
         let object = expected(joined.unwrap_or(original), &facts);
-        let roles = roles(&client, &name).await?;
-        Ok(Self { name, client, object, joining, roles, facts, is_karmadas_client })
+        let roles = roles(&client, original).await?;
+        let missing_role = missing_role(original, &roles);
+        Ok(Self { name, client, object, joining, roles, missing_role, facts, is_karmadas_client })
     }
 
     /// Returns when the cluster is ready in the fleet.
@@ -130,11 +133,24 @@ async fn connect(karmada: &Client, cluster: &Value) -> anyhow::Result<(Client, A
     Ok((kogge_client::from_token(&credentials, None).await?, address))
 }
 
-/// Finds the roles that `karmadactl join` and `karmadactl register` create.
-async fn roles(cluster: &Client, name: &str) -> anyhow::Result<Vec<Value>> {
+/// The roles that `karmadactl join` or `karmadactl register` creates. Karmada applies objects with
+/// the first one. Its agent also creates the role of push mode, but does not use it.
+fn role_names(cluster: &Value) -> Vec<String> {
+    let push = format!("karmada-controller-manager:karmada-{}", object::name(cluster));
+    let agent = (cluster["spec"]["syncMode"] == "Pull").then(|| "karmada-agent".to_owned());
+    agent.into_iter().chain([push]).collect()
+}
+
+/// Names the role with which Karmada applies objects, unless it is among the `found` ones.
+pub fn missing_role(cluster: &Value, found: &[Value]) -> Option<String> {
+    let name = role_names(cluster).into_iter().next()?;
+    found.iter().all(|it| object::name(it) != name).then_some(name)
+}
+
+async fn roles(cluster: &Client, original: &Value) -> anyhow::Result<Vec<Value>> {
     let mut found = Vec::new();
     // The client may have its own rights from the last one.
-    for name in ["karmada-agent", &format!("karmada-controller-manager:karmada-{name}")] {
+    for name in role_names(original) {
         let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
             "metadata": {"name": name}});
         found.extend(find(cluster, &role).await?);

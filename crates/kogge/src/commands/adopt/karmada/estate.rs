@@ -33,7 +33,10 @@ pub enum Selection {
 
 impl Estate {
     pub async fn read(karmada: &Client) -> anyhow::Result<Self> {
-        let mut kinds = karmada.discover().await.context("could not reach Karmada")?;
+        let mut kinds = karmada
+            .discover()
+            .await
+            .context("could not reach Karmada's API server, or it is older than Kubernetes 1.30")?;
         let is_hub = karmada.raw(IDENTITY_PATH).await.is_ok();
         ensure!(
             !is_hub && kinds.iter().any(|it| it.group == "cluster.karmada.io"),
@@ -62,6 +65,8 @@ impl Estate {
                 _ => drop(others.insert(key, it)),
             }
         }
+        let credentials: BTreeSet<_> = estate.clusters.iter().flat_map(credentials).collect();
+        others.retain(|key, _| !credentials.contains(key) || bindings.contains_key(key));
         for (key, it) in others.iter().filter(|it| !is_derived(it.0, &others)) {
             match select(it, bindings.contains_key(key)) {
                 Selection::Copy => estate.add_item(it, bindings.get(key))?,
@@ -107,6 +112,14 @@ impl Estate {
             }
         }
     }
+}
+
+/// The Secrets with Karmada's tokens for a cluster. They may be in any namespace.
+fn credentials(cluster: &Value) -> [ObjectKey; 2] {
+    ["secretRef", "impersonatorSecretRef"].map(|field| {
+        let text = |pointer| object::text(&cluster["spec"][field], pointer);
+        ObjectKey::new("", "Secret", text("/namespace"), text("/name"))
+    })
 }
 
 /// Whether Karmada has created this Service for a ServiceImport. The hub computes its own.

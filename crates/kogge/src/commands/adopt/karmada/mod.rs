@@ -89,13 +89,17 @@ async fn apply(
     }
     writeln!(out, "The clusters are ready in the fleet")?;
     all(printed.clusters.iter().map(clusters::Cluster::lock_karmada_out)).await?;
-    if printed.clusters.iter().all(|it| !it.roles.is_empty()) {
+    if printed.clusters.iter().all(|it| it.missing_role.is_none()) {
         writeln!(out, "Karmada's access to the clusters is read-only")?;
     }
     // Karmada could change the clusters until now.
     let plan = Plan::new(karmada, hub, &args.cluster_kubeconfig).await?;
     if let Some(risk) = plan.risks.difference(&printed.risks).next() {
         bail!("the estate has changed since the plan: {risk}");
+    }
+    let is_new = |name: &&String| !printed.steps.contains_key(*name);
+    if let Some(name) = plan.steps.keys().find(is_new) {
+        bail!("the estate has changed since the plan: cluster {name} is new");
     }
     // The agents find no conflict if the objects are theirs before the hub has the templates.
     for cluster in &plan.clusters {

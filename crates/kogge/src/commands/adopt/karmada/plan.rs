@@ -66,11 +66,11 @@ impl Plan {
     }
 
     fn check_clusters(&mut self) {
-        for Cluster { name, object, roles, .. } in &self.clusters {
-            if roles.is_empty() {
+        for Cluster { name, object, missing_role, .. } in &self.clusters {
+            if let Some(role) = missing_role {
                 self.risks.insert(format!(
-                    "{name} has no ClusterRole of karmadactl, so Karmada keeps its rights there; \
-                     stop its controller manager or agent yourself"
+                    "{name} has no ClusterRole {role}, so Karmada keeps its rights there; \
+                     make its role read-only yourself"
                 ));
             }
             if object::items(object, "/spec/taints").iter().any(|it| it["effect"] == "NoExecute") {

@@ -2,7 +2,7 @@ use kogge_agent::link::Mode;
 use serde_json::{Value, json};
 
 use super::{
-    clusters::facts,
+    clusters::{facts, missing_role},
     decide::{Action, Observed, Trial, Wanted, decide},
     estate::{Estate, Selection, select},
     handover::patch,
@@ -116,6 +116,32 @@ fn objects_that_would_act_on_the_hub_are_not_copied() {
         (named("kustomize.toolkit.fluxcd.io/v1", "Kustomization", "shop", "a"), true),
     ] {
         assert!(matches!(select(&it, is_bound), Selection::Report(_)), "{it}");
+    }
+}
+
+#[test]
+fn tokens_for_clusters_are_not_copied() {
+    let mut cluster = named("cluster.karmada.io/v1alpha1", "Cluster", "", "eu");
+    cluster["spec"] = json!({"secretRef": {"namespace": "ops", "name": "eu"},
+        "impersonatorSecretRef": {"namespace": "ops", "name": "proxy"}});
+    let secrets = ["eu", "login", "proxy"].map(|it| named("v1", "Secret", "ops", it));
+    let estate = Estate::of(secrets.into_iter().chain([cluster])).unwrap();
+    let copied: Vec<_> = estate.items.iter().map(|it| it.key.name.as_str()).collect();
+    assert_eq!(copied, ["login"]);
+}
+
+#[test]
+fn lockout_in_pull_mode_needs_the_role_of_the_agent() {
+    let (push, agent) = ("karmada-controller-manager:karmada-eu", "karmada-agent");
+    for (mode, found, want) in [
+        ("Push", push, None),
+        ("Push", agent, Some(push)),
+        ("Pull", agent, None),
+        ("Pull", push, Some(agent)),
+    ] {
+        let cluster = json!({"metadata": {"name": "eu"}, "spec": {"syncMode": mode}});
+        let roles = [json!({"metadata": {"name": found}})];
+        assert_eq!(missing_role(&cluster, &roles).as_deref(), want, "{mode}");
     }
 }
 

@@ -31,8 +31,8 @@ pub(crate) struct TemplateClaims {
     pub suspension: Option<Suspension>,
     /// Earlier claims of these objects stay wherever the template itself stays.
     pub kept: BTreeSet<ObjectKey>,
-    /// Clusters that keep an older version since an override failed. Earlier claims stay there,
-    /// because that version may need other dependencies.
+    /// Clusters that keep an older version since an override failed or a quota is full. Earlier
+    /// claims stay there, because that version may need other dependencies.
     pub outdated: BTreeSet<String>,
     /// New copies wait for an old one to end.
     pub awaits_old_copy: bool,
@@ -55,6 +55,8 @@ pub(crate) struct StagedCopy {
     pub objects: Vec<ObjectKey>,
     /// The reason why the copy differs from the hub's present objects.
     pub waits: Option<String>,
+    /// The reason why a quota keeps the revision off the cluster.
+    pub quota_refusal: Option<String>,
 }
 
 /// A template with its placement, at one instant.
@@ -76,6 +78,11 @@ pub(crate) struct Placed<'a> {
 }
 
 impl TemplateClaims {
+    /// Whether a staged revision waits for room in a quota.
+    pub fn awaits_quota(&self) -> bool {
+        self.staging.iter().flat_map(|it| it.copies.values()).any(|it| it.quota_refusal.is_some())
+    }
+
     /// Whether an earlier claim stays although the template no longer makes it.
     pub fn keeps(&self, cluster: &str, key: &ObjectKey) -> bool {
         let is_suspended = self.suspension.as_ref().is_some_and(|it| it.holds(cluster));

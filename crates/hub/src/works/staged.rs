@@ -39,7 +39,9 @@ pub(crate) struct StagingInput<'a> {
     /// Sorted by name.
     pub clusters: &'a [Cluster],
     pub has_binding: &'a dyn Fn(&ObjectKey) -> bool,
-    pub render: &'a dyn Fn(&Content<'_>) -> Rendered,
+    /// Returns a message if a version of the template does not fit into its quota.
+    pub quota_refusal: &'a dyn Fn(&Value) -> Option<String>,
+    pub render: &'a dyn Fn(&Content<'_>, &BindingSpec) -> Rendered,
 }
 
 /// `rendered` starts with the works of the hub's present objects.
@@ -56,19 +58,20 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         let newest = rendered.0.claims.get(name).cloned().unwrap_or_default();
         // An undo must not delete a volume claim that the newest revision has added.
         rendered.0.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_data));
-        let staged = by_revision
-            .entry(revision)
-            .or_insert_with(|| Some((input.render)(&input.content(rollout.revision(revision)?)?)));
+        let staged = by_revision.entry(revision).or_insert_with(|| input.render_revision(revision));
+        let quota_refusal = staged.as_ref().and_then(|it| it.1.clone());
         match staged {
-            Some(staged) => transfer(name, staged, rendered),
+            Some((staged, _)) => transfer(name, staged, rendered),
             None => input.withhold(name, revision, rendered),
         }
         let works = rendered.0.claims.get(name).map_or(&[][..], Vec::as_slice);
         let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
+        let waits = stage.filter(|_| is_behind).map(|it| input.explain(it, revision));
         let copy = StagedCopy {
             revision,
             objects: works.iter().map(|it| it.key.clone()).collect(),
-            waits: stage.filter(|_| is_behind).map(|it| input.explain(it, revision)),
+            waits: quota_refusal.clone().or(waits),
+            quota_refusal,
         };
         copies.insert(name.clone(), copy);
     }
@@ -93,6 +96,31 @@ impl StagingInput<'_> {
         let at = self.clusters.binary_search_by(|it| it.name.as_str().cmp(cluster)).ok()?;
         let spec = &self.rollout.spec;
         Some(&spec.stages[spec.stage_of(&self.clusters[at])?].name)
+    }
+
+    /// Returns the works for a stage with this revision, and the refusal of a quota. After a
+    /// refusal, clusters stay on their version. `None` if the revision lacks the template.
+    fn render_revision(&self, revision: u32) -> Option<(Rendered, Option<String>)> {
+        let status = &self.rollout.status;
+        let content = self.content(self.rollout.revision(revision)?)?;
+        let refusal = (self.quota_refusal)(&content.template);
+        if refusal.is_none() {
+            return Some(((self.render)(&content, self.binding), None));
+        }
+        // A cluster may run a revision in between, and must not be rolled back.
+        let follows_stable = revision == status.revision && revision == status.stable_revision + 1;
+        let stable = self.rollout.revision(status.stable_revision).filter(|_| follows_stable);
+        if let Some(stable) = stable.and_then(|it| self.content(it))
+            && (self.quota_refusal)(&stable.template).is_none()
+        {
+            return Some(((self.render)(&stable, self.binding), refusal));
+        }
+        let mut suspended = self.binding.clone();
+        suspended.suspension.get_or_insert_default().dispatching = Some(true);
+        let (mut wanted, overridden) = (self.render)(&content, &suspended);
+        // A new cluster gets no copy, so the old copies and their dependencies must stay.
+        wanted.outdated.extend(wanted.claims.keys().cloned());
+        Some(((wanted, overridden), refusal))
     }
 
     fn content<'a>(&self, revision: &'a Revision) -> Option<Content<'a>> {

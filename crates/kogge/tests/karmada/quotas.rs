@@ -7,6 +7,11 @@ use crate::shop::{Shop, block, replicas_override};
 const GUIDE: &str = include_str!("../../../../docs/guide/quotas.md");
 const QUOTA: &str = "-n shop get federatedresourcequota team -o yaml";
 const CPU: &str = "-n shop get deploy web -o jsonpath=<{..requests.cpu}>";
+const ROLLOUT: &str = "
+apiVersion: kogge.dev/v1alpha1
+kind: StagedRollout
+metadata: {name: web, namespace: shop}
+spec: {stages: [{name: all}]}";
 
 fn limit(shop: &Shop, overall: &str) -> crate::lines::Printed {
     let patch = format!(r#"{{"spec":{{"overall":{overall}}}}}"#);
@@ -69,4 +74,36 @@ fn full_quota_blocks_neither_failover_nor_scaling_down() {
     shop.runs("member2", 1);
     hub.shows(QUOTA, r#"overallUsed: cpu: "0" pods: "5""#);
     assert!(shop.versions("member1", "deployments").ends_with(",1 1"));
+}
+
+#[test]
+fn staged_revision_beyond_a_quota_neither_passes_nor_loses_the_workload() {
+    let Some(shop) = Shop::or_skip() else { return };
+    let (hub, rollout) = (&shop.hub, "-n shop get stagedrollout web");
+    let place = |cluster: &str| policy("web").on(&[cluster]).to_string();
+    hub.send(
+        "apply",
+        &format!("{}{}{}", block(GUIDE, "yaml"), place("member2"), deployment("web", 2)),
+    );
+    shop.runs("member2", 2);
+    // The healthy ConfigMap must not let the stage pass.
+    hub.line("-n shop create configmap settings").ok();
+    hub.send("apply", ROLLOUT);
+    hub.shows(rollout, "1 Complete");
+    hub.line("-n shop set resources deploy/web --requests=cpu=2").ok();
+    hub.shows(rollout, "too little cpu");
+    hub.line("-n shop scale deploy/web --replicas=1").ok();
+    hub.send("apply", &place("member3"));
+    shop.runs("member3", 1);
+    assert_eq!(hub.member("member3").line(CPU).ok(), "<>");
+
+    hub.line("-n shop set image deploy/web web=nginx:2").ok();
+    hub.shows(rollout, "3 Progressing");
+    hub.shows(rollout, "too little cpu");
+    hub.send("apply", &place("member1"));
+    shop.reports("keptObjects");
+    assert!(shop.versions("member3", "deploy/web").ends_with(",1"));
+    limit(&shop, r#"{"cpu":2}"#).ok();
+    hub.member("member1").shows(CPU, "<2>");
+    hub.member("member3").wait_gone(&["-n", "shop", "get", "deploy", "web"]);
 }

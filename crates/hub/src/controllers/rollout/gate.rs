@@ -99,6 +99,9 @@ impl RolloutController {
         if let Some(why) = works.overridden(name, key).iter().find_map(|it| it.failure.as_ref()) {
             return rated(Rating::Failed, why);
         }
+        if let Some(why) = &copy.quota_refusal {
+            return rated(Rating::Unknown, why);
+        }
         let rate_object = |key: &ObjectKey| {
             let report = self.reports.object_on(key, name).unwrap_or_default();
             Some(rate(&*works.get(name, key)?, report, (self.hub.now)()).about(key, name))

@@ -39,15 +39,8 @@ pub(super) fn reduce(cache: &Cache, template: &mut Value, binding: &mut BindingS
     }
 }
 
-/// Returns a suspended binding if the requests of a staged revision do not fit.
-pub(super) fn hold(
-    room: &usage::Room,
-    staged: &Value,
-    binding: &BindingSpec,
-) -> Option<BindingSpec> {
+/// Returns a message if the requests of a staged revision do not fit.
+pub(super) fn refusal(room: &usage::Room, staged: &Value, binding: &BindingSpec) -> Option<String> {
     let spec = json!(binding);
-    room.check(&usage::of(&spec), &requirements(staged).times(usage::pods(&spec).sum())).err()?;
-    let mut held = binding.clone();
-    held.suspension.get_or_insert_default().dispatching = Some(true);
-    Some(held)
+    room.check(&usage::of(&spec), &requirements(staged).times(usage::pods(&spec).sum())).err()
 }

@@ -39,6 +39,9 @@ use crate::{
 /// The time between two requests to a cluster that still runs an old copy.
 const REMOVAL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The time between two checks of a staged revision that does not fit into its quota.
+const QUOTA_INTERVAL: Duration = Duration::from_secs(5);
+
 pub(crate) struct WorksController {
     hub: Shared,
     policies: Policies,
@@ -127,10 +130,6 @@ impl WorksController {
         let written = template.map(|it| self.hub.written.of(it));
         let takes_over = template.is_some_and(|it| self.takes_over(it));
         let room = self.policies.quotas().room(key);
-        let render = |it: &Content<'_>| {
-            let held = room.as_ref().and_then(|room| admitted::hold(room, &it.template, binding));
-            self.render(it, held.as_ref().unwrap_or(binding), takes_over)
-        };
         let input = StagingInput {
             key,
             template: written.as_ref(),
@@ -138,7 +137,8 @@ impl WorksController {
             rollout: &rollout,
             clusters: &self.policies.clusters(),
             has_binding: &|it| self.hub.cache.get(&bindings::key_for(it)).is_some(),
-            render: &render,
+            quota_refusal: &|it| admitted::refusal(room.as_ref()?, it, binding),
+            render: &|content, spec| self.render(content, spec, takes_over),
         };
         staged::apply(&input, rendered);
     }
@@ -350,6 +350,7 @@ impl Controller for WorksController {
         let (wanted, overridden) = rendered;
         let is_restaged = wanted.staging != self.hub.works.staging(key);
         let again = wanted.awaits_old_copy.then_some(REMOVAL_INTERVAL);
+        let again = again.or(wanted.awaits_quota().then_some(QUOTA_INTERVAL));
         // A template that is being deleted waits for its finalizers on the hub only.
         let deleted = template.is_none().then_some(propagation);
         self.hub.works.restore_kept(key, &status.unwrap_or_default().kept_objects, &wanted);

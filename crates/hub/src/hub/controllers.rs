@@ -105,7 +105,7 @@ impl Controllers {
             FailoverController::new(hub(), policies(), reports(), fleet_health, failover_statuses);
         let failover = start.add(failover);
         start.add(RolloutController::new(hub(), policies(), reports()));
-        start.add(HistoryController::new(hub()));
+        start.add(HistoryController::new(hub(), policies()));
         start.add(RebalancerController::new(hub()));
         start.add(HpaController::new(hub()));
         start.add(CronController::new(hub()));

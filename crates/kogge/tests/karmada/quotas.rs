@@ -59,6 +59,7 @@ fn full_quota_blocks_neither_failover_nor_scaling_down() {
     let divided = policy("web").on(&["member2", "member3"]).divided();
     hub.send("apply", &format!("{}{divided}{}", block(GUIDE, "yaml"), deployment("web", 6)));
     shop.runs("member2", 3);
+    hub.line(r#"-n shop patch deploy web -p {"spec":{"revisionHistoryLimit":0}}"#).ok();
     hub.line("-n shop set resources deploy/web --requests=cpu=2").ok();
     hub.line("-n shop scale deploy/web --replicas=8").ok();
     shop.reports("needs 16 in all");

@@ -4,13 +4,15 @@
 //! returns, its revision gets the next number, as in Kubernetes.
 
 use kogge_client::object;
+use kogge_model::Resources;
 use kogge_sync::{
     fields::{entries, owns},
     strip::REVISION,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::revision;
+use crate::controllers::placement::requirements;
 
 /// Kubernetes' default of `spec.revisionHistoryLimit`.
 const DEFAULT_LIMIT: i64 = 10;
@@ -20,6 +22,8 @@ pub(super) struct Observed {
     pub workload: Value,
     /// The objects that are named like its revisions. They may have other owners.
     pub candidates: Vec<Value>,
+    /// The requests of one pod in its binding. `None` without a quota.
+    pub admitted: Option<Resources>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -52,7 +56,7 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
     if current.is_none() && workload["spec"]["paused"] == true {
         // Clusters still run the newest revision, so the limit does not count it.
         old.pop();
-        return maintain(workload, &old);
+        return maintain(seen, &old);
     }
     let next = old.last().map_or(1, |it| revision::number(it).saturating_add(1));
     let number = current.map_or(next, |it| revision::number(it).max(next));
@@ -61,7 +65,7 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
         Some(it) => update(it, as_current(it.clone())),
         None => Some(Effect::Create(as_current(revision::new(workload, &name)))),
     };
-    write.into_iter().chain(annotate(workload, number)).chain(maintain(workload, &old)).collect()
+    write.into_iter().chain(annotate(workload, number)).chain(maintain(seen, &old)).collect()
 }
 
 fn update(stored: &Value, desired: Value) -> Option<Effect> {
@@ -79,13 +83,24 @@ fn annotate(workload: &Value, number: i64) -> Option<Effect> {
     (workload["kind"] == "Deployment" && !stays).then_some(Effect::Annotate { number })
 }
 
+/// The name of the revision that clusters run until a quota admits larger requests.
+fn last_admitted<'a>(seen: &Observed, old: &[&'a Value]) -> Option<&'a str> {
+    let is_exceeded = |it: &&Resources| !it.lacking(&requirements(&seen.workload)).is_empty();
+    let admitted = seen.admitted.as_ref().filter(is_exceeded)?;
+    let requests =
+        |it: &Value| requirements(&json!({"spec": {"template": revision::template(it)}}));
+    old.iter().copied().rfind(|it| requests(it) == *admitted).map(object::name)
+}
+
 /// Deletes old revisions beyond the limit, and corrects the others. `old` starts with the oldest.
-fn maintain(workload: &Value, old: &[&Value]) -> Vec<Effect> {
+fn maintain(seen: &Observed, old: &[&Value]) -> Vec<Effect> {
+    let (workload, running) = (&seen.workload, last_admitted(seen, old));
     let limit = object::number(workload, "/spec/revisionHistoryLimit").unwrap_or(DEFAULT_LIMIT);
     // A StatefulSet may have a negative limit, which keeps all revisions.
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let (surplus, kept) = old.split_at(old.len().saturating_sub(limit));
-    let surplus = surplus.iter().filter(|it| !object::is_deleting(it));
+    let surplus =
+        surplus.iter().filter(|it| !object::is_deleting(it) && Some(object::name(it)) != running);
     let deletions = surplus.map(|it| Effect::Delete { name: object::name(it).to_owned() });
     let corrected = |it: &&Value| update(it, revision::as_owned((*it).clone(), workload));
     deletions.chain(kept.iter().filter_map(corrected)).collect()

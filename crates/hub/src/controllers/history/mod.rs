@@ -20,16 +20,22 @@ use crate::{
         context::Shared,
         runner::{Controller, Requeue},
     },
-    state::cache::{Cache, Changed, Object},
+    state::{
+        bindings,
+        cache::{Cache, Changed, Object},
+        policies::Policies,
+        quotas::usage,
+    },
 };
 
 pub(crate) struct HistoryController {
     hub: Shared,
+    policies: Policies,
 }
 
 impl HistoryController {
-    pub fn new(hub: Shared) -> Self {
-        Self { hub }
+    pub fn new(hub: Shared, policies: Policies) -> Self {
+        Self { hub, policies }
     }
 
     /// `None` if the workload is gone, or its namespace accepts no new objects.
@@ -40,7 +46,10 @@ impl HistoryController {
         // The workload is read last. So revisions that its deletion has orphaned are never seen
         // together with a workload that could adopt them again.
         let workload = cache.value(key).filter(|_| !object::is_deleting(&namespace))?;
-        Some(Observed { workload, candidates })
+        let is_limited = self.policies.quotas().is_limited(&key.namespace);
+        let binding = if is_limited { cache.value(&bindings::key_for(key)) } else { None };
+        let admitted = binding.map(|it| usage::of_pod(&it["spec"]));
+        Some(Observed { workload, candidates, admitted })
     }
 
     /// Returns after the cache has received a written object, so that the next run finds it.

@@ -9,7 +9,7 @@ fn workload(kind: &str) -> Observed {
     let workload = json!({"apiVersion": "apps/v1", "kind": kind,
         "metadata": {"name": "web", "namespace": "shop", "uid": "first"},
         "spec": {"template": {"metadata": {"labels": {"app": "web"}}}}});
-    Observed { workload, candidates: Vec::new() }
+    Observed { workload, candidates: Vec::new(), admitted: None }
 }
 
 impl Observed {

@@ -20,6 +20,8 @@ pub(crate) struct Git {
     directory: PathBuf,
     open: Arc<Mutex<BTreeMap<ObjectKey, Open>>>,
     pub renderer: Arc<Renderer>,
+    /// Remote bases have the limits of tenants in every namespace. Only plans set this.
+    pub is_untrusted: bool,
 }
 
 #[derive(Clone)]
@@ -31,7 +33,8 @@ pub(crate) struct Open {
 impl Git {
     /// Stores the copies in `directory`, which may be deleted while no hub runs.
     pub fn new(directory: PathBuf) -> Self {
-        Self { directory, open: Arc::default(), renderer: Arc::new(Renderer::new(CACHED_OBJECTS)) }
+        let renderer = Arc::new(Renderer::new(CACHED_OBJECTS));
+        Self { directory, open: Arc::default(), renderer, is_untrusted: false }
     }
 
     /// Opens or creates the copy for a GitRepository. Blocks. Each URL has a copy of its own.
@@ -54,7 +57,7 @@ impl Git {
         let scratch = tempfile::tempdir_in(&self.directory)?;
         let open = Arc::new(Mutex::new(locks::lock(&self.open).clone()));
         let directory = scratch.path().to_owned();
-        Ok((Self { directory, open, renderer: self.renderer.clone() }, scratch))
+        Ok((Self { directory, open, ..self.clone() }, scratch))
     }
 
     /// Takes a shared copy out of a fork, since a fetch into it may drop the commit that is in use.

@@ -52,6 +52,10 @@ impl<'a> GitSync<'a> {
             let shared = self.git.detach(&key);
             match sources.fetch_revision(&key, &revision.name).await {
                 Ok(Some(label)) => {
+                    // With `patch`, the caller could make the hub itself build this revision.
+                    if !self.reader.may("patch", &key) {
+                        self.controller.restrict_builds();
+                    }
                     let status = json!({"artifact": {"revision": label}});
                     sandbox.run(hub.patch_status(source::API_VERSION, &key, &status)).await?;
                     plan.revisions.push(Remark::new(&key, label));

@@ -1,6 +1,6 @@
 //! `kogge plan` for files and Git revisions.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, net::TcpListener, path::Path, process::Command};
 
 use kogge_testkit::{manifests, skip};
 
@@ -33,6 +33,18 @@ fn with_fleet(namespace: &str, test: impl FnOnce(&Fleet<'_>, &Path)) {
     let _running = up_with(&data, &["--members", "2"], &[]);
     let members = ["member1", "member2"].map(|it| hub.member(it));
     test(&Fleet { hub: &hub, members: &members, namespace }, &data);
+}
+
+fn git_or_skip() -> Option<()> {
+    skip::unless(Command::new("git").arg("--version").output().ok().map(drop), "git is missing")
+}
+
+fn run_git(dir: &Path, lines: &str) {
+    for line in lines.split("; ") {
+        let args = format!("-c user.name=a -c user.email=a@example.com {line}");
+        let output = Command::new("git").args(args.split(' ')).current_dir(dir).output();
+        assert!(output.expect("git runs").status.success(), "{line}");
+    }
 }
 
 #[test]
@@ -123,22 +135,24 @@ fn a_plan_stays_within_the_rights_of_its_caller() {
         jane.kogge("plan --from main").fails(r#"the verb "plan""#);
         grant("plan", "gitrepositories");
         assert_has(&jane.kogge("plan --from main").ok(), "No changes.");
+
+        let Some(()) = git_or_skip() else { return };
+        let local = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let address = local.local_addr().expect("an address");
+        let files = dir.join("my-project/manifests");
+        let base = format!("resources: ['http://{address}/a.yaml']");
+        fs::write(files.join("kustomization.yaml"), base).expect("written");
+        run_git(&files, "checkout -b next; add .; commit -m next; checkout main");
+        jane.kogge("plan --from next").fails("an address of the hub's own machine");
     });
 }
 
 #[test]
 fn a_revision_is_planned_with_its_deletions() {
-    let has_git = Command::new("git").arg("--version").output().ok();
-    let Some(_) = skip::unless(has_git, "git is missing") else { return };
+    let Some(()) = git_or_skip() else { return };
     with_fleet("my-project", |fleet, dir| {
         let (hub, files) = (fleet.hub, dir.join("my-project/manifests"));
-        let git = |lines: &str| {
-            for line in lines.split("; ") {
-                let args = format!("-c user.name=a -c user.email=a@example.com {line}");
-                let output = Command::new("git").args(args.split(' ')).current_dir(&files).output();
-                assert!(output.expect("git runs").status.success(), "{line}");
-            }
-        };
+        let git = |lines: &str| run_git(&files, lines);
         fs::write(files.join("new.yaml"), SETTINGS.replace("shop", "my-project")).expect("written");
         git("checkout -b next; rm service.yaml; add .; commit -m next; checkout main");
         let local = hub.kogge("plan --from next -f my-project/manifests/new.yaml").ok();

@@ -9,7 +9,7 @@ use kogge_api::{
     flux::{GitRepository, InventoryEntry, Kustomization},
 };
 use kogge_client::{ObjectKey, chain};
-use kogge_git::{BuildError, Commit, Options, RenderedObject};
+use kogge_git::{Access, BuildError, Commit, Options, RenderedObject};
 use kogge_sync::inventory::Id;
 
 use super::{
@@ -88,6 +88,7 @@ impl KustomizationController {
         // The source contains the URLs of remote bases, so its namespace must have the access as
         // well.
         let access = self.hub.tenants.shared_access(&it.metadata.namespace, &key.namespace);
+        let access = if self.git.is_untrusted { Access::Network } else { access };
         let options = Options { access, ..render_options(it, source.spec.ignore) };
         let (git, path, url) = (self.git.clone(), it.spec.path.clone(), source.spec.url);
         let rendered = tokio::task::spawn_blocking(move || {

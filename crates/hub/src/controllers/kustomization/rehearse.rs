@@ -16,6 +16,11 @@ pub(crate) enum Obstacle {
 }
 
 impl KustomizationController {
+    /// Keeps all further builds from using the SSH keys and the local addresses of the hub.
+    pub fn restrict_builds(&mut self) {
+        self.git.is_untrusted = true;
+    }
+
     /// Each Kustomization with its source.
     pub fn sources(&self) -> Vec<(ObjectKey, ObjectKey)> {
         let with_source = |key: ObjectKey| {

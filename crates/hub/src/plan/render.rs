@@ -39,6 +39,9 @@ pub(super) async fn render(live: &HubState, sandbox: &mut Sandbox) -> Result<Ren
     templates.extend(affected(&controller, &sandbox.log));
     templates.retain(|it| bindings::may_be_template(it) && sandbox.scope.has(it));
     for key in &templates {
+        if may_freeze(live, &sandbox.state, key) {
+            hub.works.copy_overridden(&live.hub.works, key);
+        }
         sandbox.run(controller.reconcile(key)).await?;
     }
     let (after, failures) = (hub.works.snapshot(), hub.works.override_failures());
@@ -49,4 +52,12 @@ pub(super) async fn render(live: &HubState, sandbox: &mut Sandbox) -> Result<Ren
         }
     }
     Ok(Rendered { before, after, resumed: hub.works.snapshot(), failures })
+}
+
+/// Whether the hub would freeze a template that loses an override. The controller needs the former
+/// overrides for that. For a selected template they would only make it wait.
+fn may_freeze(live: &HubState, copy: &HubState, key: &ObjectKey) -> bool {
+    !live.hub.works.overridden_copies(key).is_empty()
+        && live.hub.works.staging(key).is_none()
+        && copy.hub.cache.value(key).is_some_and(|it| copy.policies.select(&it).is_none())
 }

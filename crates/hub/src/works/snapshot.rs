@@ -57,6 +57,12 @@ impl Works {
         others
     }
 
+    /// Copies the results of a template's overrides.
+    pub fn copy_overridden(&self, source: &Self, template: &ObjectKey) {
+        let works = source.lock().overridden.get(template).cloned();
+        self.set_overridden(template, works.unwrap_or_default());
+    }
+
     pub fn snapshot(&self) -> Snapshot {
         let mut snapshot = Snapshot::new();
         for (name, it) in &self.lock().clusters {

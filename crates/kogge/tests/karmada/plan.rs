@@ -172,3 +172,23 @@ fn a_revision_is_planned_with_its_deletions() {
         assert_has(&text, "- delete deployment.apps/guest");
     });
 }
+
+#[test]
+fn pruning_an_override_with_its_policy_suspends_the_change() {
+    let Some(()) = git_or_skip() else { return };
+    with_fleet("my-project", |fleet, dir| {
+        let (hub, files) = (fleet.hub, dir.join("my-project/manifests"));
+        hub.line("label cluster member2 shop=edge").ok();
+        hub.line("delete clusterpropagationpolicies --all").ok();
+        let write = |file: &str, text: &str| {
+            let text = text.replace("namespace: shop", "namespace: my-project");
+            fs::write(files.join(file), text).expect("written");
+        };
+        write("guest.yaml", &manifests::deployment("guest", 1));
+        write("rules.yaml", &format!("{}{MIRROR}", manifests::policy("guest").on(&["member2"])));
+        run_git(&files, "add .; commit -m rules");
+        fleet.members[1].shows("get deploy -n my-project -o wide", "mirror.test/nginx:1.29");
+        run_git(&files, "checkout -b next; rm rules.yaml; commit -m next; checkout main");
+        assert_has(&hub.kogge("plan --from next").ok(), " suspended");
+    });
+}

@@ -20,7 +20,6 @@ use kogge_apiserver::{
     Body, User,
     serve::{Extensions, ExtraRoutes, Incoming},
 };
-use tokio::sync::Semaphore;
 
 use self::response::{Refusal, answer, error};
 use crate::{
@@ -48,7 +47,7 @@ struct Routes {
     foreign: ForeignAgents,
     intake: Intake,
     git: Git,
-    plans: Arc<Semaphore>,
+    plans: Arc<plan::Slots>,
     streams: Streams,
 }
 
@@ -75,7 +74,7 @@ pub(crate) fn extensions(
         foreign: ForeignAgents::default(),
         intake: Intake::default(),
         git: git.clone(),
-        plans: Arc::new(Semaphore::new(plan::CONCURRENCY)),
+        plans: Arc::new(plan::Slots::new()),
         streams: Streams::default(),
     };
     Extensions {

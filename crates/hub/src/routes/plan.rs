@@ -1,12 +1,21 @@
 //! `POST /kogge/v1/plan`: the effect that files or a Git revision would have. The route writes
 //! nothing. [`crate::plan`] checks the caller's rights on each object.
 
-use std::time::Duration;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use http::{Method, Request, Response};
 use kogge_apiserver::{Body, User, serve::Incoming, user::AUTHENTICATED};
 use kogge_client::chain;
-use tokio::{task::spawn_blocking, time::timeout};
+use kogge_model::locks;
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    task::spawn_blocking,
+    time::timeout,
+};
 
 use super::{
     Routes,
@@ -16,9 +25,33 @@ use super::{
 use crate::plan::{HubState, PlanError, compute};
 
 /// The number of plans that run at a time. Each one needs a core and a copy of the hub's indexes.
-pub(super) const CONCURRENCY: usize = 2;
+const CONCURRENCY: usize = 2;
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
 const LARGEST_BODY: usize = 32 << 20;
+
+/// Limits the running plans. A user gets one slot at a time, so that one is left for the others.
+pub(super) struct Slots {
+    all: Arc<Semaphore>,
+    by_user: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+}
+
+impl Slots {
+    pub fn new() -> Self {
+        Self { all: Arc::new(Semaphore::new(CONCURRENCY)), by_user: Mutex::default() }
+    }
+
+    async fn acquire(&self, user: &str) -> Option<[OwnedSemaphorePermit; 2]> {
+        let own = self.of_user(user).acquire_owned().await.ok()?;
+        Some([own, self.all.clone().acquire_owned().await.ok()?])
+    }
+
+    fn of_user(&self, user: &str) -> Arc<Semaphore> {
+        let mut by_user = locks::lock(&self.by_user);
+        // Each running or waiting plan holds a reference.
+        by_user.retain(|_, it| 1 < Arc::strong_count(it));
+        by_user.entry(user.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(1))).clone()
+    }
+}
 
 impl Routes {
     pub(super) async fn plan(
@@ -32,7 +65,7 @@ impl Routes {
         if request.method() != Method::POST {
             return Err(error(405, "MethodNotAllowed", "only POST is allowed"));
         }
-        let Ok(Ok(permit)) = timeout(LONGEST_WAIT, self.plans.clone().acquire_owned()).await else {
+        let Ok(Some(permit)) = timeout(LONGEST_WAIT, self.plans.acquire(&user.name)).await else {
             return Err(error(429, "TooManyRequests", "other plans are running; try again"));
         };
         let request = read(request.into_body(), LARGEST_BODY).await?;
@@ -59,4 +92,21 @@ fn refusal(failure: &PlanError) -> Refusal {
         _ => (500, "InternalError"),
     };
     error(code, reason, &chain(failure))
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::Slots;
+
+    #[test]
+    fn one_user_cannot_occupy_all_slots() {
+        let slots = Slots::new();
+        let acquire = |user: &str| slots.acquire(user).now_or_never().flatten();
+        let running = ["ann", "ann", "bob", "eve"].map(acquire);
+        assert_eq!(running.each_ref().map(Option::is_some), [true, false, true, false]);
+        drop(running);
+        assert!(acquire("ann").is_some());
+    }
 }

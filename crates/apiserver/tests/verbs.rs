@@ -241,3 +241,16 @@ async fn server_sets_the_requester_of_a_certificate() {
     let put = server.put(&format!("{requests}/x"), &made).await;
     assert_eq!((put.code, &put.body["spec"]), (200, &spec), "{}", put.body);
 }
+
+#[tokio::test]
+async fn concurrent_applies_of_a_new_object_all_succeed() {
+    // Requests overlap only while they wait for the disk.
+    let dir = tempfile::tempdir().unwrap();
+    let store = kogge_store::Embedded::open(dir.path(), kogge_store::Options::default()).unwrap();
+    let server = TestServer::over(store, common::config()).await;
+    let path = format!("{MAPS}/x?fieldManager=test");
+    let apply =
+        |_| server.ask("PATCH", &path, "application/apply-patch+yaml", map("x").to_string());
+    let answers = futures::future::join_all((0..4).map(apply)).await;
+    assert_eq!(answers.iter().map(|it| it.code).collect::<Vec<_>>(), [201, 200, 200, 200]);
+}

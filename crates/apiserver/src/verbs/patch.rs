@@ -89,8 +89,11 @@ async fn apply(call: &mut Call) -> Result<Response<Body>, Failure> {
                 return Err(call.resource.not_found(&name));
             }
         }
-        let stored = create::insert(call, object, FieldOwners::Known).await?;
-        return Ok(encode::object(call, 201, &stored));
+        match create::insert(call, object, FieldOwners::Known).await {
+            // Another client has created it meanwhile, so this apply is an update.
+            Err(failure) if failure.reason == "AlreadyExists" => {}
+            stored => return Ok(encode::object(call, 201, &stored?)),
+        }
     }
     let stored = update::rewrite(call, |call, live| {
         Ok((apply_config(call, Some(live), &config)?, FieldOwners::Known))

@@ -46,7 +46,11 @@ impl TestServer {
     }
 
     pub async fn with(config: Config) -> Self {
-        let server = ApiServer::start(Arc::new(Embedded::in_memory()), config).await.unwrap();
+        Self::over(Embedded::in_memory(), config).await
+    }
+
+    pub async fn over(store: Embedded, config: Config) -> Self {
+        let server = ApiServer::start(Arc::new(store), config).await.unwrap();
         Self { server, user: User::system("admin") }
     }
 

@@ -7,14 +7,8 @@
 mod clusters;
 mod common;
 mod lines;
-mod planned;
 mod pulled;
-#[path = "karmada/real_quotas.rs"]
-mod quotas;
-mod scaled;
-mod services;
-#[path = "karmada/stages_guide.rs"]
-mod stages_guide;
+mod scenarios;
 
 use std::env;
 
@@ -22,6 +16,7 @@ use clusters::{path, sim_nodes_with};
 use common::Kubectl;
 use kogge_testkit::kube::{self, Cluster, Options};
 use pulled::{Hub, agent};
+use scenarios::{plan, quotas, scaling, services, stages};
 
 const NAMES: [&str; 2] = ["member1", "member2"];
 
@@ -29,10 +24,10 @@ const NAMES: [&str; 2] = ["member1", "member2"];
 type Scenario = fn(&Kubectl, &[Kubectl; 2]);
 
 const SCENARIOS: &[(&str, Scenario)] = &[
-    ("stages", stages_guide::follow),
-    ("plan", planned::scenario),
-    ("quotas", quotas::clusters_enforce_their_assignments),
-    ("scaling", scaled::scenario),
+    ("stages", stages::run),
+    ("plan", plan::run),
+    ("quotas", quotas::run),
+    ("scaling", scaling::run),
     ("services", services::run),
 ];
 

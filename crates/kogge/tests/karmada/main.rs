@@ -4,14 +4,10 @@
 mod common;
 #[path = "../lines/mod.rs"]
 mod lines;
-#[path = "../planned/mod.rs"]
-mod planned;
 #[path = "../pulled/mod.rs"]
 mod pulled;
-#[path = "../scaled/mod.rs"]
-mod scaled;
-#[path = "../services/mod.rs"]
-mod services;
+#[path = "../scenarios/mod.rs"]
+mod scenarios;
 #[allow(dead_code, reason = "other tests use the rest of it")]
 #[path = "../faults/wire.rs"]
 mod wire;
@@ -26,5 +22,4 @@ mod scaling;
 mod service_faults;
 mod shop;
 mod stages;
-mod stages_guide;
 mod taints;

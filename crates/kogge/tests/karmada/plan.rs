@@ -6,7 +6,7 @@ use kogge_testkit::{manifests, skip};
 
 use crate::{
     common::{Kubectl, kogge, up_with},
-    planned::{self, Fleet, MIRROR, app, assert_has, policy},
+    scenarios::plan::{self, Fleet, MIRROR, app, assert_has, policy},
 };
 
 const SETTINGS: &str = "---
@@ -68,7 +68,7 @@ fn clusters_change_as_planned() {
         hub.line("get crd widgets.example.com").fails("NotFound");
         hub.line("delete clusterpropagationpolicies --all").ok();
         assert_has(&hub.kogge("plan -f plan.yaml").ok(), "one -n default: no policy selects");
-        planned::scenario(hub, fleet.members);
+        plan::run(hub, fleet.members);
     });
 }
 

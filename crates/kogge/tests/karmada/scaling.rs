@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::{
     common::{Kubectl, up_with},
-    scaled::{self, cron, hpa},
+    scenarios::scaling::{self, cron, hpa},
 };
 
 #[test]
@@ -14,7 +14,7 @@ fn autoscalers_scale_templates_across_restarts_and_upgrades() {
     let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
     let start = || up_with(&data, &["--members", "2"], &[]);
     let running = start();
-    scaled::scenario(&hub, &["member1", "member2"].map(|it| hub.member(it)));
+    scaling::run(&hub, &["member1", "member2"].map(|it| hub.member(it)));
     check_admission(&hub);
 
     hub.line("create deployment web --image=nginx:1.29").ok();

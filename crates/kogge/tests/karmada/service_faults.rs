@@ -7,7 +7,7 @@ use kogge_testkit::Process;
 use crate::{
     common::{Kubectl, up_with},
     pulled::{Hub, Member, POLICY, agent},
-    services::{self, DEFINITIONS, block, follow_guide, wait_copied},
+    scenarios::services::{self, DEFINITIONS, block, follow_guide, wait_copied},
     wire::Wire,
 };
 

@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use crate::{
     common::{Kubectl, up_with},
-    stages_guide,
+    scenarios::stages,
 };
 
 const ROLLOUT: &str = "
@@ -75,7 +75,7 @@ fn unhealthy_change_stops_at_the_first_stage() {
     let data = dir.path().join("fleet");
     let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
     let _running = up_with(&data, &TWO, &[]);
-    stages_guide::follow(&hub, &[hub.member("member1"), hub.member("member2")]);
+    stages::run(&hub, &[hub.member("member1"), hub.member("member2")]);
 }
 
 #[test]

@@ -17,7 +17,7 @@ pub fn cron() -> &'static str {
     manifest(1)
 }
 
-pub fn scenario(hub: &Kubectl, members: &[Kubectl; 2]) {
+pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     let run = |line: &str| hub.line(&format!("-n scaled {line}")).ok();
     let apply = |manifest: &str| hub.send("apply -n scaled", manifest);
     let status = |text: &str| hub.shows("-n scaled get fhpa web -o jsonpath={.status}", text);

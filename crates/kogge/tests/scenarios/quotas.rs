@@ -13,7 +13,7 @@ spec:
   - {clusterName: member2, hard: {secrets: 1}}
 ";
 
-pub fn clusters_enforce_their_assignments(hub: &Kubectl, members: &[Kubectl; 2]) {
+pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     hub.line("create namespace quota").ok();
     hub.send("apply", QUOTA);
     let status = "-n quota get federatedresourcequota team -o jsonpath={..used.secrets},{..overallUsed.secrets}";

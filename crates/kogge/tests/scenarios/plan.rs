@@ -119,7 +119,7 @@ pub fn policy(clusters: &[&str], more: &str) -> String {
     format!("{policy}  propagateDeps: true\n  {more}\n")
 }
 
-pub fn scenario(hub: &Kubectl, members: &[Kubectl; 2]) {
+pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     let (fleet, both) = (Fleet { hub, members, namespace: "planned" }, ["member1", "member2"]);
     let text = fleet.check_apply(&(app("1", "hunter1") + &policy(&both, "") + MIRROR));
     assert_has(&text, "member1, member2\n  + create namespace/planned\n");

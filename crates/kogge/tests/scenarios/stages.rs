@@ -27,7 +27,7 @@ fn blocks(tag: &str) -> Vec<&'static str> {
     GUIDE.split("```").filter_map(|it| it.strip_prefix(tag)).collect()
 }
 
-pub fn follow(hub: &Kubectl, members: &[Kubectl; 2]) {
+pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     hub.send("apply", POLICY);
     let mut printed = String::new();
     for (index, states) in STATES.into_iter().enumerate() {

@@ -50,7 +50,25 @@ pub(super) fn review(
     }
     let metrics = items(&request.object, "/spec/metrics");
     let has_external = metrics.iter().any(|it| Metric::of(it).is_external());
-    Ok(Vec::from_iter(has_external.then(|| NO_EXTERNAL.to_owned())))
+    let mut warnings = unused_targets(&request.object);
+    warnings.extend(has_external.then(|| NO_EXTERNAL.to_owned()));
+    Ok(warnings)
+}
+
+/// Returns a warning for each field of a cron rule that is meant for the other kind of target.
+fn unused_targets(cron: &Value) -> Vec<String> {
+    let (fields, target): (&[&str], _) = if cron["spec"]["scaleTargetRef"]["kind"] == HPA_KIND {
+        (&["targetReplicas"], HPA_KIND)
+    } else {
+        (&["targetMinReplicas", "targetMaxReplicas"], "workload")
+    };
+    let mut warnings = Vec::new();
+    for (index, rule) in items(cron, "/spec/rules").iter().enumerate() {
+        for field in fields.iter().filter(|it| rule.get(it).is_some()) {
+            warnings.push(format!("spec.rules[{index}].{field} has no effect on a {target}"));
+        }
+    }
+    warnings
 }
 
 /// The hub scales with its own rights, so the author must be allowed to do the same. An unknown

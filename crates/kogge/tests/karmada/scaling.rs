@@ -53,6 +53,7 @@ fn check_admission(hub: &Kubectl) {
     assert!(create(plain).ok().contains("averageUtilization: 80"));
     let external = "{metric: {name: a}, target: {type: Value, value: 1}}";
     create(&format!("{hpa}  - {{type: External, external: {external}}}")).warns("not supported");
+    create(&YEARLY.replace("3}", "3, targetMaxReplicas: 4}")).warns("no effect on a workload");
     for (manifest, good, bad, error) in [
         (hpa, "apps/v1", "example.com/v1", "jane may not patch or scale"),
         (hpa, "minReplicas: 2", "minReplicas: 0", "spec.minReplicas"),

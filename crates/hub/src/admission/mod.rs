@@ -26,7 +26,7 @@ use std::{
 };
 
 use kogge_apiserver::{
-    Admission, AdmissionRequest, Operation, RequestInfo, User,
+    Admission, AdmissionRequest, ApiServer, Operation, RequestInfo, User,
     status::{Cause, Failure},
 };
 use serde_json::Value;
@@ -84,6 +84,53 @@ impl HubAdmission {
             .collect();
         Self { policies, cache, hub, pace: Pace::default(), read_only }
     }
+
+    /// Checks a created or updated object by the rules of its kind.
+    fn review_content(
+        &self,
+        request: &mut AdmissionRequest,
+        id: &GroupKind,
+        server: Option<&ApiServer>,
+    ) -> Result<Vec<String>, Failure> {
+        if request.operation == Operation::Create && id.0 == CLUSTER_GROUP && id.1 == "Cluster" {
+            let cause = misnamed(&request.object);
+            return cause.map_or(Ok(Vec::new()), |it| Err(invalid(request, vec![it])));
+        }
+        if request.operation == Operation::Create && id.0 == signing::GROUP && id.1 == signing::KIND
+        {
+            return signing::users::review(&request.object).map(Vec::from_iter);
+        }
+        if id.0 == policies::GROUP && id.1 == "FederatedResourceQuota" {
+            return quota::review(request, &self.policies);
+        }
+        if is_propagation(id) {
+            return policy::review(request, &self.policies, &self.cache);
+        }
+        if id.0 == policies::GROUP && id.1.ends_with("OverridePolicy") {
+            return overrides::review(request, &self.policies, server);
+        }
+        if id.0 == kogge_api::scaling::GROUP && id.1.ends_with("FederatedHPA") {
+            return scaling::review(request, server);
+        }
+        if id.0 == source::GROUP || id.0 == kustomization::GROUP {
+            return Ok(Unsupported::of(&id.1, &request.object["spec"]).messages());
+        }
+        if id.0 == AUTOSCALER_GROUP && id.1 == AUTOSCALER_KIND {
+            let causes = crossed_bounds(&request.object["spec"]);
+            return if causes.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, causes)) };
+        }
+        if id.0 == "batch" && id.1 == "Job" {
+            job::set_selector(&mut request.object, &request.old);
+        }
+        let causes = [pod::faults(request, &self.cache), import::faults(request)].concat();
+        if !causes.is_empty() {
+            return Err(invalid(request, causes));
+        }
+        let mut warnings = template::advise(request, &self.policies, &self.cache);
+        warnings.extend(pod::advise(request));
+        warnings.extend(import::advise(request));
+        Ok(warnings)
+    }
 }
 
 impl Admission for HubAdmission {
@@ -118,44 +165,7 @@ impl Admission for HubAdmission {
         if request.operation == Operation::Delete {
             return Ok(Vec::new());
         }
-        if request.operation == Operation::Create && id.0 == CLUSTER_GROUP && id.1 == "Cluster" {
-            let cause = misnamed(&request.object);
-            return cause.map_or(Ok(Vec::new()), |it| Err(invalid(request, vec![it])));
-        }
-        if request.operation == Operation::Create && id.0 == signing::GROUP && id.1 == signing::KIND
-        {
-            return signing::users::review(&request.object).map(Vec::from_iter);
-        }
-        if id.0 == policies::GROUP && id.1 == "FederatedResourceQuota" {
-            return quota::review(request, &self.policies);
-        }
-        if is_propagation(&id) {
-            return policy::review(request, &self.policies, &self.cache);
-        }
-        if id.0 == policies::GROUP && id.1.ends_with("OverridePolicy") {
-            return overrides::review(request, &self.policies, server);
-        }
-        if id.0 == kogge_api::scaling::GROUP && id.1.ends_with("FederatedHPA") {
-            return scaling::review(request, server);
-        }
-        if id.0 == source::GROUP || id.0 == kustomization::GROUP {
-            return Ok(Unsupported::of(&id.1, &request.object["spec"]).messages());
-        }
-        if id.0 == AUTOSCALER_GROUP && id.1 == AUTOSCALER_KIND {
-            let causes = crossed_bounds(&request.object["spec"]);
-            return if causes.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, causes)) };
-        }
-        if id.0 == "batch" && id.1 == "Job" {
-            job::set_selector(&mut request.object, &request.old);
-        }
-        let causes = [pod::faults(request, &self.cache), import::faults(request)].concat();
-        if !causes.is_empty() {
-            return Err(invalid(request, causes));
-        }
-        let mut warnings = template::advise(request, &self.policies, &self.cache);
-        warnings.extend(pod::advise(request));
-        warnings.extend(import::advise(request));
-        Ok(warnings)
+        self.review_content(request, &id, server)
     }
 
     fn authorize(&self, user: &User, request: &RequestInfo) -> Result<(), Failure> {

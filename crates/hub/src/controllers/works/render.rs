@@ -1,0 +1,112 @@
+//! Renders a template for its clusters, from the hub's present objects or from the revisions of its
+//! staged rollout.
+
+use kogge_api::work::BindingSpec;
+use kogge_client::ObjectKey;
+use serde_json::Value;
+
+use super::{WorksController, admitted, namespace_of};
+use crate::{
+    state::{
+        bindings::{self, claim},
+        reserved::allows_overwrite,
+        services,
+    },
+    works::{
+        claims::{Placed, claims},
+        overridden::{self, OverrideInput},
+        staged::{self, Content, Rendered, StagingInput},
+    },
+};
+
+impl WorksController {
+    /// Renders the hub's present objects.
+    pub(super) fn claims(
+        &self,
+        template: &Value,
+        binding: &BindingSpec,
+        dependencies: &[ObjectKey],
+    ) -> Rendered {
+        let found = dependencies.iter().filter_map(|it| self.hub.cache.value(it));
+        let content = Content {
+            template: self.hub.written.of(template),
+            dependencies: found.map(|it| self.hub.written.of(&it)).collect(),
+            overrides: &self.policies.overrides(),
+        };
+        self.render(&content, binding, self.takes_over(template))
+    }
+
+    /// Gives each cluster the revision of its stage, if the template is in a staged rollout.
+    pub(super) fn stage(
+        &self,
+        key: &ObjectKey,
+        template: Option<&Value>,
+        binding: &BindingSpec,
+        rendered: &mut Rendered,
+    ) {
+        let rollout = self.hub.rollouts.of(key, template).filter(|it| it.status.revision != 0);
+        let Some(rollout) = rollout else { return };
+        let written = template.map(|it| self.hub.written.of(it));
+        let takes_over = template.is_some_and(|it| self.takes_over(it));
+        let room = self.policies.quotas().room(key);
+        let input = StagingInput {
+            key,
+            template: written.as_ref(),
+            binding,
+            rollout: &rollout,
+            clusters: &self.policies.clusters(),
+            has_binding: &|it| self.hub.cache.get(&bindings::key_for(it)).is_some(),
+            quota_refusal: &|it| admitted::refusal(room.as_ref()?, it, binding),
+            render: &|content, spec| self.render(content, spec, takes_over),
+        };
+        staged::apply(&input, rendered);
+    }
+
+    fn render(&self, content: &Content<'_>, binding: &BindingSpec, takes_over: bool) -> Rendered {
+        let key = ObjectKey::of(&content.template);
+        let namespace = namespace_of(&key);
+        let on_hub = namespace.as_ref().and_then(|it| self.hub.cache.value(it));
+        let on_hub = on_hub.map(|it| self.hub.written.of(&it));
+        // A ServiceImport has no other dependency.
+        let derived = services::derived_service(&content.template);
+        let placed = Placed {
+            template: &content.template,
+            binding,
+            namespace: namespace.as_ref().map(|it| (it.name.as_str(), on_hub.as_ref())),
+            dependencies: if derived.is_some() {
+                derived.as_slice()
+            } else {
+                &content.dependencies
+            },
+            autoscaled: &self.autoscaled(&key),
+            awaits_old_copy: self.awaits_old_copy(&key, binding),
+            takes_over,
+        };
+        let input = OverrideInput {
+            placed: &placed,
+            overrides: content.overrides,
+            clusters: &self.policies.clusters(),
+            with_defaults: &|it| self.hub.written.with_defaults(it),
+        };
+        let mut wanted = claims(&placed);
+        for cluster in services::without_copy(&content.template, input.clusters) {
+            wanted
+                .claims
+                .entry(cluster.to_owned())
+                .and_modify(|all| all.retain(|it| it.key != key));
+        }
+        let overridden = overridden::apply(&input, &mut wanted);
+        (wanted, overridden)
+    }
+
+    /// Whether copies may take over objects of other owners on a cluster.
+    fn takes_over(&self, template: &Value) -> bool {
+        let key = ObjectKey::of(template);
+        let binding = self.hub.cache.value(&bindings::key_for(&key)).unwrap_or_default();
+        let is_by_cluster_policy =
+            claim(&binding, template).is_some_and(|it| it.namespace.is_none());
+        let namespace = ObjectKey::new("", "Namespace", "", &key.namespace);
+        let is_allowed = || allows_overwrite(self.hub.cache.value(&namespace).as_ref());
+        is_by_cluster_policy || self.policies.all_overwrite() || is_allowed()
+    }
+}

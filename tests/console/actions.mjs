@@ -83,7 +83,7 @@ test("a moved workload takes its ConfigMap along", async () => {
   const resourceSelectors = [{ apiVersion: "*", kind: "*" }];
   const spec = { resourceSelectors, placement: { clusterAffinity: { clusterNames: ["member1"] } } };
   const metadata = { namespace: "lone", name: "all" };
-  const rollout = JSON.stringify({
+  await fleet.apply({
     apiVersion: "policy.karmada.io/v1alpha1",
     kind: "PropagationPolicy",
     metadata,
@@ -174,7 +174,7 @@ test("an approval covers only the deletions that it showed", async () => {
 });
 
 test("a stage is approved", async () => {
-  const rollout = JSON.stringify({
+  await fleet.apply({
     apiVersion: "kogge.dev/v1alpha1",
     kind: "StagedRollout",
     metadata: { name: "stages", namespace: "default" },
@@ -183,7 +183,6 @@ test("a stage is approved", async () => {
       stages: [{ name: "all", approval: true }],
     },
   });
-  await fleet.kubectl("apply -f -", rollout);
   const phase = (text) => fleet.prints("get stagedrollout stages -ojsonpath={.status.phase}", text);
   await phase("Complete");
   await fleet.kubectl("create configmap staged");

@@ -70,7 +70,8 @@ Examples:
   kogge plan --from new-prices    The effect of a pushed branch, with its deletions
   kogge plan -f manifests/ --from HEAD~1
                                   The effect of applying the directory of the previous commit
-  kogge plan --from refs/pull/42/merge -o markdown | gh pr comment 42 --body-file -";
+  kogge plan --from refs/pull/42/merge -o markdown
+                                  A comment for a pull request";
 
 pub const WHY: &str = "\
 Examples:

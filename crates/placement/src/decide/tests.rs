@@ -416,7 +416,9 @@ proptest! {
             return Ok(());
         }
         let previous = first.targets.iter().map(|it| (it.name.clone(), it.replicas.unwrap())).collect();
-        let again = Case { previous, mode: Mode::Steady, ..case }.decide(Some(replicas));
+        // A rebalance applies only once.
+        let mode = if case.mode == Mode::Fresh { Mode::Steady } else { case.mode };
+        let again = Case { previous, mode, ..case }.decide(Some(replicas));
         prop_assert_eq!(again.targets, first.targets);
     }
 }

@@ -63,6 +63,11 @@ impl Pod {
         })
     }
 
+    /// Whether the pod is ready, and old enough to expect samples of it.
+    pub fn is_established(&self, now: Timestamp) -> bool {
+        self.is_ready && self.started.is_some_and(|it| CPU_INITIALIZATION <= now.duration_since(it))
+    }
+
     /// Whether a sample of CPU usage may include the pod's start.
     pub fn is_starting(&self, sample: Sample, now: Timestamp) -> bool {
         let Some((started, changed)) = self.started.zip(self.readiness_changed) else {

@@ -2,7 +2,8 @@
 //!
 //! `replicas = ceil(value / target * pods / pods per replica)`. One replica of a divided template
 //! is one pod. One of a duplicated template is a pod on each cluster. Clusters without metrics are
-//! left out of both counts. The arithmetic uses floats, so that it rounds as Karmada does.
+//! left out of both counts, unless their pods are starting. The arithmetic uses floats, so that it
+//! rounds as Karmada does.
 
 use jiff::Timestamp;
 use kogge_api::scaling::Behavior;
@@ -67,8 +68,10 @@ pub(super) fn propose(
     for share in &workload.shares {
         let Ok(reading) = &share.reading else { continue };
         let samples = reading.metrics[index].as_ref().ok();
+        // Replicas that do not serve yet must count, or each round would add them again.
+        let is_starting = !reading.pods.iter().any(|it| it.is_established(now));
         // The object of a metric may exist on only some of the clusters.
-        if samples.is_some() || metric.is_object() {
+        if samples.is_some() || is_starting || metric.is_object() {
             pods.extend(
                 reading.pods.iter().map(|it| (it, samples.and_then(|all| all.get(&it.name)))),
             );

@@ -34,7 +34,8 @@ impl Query<'_> {
         let path = format!("/api/v1/{}&resourceVersion=0", self.pods(""));
         let pods = list(api, &path, Pod::of).await.map_err(|it| it.message)?;
         if pods.is_empty() {
-            return Err(format!("cluster {} has no pods of the target", api.name));
+            let why = format!("cluster {} has no pods of the target", api.name);
+            return Ok(Reading { pods, metrics: vec![Err(why); self.metrics.len()] });
         }
         let mut metrics = Vec::new();
         for metric in self.metrics {

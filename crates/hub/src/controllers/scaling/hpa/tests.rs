@@ -7,7 +7,7 @@ use super::{
     decide::{Observed, decide},
     history::History,
     metric::Metric,
-    pods::{Pod, Reading, sample},
+    pods::{Pod, Reading, Samples, sample},
     proposal::{Share, Workload},
     set_defaults,
 };
@@ -60,8 +60,10 @@ impl Autoscaler {
         let (pods, items): (Vec<Value>, Vec<Value>) = all.unzip();
         let pods: Vec<Pod> = pods.iter().filter_map(Pod::of).collect();
         let metrics = self.hpa.spec.metrics.iter().map(Metric::of);
-        let metrics =
-            metrics.map(|metric| Ok(items.iter().filter_map(|it| sample(metric, it)).collect()));
+        let metrics = metrics.map(|metric| {
+            let found: Samples = items.iter().filter_map(|it| sample(metric, it)).collect();
+            if found.is_empty() { Err("no samples".to_owned()) } else { Ok(found) }
+        });
         let replicas = pods.len().try_into().unwrap();
         let reading = Reading { pods, metrics: metrics.collect() };
         Share {
@@ -125,8 +127,8 @@ fn deviation_within_the_tolerance_changes_nothing() {
 #[test]
 fn unknown_usage_counts_against_the_change() {
     check("10 10 | 10 -", (4, 3), FREE);
-    check("40 40 | - -", (4, 4), FREE);
-    check("60 60 | - -", (4, 4), FREE);
+    check("40 - | 40 -", (4, 4), FREE);
+    check("60 - | 60 -", (4, 4), FREE);
     for starting in ["new:900", "unready:900", "Pending:-"] {
         check(&format!("100 100 | 100 {starting}"), (4, 6), FREE);
     }
@@ -140,6 +142,15 @@ fn silent_cluster_prevents_only_a_decrease() {
     check("75 75 | ? ?", (4, 6), "MetricsMissing");
     check("75 75 | ? ?", (2, 3), "MetricsMissing");
     check("? ? | ? ?", (4, 4), "FailedGetResourceMetric");
+}
+
+#[test]
+fn replicas_that_start_on_another_cluster_are_not_added_again() {
+    for starting in ["new:-", "unready:-", "Pending:-"] {
+        check(&format!("75 75 | {starting}"), (3, 3), "MetricsMissing");
+        check(&format!("120 120 | {starting}"), (3, 5), "MetricsMissing");
+    }
+    check("75 75 | - -", (4, 6), "MetricsMissing");
 }
 
 #[test]

@@ -14,7 +14,11 @@ use super::{
     proposal::{Share, Workload},
     read::Query,
 };
-use crate::{controllers::scaling::target, engine::context::Context, state::bindings};
+use crate::{
+    controllers::scaling::target,
+    engine::context::Context,
+    state::{bindings, quotas::HELD},
+};
 
 /// The condition that prevents any scaling.
 pub(super) fn obstacle(kind: &str, reason: &str, message: impl Into<String>) -> Condition {
@@ -36,7 +40,7 @@ pub(super) async fn workload(
     if current == 0 {
         return Ok(Workload { replicas: 0, placed: 0, shares: Vec::new() });
     }
-    let binding = binding(hub, template)?;
+    let (binding, is_held) = binding(hub, template)?;
     let selector = object::text(scale, "/status/selector");
     if selector.is_empty() {
         let message = "the scale subresource of the target has no selector";
@@ -48,18 +52,20 @@ pub(super) async fn workload(
     let is_divided = bindings::is_divided(&binding);
     let (mut shares, mut placed) = (Vec::new(), 0_u32);
     for cluster in &binding.clusters {
-        let assigned = if is_divided { cluster.replicas.unwrap_or(0) } else { current };
-        placed = if is_divided { placed.saturating_add(assigned) } else { current };
+        let assigned = if is_divided || is_held { cluster.replicas.unwrap_or(0) } else { current };
+        placed = if is_divided { placed.saturating_add(assigned) } else { placed.max(assigned) };
         shares.push(share(hub, &query, template, (&cluster.name, assigned)));
     }
     let shares = join_all(shares).await.into_iter().flatten().collect();
     Ok(Workload { replicas: current, placed, shares })
 }
 
-fn binding(hub: &Context, template: &ObjectKey) -> Result<BindingSpec, Condition> {
+/// Returns the spec, and whether a quota holds the template at its placed size.
+fn binding(hub: &Context, template: &ObjectKey) -> Result<(BindingSpec, bool), Condition> {
     let stored = hub.cache.value(&bindings::key_for(template));
+    let is_held = stored.as_ref().is_some_and(|it| object::annotation(it, HELD).is_some());
     let reason = match stored.and_then(|it| serde_json::from_value::<ResourceBinding>(it).ok()) {
-        Some(binding) if !binding.spec.clusters.is_empty() => return Ok(binding.spec),
+        Some(binding) if !binding.spec.clusters.is_empty() => return Ok((binding.spec, is_held)),
         Some(_) => "FailedGetTargetClusters",
         None => "FailedGetBinding",
     };

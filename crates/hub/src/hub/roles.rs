@@ -1,27 +1,39 @@
-//! Adds the hub's autoscalers to the roles `view`, `edit` and `admin`, which also cover
-//! HorizontalPodAutoscalers.
+//! Adds the hub's kinds to the roles `view`, `edit` and `admin`. Quotas and staged rollouts
+//! restrict the users of a namespace, so these roles only read them.
 
-use kogge_api::scaling;
+use kogge_api::{rollout, scaling};
 use kogge_client::{Client, Error};
 use serde_json::json;
 
+use crate::state::policies;
+
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
 
-const VERBS: [(&str, &[&str]); 2] = [
-    ("view", &["get", "list", "watch"]),
-    ("edit", &["create", "delete", "deletecollection", "patch", "update"]),
+/// A built-in role, and the verbs that it gains.
+type Access = (&'static str, &'static [&'static str]);
+
+const VIEW: Access = ("view", &["get", "list", "watch"]);
+const EDIT: Access = ("edit", &["create", "delete", "deletecollection", "patch", "update"]);
+
+const AUTOSCALERS: &[&str] = &["cronfederatedhpas", "federatedhpas"];
+
+/// The topic, the access, the API group and the resources of each ClusterRole.
+const ROLES: [(&str, Access, &str, &[&str]); 4] = [
+    ("scaling", VIEW, scaling::GROUP, AUTOSCALERS),
+    ("scaling", EDIT, scaling::GROUP, AUTOSCALERS),
+    ("quotas", VIEW, policies::GROUP, &["federatedresourcequotas"]),
+    ("rollouts", VIEW, rollout::GROUP, &["stagedrollouts"]),
 ];
 
 /// Creates missing ClusterRoles. Existing ones stay, since an administrator may have changed them.
 pub(super) async fn create(client: &Client) -> Result<(), Error> {
     let roles = client.resource(API_VERSION, "ClusterRole").await?;
-    for (role, verbs) in VERBS {
+    for (topic, (role, verbs), group, resources) in ROLES {
         let label = format!("rbac.authorization.k8s.io/aggregate-to-{role}");
         let role = json!({
             "apiVersion": API_VERSION, "kind": "ClusterRole",
-            "metadata": {"name": format!("system:kogge:scaling-{role}"), "labels": {label: "true"}},
-            "rules": [{"apiGroups": [scaling::GROUP], "verbs": verbs,
-                "resources": ["cronfederatedhpas", "federatedhpas"]}],
+            "metadata": {"name": format!("system:kogge:{topic}-{role}"), "labels": {label: "true"}},
+            "rules": [{"apiGroups": [group], "verbs": verbs, "resources": resources}],
         });
         match client.create(&roles, &role).await {
             Err(error) if !error.is_conflict() => return Err(error),

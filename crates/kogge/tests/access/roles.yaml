@@ -4,15 +4,18 @@ apiVersion: v1
 kind: Namespace
 metadata: {name: team-a}
 ---
-# The hub has these two roles by default, under other names. The real server needs them too.
+# The hub has the rules of these two roles by default. The real server needs them too.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
-metadata: {name: scaling-view, labels: {rbac.authorization.k8s.io/aggregate-to-view: "true"}}
-rules: [{apiGroups: [autoscaling.karmada.io], resources: [cronfederatedhpas, federatedhpas], verbs: [get, list, watch]}]
+metadata: {name: hub-view, labels: {rbac.authorization.k8s.io/aggregate-to-view: "true"}}
+rules:
+- {apiGroups: [autoscaling.karmada.io], resources: [cronfederatedhpas, federatedhpas], verbs: [get, list, watch]}
+- {apiGroups: [policy.karmada.io], resources: [federatedresourcequotas], verbs: [get, list, watch]}
+- {apiGroups: [kogge.dev], resources: [stagedrollouts], verbs: [get, list, watch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
-metadata: {name: scaling-edit, labels: {rbac.authorization.k8s.io/aggregate-to-edit: "true"}}
+metadata: {name: hub-edit, labels: {rbac.authorization.k8s.io/aggregate-to-edit: "true"}}
 rules:
 - apiGroups: [autoscaling.karmada.io]
   resources: [cronfederatedhpas, federatedhpas]

@@ -16,6 +16,7 @@ fn autoscalers_scale_templates_across_restarts_and_upgrades() {
     let running = start();
     scaling::run(&hub, &["member1", "member2"].map(|it| hub.member(it)));
     check_admission(&hub);
+    check_view_role(&hub);
 
     hub.line("create deployment web --image=nginx:1.29").ok();
     hub.send("apply", YEARLY);
@@ -39,6 +40,14 @@ metadata: {name: yearly}
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}
   rules: [{name: a, schedule: '@yearly', targetReplicas: 3}]";
+
+fn check_view_role(hub: &Kubectl) {
+    hub.line("create rolebinding view --clusterrole=view --user=vera").ok();
+    for kind in ["federatedhpas", "federatedresourcequotas", "stagedrollouts"] {
+        hub.shows(&format!("auth can-i list {kind} --as=vera"), "yes");
+        hub.line(&format!("delete {kind} any --as=vera")).fails("Forbidden");
+    }
+}
 
 fn check_admission(hub: &Kubectl) {
     hub.line("create rolebinding edit --clusterrole=edit --user=jane").ok();

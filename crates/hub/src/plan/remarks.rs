@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_client::ObjectKey;
 use kogge_plan::{Action, Change, Plan, Remark, list};
 use kogge_sync::prune::too_many;
+use serde_json::Value;
 
 use super::{
     reader::Reader,
@@ -15,7 +16,7 @@ use super::{
 };
 use crate::{
     controllers::placement::{Observed, observe, preview},
-    state::{bindings, kinds::is_cluster},
+    state::{bindings, cache::Object, kinds::is_cluster, services::is_export_or_import},
 };
 
 /// The kinds of the hub whose controllers run in the copy. Clusters count in part.
@@ -56,6 +57,7 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
         }
     }
     plan.warnings.extend(unplanned(&plan.hub));
+    plan.warnings.extend(endpoints(reader, sandbox));
     plan.warnings.extend(delays(reader, plan));
     if sandbox.is_outdated(&reader.live) {
         plan.warnings.push(Remark::new("hub", "objects changed during this plan; run it again"));
@@ -117,10 +119,24 @@ fn unplanned(changes: &[Change]) -> Vec<Remark> {
                 .then(|| Remark::new(key, "the plan omits evictions by NoExecute taints"));
         }
         let is_own = rows.iter().any(|it| it.group == key.group && it.kind == key.kind);
-        (is_own && !PLANNED.contains(&key.kind.as_str()))
+        (is_own && !is_export_or_import(key) && !PLANNED.contains(&key.kind.as_str()))
             .then(|| Remark::new(key, "the plan omits the effects of this object"))
     };
     changes.iter().filter_map(remark).collect()
+}
+
+/// Names the exports and imports whose clusters change. The copy reads no EndpointSlices.
+fn endpoints(reader: &Reader, sandbox: &Sandbox) -> Vec<Remark> {
+    let clusters = |binding: Option<Value>| binding.unwrap_or_default()["spec"]["clusters"].clone();
+    let changed = sandbox.originals.iter().filter(|it| bindings::is_binding(it.0));
+    let remarks = changed.filter_map(|(key, old)| {
+        let (old, new) = (old.as_ref().map(Object::value), reader.copy.hub.cache.value(key));
+        let template = bindings::template_of(new.as_ref().or(old.as_ref())?)?;
+        let is_affected = is_export_or_import(&template) && clusters(old) != clusters(new);
+        let message = "importers may gain or lose endpoints; the plan omits EndpointSlices";
+        (is_affected && reader.sees_placement(&template)).then(|| Remark::new(&template, message))
+    });
+    remarks.collect()
 }
 
 /// Names the clusters on which changes would wait.
@@ -138,7 +154,7 @@ fn delays(reader: &Reader, plan: &Plan) -> Vec<Remark> {
                 equal.changes.iter().filter(|it| it.action == Action::Delete && !it.suspended);
             let unrequested =
                 deleted.filter(|it| works.templates(name, &it.object).iter().all(is_placed));
-            if too_many(unrequested.count(), works.of_cluster(name).len()) {
+            if too_many(unrequested.count(), works.guarded_count(name)) {
                 guarded.push(name.clone());
             }
         }

@@ -49,6 +49,14 @@ impl Works {
         slices.map(ImportedSlices::sources).unwrap_or_default()
     }
 
+    /// Counts the works without imported slices, as the guard against mass deletions does.
+    pub fn guarded_count(&self, cluster: &str) -> usize {
+        self.lock().clusters.get(cluster).map_or(0, |works| {
+            let slices: usize = works.imported.values().map(|it| it.works.len()).sum();
+            works.objects.len().saturating_sub(slices)
+        })
+    }
+
     pub fn is_complete(&self, cluster: &str) -> bool {
         let inner = self.lock();
         inner.clusters.get(cluster).is_some_and(|it| it.completeness == Completeness::Complete)

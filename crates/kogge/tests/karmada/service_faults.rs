@@ -6,6 +6,7 @@ use kogge_testkit::Process;
 
 use crate::{
     common::{Kubectl, up_with},
+    planned::assert_has,
     pulled::{Hub, Member, POLICY, agent},
     scenarios::services::{self, DEFINITIONS, block, follow_guide, wait_copied},
     wire::Wire,
@@ -49,6 +50,24 @@ fn services_reach_other_clusters() {
     patch(r#""ports":[{"port":1},{"port":2}]"#).fails("spec.ports[0].name: Required");
     patch(r#""ips":["10.0.0.1"]"#).warns("spec.ips is stored");
     hub.line("-n east wait svcim cart --for=condition=Unsupported").ok();
+}
+
+#[test]
+fn plan_shows_the_derived_service_and_warns_of_endpoints() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
+    let _running = up_with(&dir.path().join("fleet"), &["--members", "2"], &[]);
+    let plan = |manifests: &str| {
+        fs::write(hub.kubeconfig.with_file_name("plan.yaml"), manifests).expect("written");
+        hub.kogge("plan -f plan.yaml").ok()
+    };
+    let guide = block("yaml\n");
+    assert_has(&plan(guide), "derived-cart");
+    hub.send("apply", guide);
+    hub.shows("get serviceimports", "member1 has no Service");
+    let unchanged = plan(guide);
+    assert!(!unchanged.contains("the plan omits"), "{unchanged}");
+    assert_has(&plan(&guide.replace("[member1]", "[member2]")), "gain or lose endpoints");
 }
 
 #[test]

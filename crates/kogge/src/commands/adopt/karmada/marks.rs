@@ -29,8 +29,8 @@ pub fn is_system(object: &Value) -> bool {
 
 /// Whether the object is an EndpointSlice that Karmada has copied for a ServiceImport.
 pub fn is_imported_slice(object: &Value) -> bool {
-    label(object, "endpointslice.kubernetes.io/managed-by")
-        == Some("endpointslice-controller.karmada.io")
+    let (key, manager) = kogge_agent::IMPORTED_SLICE_LABEL;
+    label(object, key) == Some(manager)
 }
 
 /// Removes the labels and annotations with matching keys.

@@ -12,6 +12,7 @@ mod copy;
 mod decide;
 mod estate;
 mod handover;
+mod imports;
 mod marks;
 mod observe;
 mod plan;

@@ -16,7 +16,7 @@ use super::{
     copy::{self, Item, POLICIES},
     decide::Step,
     estate::{Estate, Objects},
-    observe,
+    imports, observe,
 };
 use crate::{
     clock,
@@ -56,6 +56,7 @@ impl Plan {
             let steps = steps.with_context(|| format!("could not check the objects on {name}"))?;
             let risk = |it: &Step| Some(format!("{} on {name}: {}", it.key, it.risk.as_ref()?));
             plan.risks.extend(steps.iter().filter_map(risk));
+            plan.risks.extend(imports::risks(name, &sent, &plan.items));
             plan.steps.insert(name.clone(), steps);
         }
         for name in others.iter().map(object::name) {

@@ -136,7 +136,12 @@ fn decide_in(
     let strategy = request.placement.strategy();
     let divided = strategy != Strategy::Duplicated && request.template.replicas.is_some();
     let needed = request.template.replicas.filter(|_| divided).map(u64::from);
-    if let Some(targets) = needed.and_then(|it| unchanged_division(request, it)) {
+    // Earlier releases recorded a new placement while a suspension still held the old clusters.
+    // With overflow, a cluster can have these reasons after a mere change of its labels.
+    let mut reasons = request.previous.keys().filter_map(|it| omitted.get(it));
+    let is_outdated = overflow.is_empty()
+        && reasons.any(|it| matches!(it, Omitted::Excluded | Omitted::NotNamed));
+    if !is_outdated && let Some(targets) = needed.and_then(|it| unchanged_division(request, it)) {
         let why = Omitted::NotNeeded { by_capacity: !matches!(strategy, Strategy::Static(_)) };
         let unused = candidates.iter().filter(|it| it.previous_replicas.is_none());
         omitted.extend(unused.map(|it| (it.name.to_owned(), why.clone())));

@@ -203,6 +203,14 @@ fn new_cluster_gets_replicas_when_replicas_or_policy_change() {
 }
 
 #[test]
+fn cluster_that_is_excluded_by_name_loses_its_share() {
+    let mut placement = divided(&json!({}));
+    placement["clusterAffinity"] = json!({"exclude": ["a"]});
+    let case = Case { mode: Mode::SameRules, ..Case::new(&placement, &ROOMS).had(&[("a", 6)]) };
+    case.check(6, "b=3 c=3");
+}
+
+#[test]
 fn cluster_that_lost_its_label_keeps_its_share_until_the_replicas_change() {
     let mut placement = divided(&json!({}));
     placement["clusterAffinity"] = json!({"labelSelector": {"matchLabels": {"tier": "gold"}}});

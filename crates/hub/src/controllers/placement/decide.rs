@@ -7,7 +7,9 @@ use kogge_placement::{Cluster, Policy, Reason, Target};
 use serde_json::{Value, json};
 
 use super::{
-    binding::{annotations, group, has_annotations, last_policy, previous, spec, tasks},
+    binding::{
+        annotations, group, has_annotations, has_placement, last_policy, previous, spec, tasks,
+    },
     explain::{awaited_overrides, explain, name_of, unsupported},
     place::{fingerprint, is_lazy, place, state_in_force},
     quota, rebalance, suspended, unselected,
@@ -147,7 +149,9 @@ fn write(
     // If no group has capacity, the one in use stays, unless the last cluster is lost.
     let kept_group =
         || group(binding).filter(|_| !targets.is_empty() || previous(binding).is_empty());
-    let in_use = if is_placed { decided.group.as_deref() } else { kept_group() };
+    // A new group beside the old placement would hide the change from the next decision.
+    let is_recorded = is_applied || (is_placed && has_placement(binding, &applied.spec.placement));
+    let in_use = if is_recorded { decided.group.as_deref() } else { kept_group() };
     // Clusters that stay keep the placement that divided the replicas, until the new one applies.
     if !is_applied
         && !targets.is_empty()

@@ -124,3 +124,18 @@ fn division_that_changed_during_a_suspension_applies_after_it() {
     life.policies[0].spec.suspension = None;
     life.check("eu=3 us=3");
 }
+
+#[test]
+fn group_that_was_removed_during_a_suspension_is_left_after_it() {
+    let west = json!({"affinityName": "west", "fieldSelector":
+        {"matchExpressions": [{"key": "region", "operator": "NotIn", "values": ["cn"]}]}});
+    let mut spec = even();
+    spec["placement"]["clusterAffinities"] = json!([{"affinityName": "all"}, west]);
+    let mut life = Life::new(6, [policy("", "all", &spec)]);
+    life.run();
+    life.policies[0].spec.suspension = Some(json!({"dispatching": true}));
+    life.policies[0].spec.placement.cluster_affinities.remove(0);
+    life.check("cn=2 eu=2 us=2");
+    life.policies[0].spec.suspension = None;
+    life.check("eu=3 us=3");
+}

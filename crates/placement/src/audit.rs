@@ -11,9 +11,8 @@ use crate::cluster::Cluster;
 use crate::filter::matches;
 use crate::policy::{
     ClusterAffinity, DivisionPreference, Placement, PolicySpec, Preemption, PurgeMode,
-    SchedulingType, SpreadConstraint, Strategy,
+    SchedulingType, SpreadConstraint, Strategy, WorkloadAffinity,
 };
-use crate::workload_affinity::WorkloadAffinity;
 
 /// A mistake in a policy, with the path of the field.
 #[derive(Clone, Debug, PartialEq, Eq)]

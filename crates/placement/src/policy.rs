@@ -147,6 +147,20 @@ pub struct Placement {
     pub workload_affinity: Option<Value>,
 }
 
+/// `spec.placement.workloadAffinity`.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct WorkloadAffinity {
+    pub affinity: Option<GroupTerm>,
+    pub anti_affinity: Option<GroupTerm>,
+}
+
+#[derive(PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct GroupTerm {
+    pub group_by_label_key: String,
+}
+
 /// Selects the clusters that match every part. Without any part, selects all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -313,7 +327,13 @@ impl PolicySpec {
         };
         let other_scheduler = self.scheduler_name.iter().filter(|it| *it != "default-scheduler");
         let listed = self.ignored.iter().filter(|it| !is_withheld(it)).cloned();
-        listed.chain(other_scheduler.map(|_| "spec.schedulerName".to_owned())).collect()
+        // The hub refuses a malformed affinity, but an earlier release may have stored one.
+        let affinity = self.placement.workload_affinity.iter();
+        let malformed = affinity.filter(|it| WorkloadAffinity::deserialize(*it).is_err());
+        listed
+            .chain(other_scheduler.map(|_| "spec.schedulerName".to_owned()))
+            .chain(malformed.map(|_| "spec.placement.workloadAffinity".to_owned()))
+            .collect()
     }
 }
 
@@ -382,6 +402,16 @@ mod tests {
         let want = ["spec.schedulePriority", "spec.schedulerName"];
         assert_eq!(spec.unsupported(), want);
         assert!(spec.withholding().is_empty());
+    }
+
+    #[test]
+    fn malformed_workload_affinity_is_unsupported() {
+        let unsupported = |term: &str| {
+            let spec = json!({"placement": {"workloadAffinity": {term: {"groupByLabelKey": "a"}}}});
+            serde_json::from_value::<PolicySpec>(spec).unwrap().unsupported()
+        };
+        assert_eq!(unsupported("antiaffinity"), ["spec.placement.workloadAffinity"]);
+        assert!(unsupported("antiAffinity").is_empty());
     }
 
     #[test]

@@ -7,21 +7,12 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{cluster::Cluster, filter::Omitted, policy::Placement, select::Template};
-
-/// `spec.placement.workloadAffinity`.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct WorkloadAffinity {
-    pub affinity: Option<GroupTerm>,
-    pub anti_affinity: Option<GroupTerm>,
-}
-
-#[derive(PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct GroupTerm {
-    pub group_by_label_key: String,
-}
+use crate::{
+    cluster::Cluster,
+    filter::Omitted,
+    policy::{GroupTerm, Placement, WorkloadAffinity},
+    select::Template,
+};
 
 /// The groups of a workload, each as `key=value`. A binding's `spec.workloadAffinityGroups`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,9 +6,11 @@ use kogge_testkit::Process;
 
 use crate::{
     common::{Kubectl, up_with},
-    planned::assert_has,
     pulled::{Hub, Member, POLICY, agent},
-    scenarios::services::{self, DEFINITIONS, block, follow_guide, wait_copied},
+    scenarios::{
+        plan::assert_has,
+        services::{self, DEFINITIONS, block, follow_guide, wait_copied},
+    },
     wire::Wire,
 };
 

@@ -319,13 +319,14 @@ fn succeeded(
     targets: Vec<Target>,
     omitted: BTreeMap<String, Omitted>,
 ) -> Decision {
-    let list = targets.iter().map(|it| match it.replicas {
-        Some(replicas) => format!("{} {replicas}", it.name),
-        None => it.name.clone(),
-    });
-    let list = list.collect::<Vec<_>>().join(", ");
-    let message =
-        format!("placed on {} of {} clusters: {list}", targets.len(), request.clusters.len());
+    let mut message =
+        format!("placed on {} of {} clusters: ", targets.len(), request.clusters.len());
+    for (index, it) in targets.iter().enumerate() {
+        message.extend([if index == 0 { "" } else { ", " }, &it.name]);
+        if let Some(replicas) = it.replicas {
+            let _ = write!(message, " {replicas}");
+        }
+    }
     Decision { targets, group: None, omitted, reason: Reason::Success, message }
 }
 

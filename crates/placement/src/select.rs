@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::policy::{PolicySpec, Preemption, ResourceSelector};
+use crate::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
 
 /// An object to place. `namespace` is empty for cluster-scoped kinds.
 #[derive(Clone, Copy, Debug)]
@@ -215,11 +215,12 @@ impl Bucket {
             self.by_name.entry(selector.name.clone()).or_default().push(entry);
             return;
         }
-        let label = selector.label_selector.as_ref().and_then(|it| it.match_labels.iter().next());
-        match label {
-            Some((key, value)) => {
+        match selector.label_selector.as_ref().and_then(LabelSelector::required) {
+            Some((key, allowed)) => {
                 let values = self.by_label.entry(key.clone()).or_default();
-                values.entry(value.clone()).or_default().push(entry);
+                for value in allowed {
+                    values.entry(value.clone()).or_default().push(entry);
+                }
             }
             None => self.others.push(entry),
         }

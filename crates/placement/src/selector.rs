@@ -29,11 +29,18 @@ pub enum Operator {
 }
 
 impl LabelSelector {
+    /// A label that every match has, and its possible values.
+    pub(crate) fn required(&self) -> Option<(&String, &[String])> {
+        let exact = self.match_labels.iter().map(|(key, value)| (key, std::slice::from_ref(value)));
+        let listed = self.match_expressions.iter().filter(|it| it.operator == Operator::In);
+        exact.chain(listed.map(|it| (&it.key, &it.values[..]))).next()
+    }
+
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
             && self.match_expressions.iter().all(|it| {
                 let value = labels.get(&it.key).map(String::as_str);
-                it.holds(&value.into_iter().collect::<Vec<_>>())
+                it.holds(value.as_slice())
             })
     }
 }

@@ -43,12 +43,12 @@ struct Claim<'a> {
 
 impl Ord for Claim<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
-        let by_name = match self.tie {
+        let by_name = || match self.tie {
             Tie::Ascending => other.name.cmp(self.name),
             Tie::Descending => self.name.cmp(other.name),
         };
         let by_strength = self.strength.total_cmp(&other.strength);
-        by_strength.then(other.seats.cmp(&self.seats)).then(by_name)
+        by_strength.then(other.seats.cmp(&self.seats)).then_with(by_name)
     }
 }
 

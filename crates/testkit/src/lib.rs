@@ -14,6 +14,7 @@ pub mod manifests;
 pub mod network;
 pub mod ports;
 pub mod process;
+pub mod registry;
 pub mod skip;
 pub mod usage;
 pub mod wait;

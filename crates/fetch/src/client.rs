@@ -1,0 +1,182 @@
+//! An HTTP client over ureq, with rustls and ring.
+//!
+//! It follows redirects itself, so that credentials are sent only to their own host.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use kogge_model::locks;
+use ureq::{
+    Agent, Body,
+    http::{self, Request},
+    tls::TlsConfig,
+    unversioned::transport::DefaultConnector,
+};
+
+use crate::{
+    access::{Access, CLOSED, TenantResolver, is_local},
+    credentials::Tls,
+    error::{Error, Result},
+    proxy::Proxy,
+    response::Response,
+    url::{Host, origin, redacted, redirected},
+};
+
+/// Redirects occur from http to https, and from a registry to its storage.
+const MAX_REDIRECTS: u32 = 5;
+
+type Headers<'a> = &'a [(&'a str, &'a str)];
+
+#[derive(Debug, Clone)]
+pub struct Options {
+    /// [`Access::Network`] refuses loopback and link-local addresses.
+    pub access: Access,
+    /// The timeout of each request, its body included.
+    pub timeout: Duration,
+    pub tls: Tls,
+    /// `None` for [`Proxy::from_environment`].
+    pub proxy: Option<Proxy>,
+    pub user_agent: &'static str,
+}
+
+impl Options {
+    /// Options with Flux's default timeout, without certificates and a proxy of their own.
+    pub fn new(access: Access) -> Self {
+        Self {
+            access,
+            timeout: Duration::from_mins(1),
+            tls: Tls::default(),
+            proxy: None,
+            user_agent: concat!("kogge/", env!("CARGO_PKG_VERSION")),
+        }
+    }
+}
+
+/// Clones share their connections.
+#[derive(Clone)]
+pub struct Client {
+    options: Options,
+    tls: Vec<TlsConfig>,
+    /// For each proxy in use, an agent for each of `tls`.
+    agents: Arc<Mutex<BTreeMap<Option<Proxy>, Vec<Agent>>>>,
+}
+
+impl Client {
+    /// Fails if a certificate or a key cannot be read.
+    pub fn new(options: &Options) -> Result<Self> {
+        Ok(Self { options: options.clone(), tls: options.tls.configs()?, agents: Arc::default() })
+    }
+
+    /// Sends a GET and follows redirects. `authorization` goes only to the host of `url`. Returns
+    /// the response of any status.
+    pub fn get(
+        &self,
+        url: &str,
+        headers: Headers<'_>,
+        authorization: Option<&str>,
+    ) -> Result<Response> {
+        let (home, mut at) = (Host::of(url), url.to_owned());
+        for _ in 0..=MAX_REDIRECTS {
+            let is_home = home.as_ref().zip(Host::of(&at)).is_some_and(|(it, to)| it.trusts(&to));
+            let mut headers = headers.to_vec();
+            headers.extend(authorization.filter(|_| is_home).map(|it| ("authorization", it)));
+            let response = self.send("GET", &at, &headers, None)?;
+            let location = response.header("location").filter(|_| response.status / 100 == 3);
+            match location.and_then(|it| redirected(&at, it)) {
+                Some(next) => at = next,
+                None => return Ok(response),
+            }
+        }
+        let reason = format!("it redirects more than {MAX_REDIRECTS} times");
+        Err(Error::Unreachable { url: redacted(url), reason })
+    }
+
+    /// Sends one request. Returns the response of any status. Errors have only the scheme, host and
+    /// port of `url`.
+    pub fn send(
+        &self,
+        method: &str,
+        url: &str,
+        headers: Headers<'_>,
+        body: Option<&[u8]>,
+    ) -> Result<Response> {
+        let run = |agent: &Agent| -> std::result::Result<http::Response<Body>, ureq::Error> {
+            let request = Request::builder().method(method).uri(url);
+            let request =
+                headers.iter().fold(request, |it, (name, value)| it.header(*name, *value));
+            match body {
+                Some(body) => agent.run(request.body(body)?),
+                None => agent.run(request.body(())?),
+            }
+        };
+        let agents = self.agents(url)?;
+        let response =
+            run(&agents[0]).or_else(|error| match agents.get(1).filter(|_| is_untrusted(&error)) {
+                Some(system) => {
+                    run(system).map_err(|it| if is_untrusted(&it) { error } else { it })
+                }
+                None => Err(error),
+            });
+        let is_authorized = headers.iter().any(|it| it.0.eq_ignore_ascii_case("authorization"));
+        let response = response.map_err(|it| unreachable(url, self.describe(&it)))?;
+        Ok(Response::new(url, is_authorized, response))
+    }
+
+    fn agents(&self, url: &str) -> Result<Vec<Agent>> {
+        let not_http = || Error::bad_url(&origin(url), "it is not an http or https URL");
+        let host = Host::of(url).ok_or_else(not_http)?;
+        // A proxy resolves names itself. It may run on the hub's machine.
+        let is_tenant = self.options.access == Access::Network;
+        if is_tenant && host.name().parse().is_ok_and(is_local) {
+            return Err(unreachable(url, CLOSED.to_owned()));
+        }
+        let proxy = self.options.proxy.clone().or_else(|| Proxy::from_environment(url));
+        let is_hubs_proxy = proxy.is_some() && self.options.proxy.is_none();
+        let route = proxy.as_ref().map(Proxy::to_ureq).transpose()?;
+        let agent = |tls: &TlsConfig| {
+            let config = Agent::config_builder()
+                .http_status_as_error(false)
+                .max_redirects(0)
+                .user_agent(self.options.user_agent)
+                .timeout_global(Some(self.options.timeout))
+                .proxy(route.clone())
+                .tls_config(tls.clone())
+                .build();
+            if is_tenant && !is_hubs_proxy {
+                Agent::with_parts(config, DefaultConnector::default(), TenantResolver::default())
+            } else {
+                config.into()
+            }
+        };
+        let mut agents = locks::lock(&self.agents);
+        Ok(agents.entry(proxy).or_insert_with(|| self.tls.iter().map(agent).collect()).clone())
+    }
+
+    fn describe(&self, error: &ureq::Error) -> String {
+        match error {
+            // These two errors repeat the URL, which may contain credentials.
+            ureq::Error::BadUri(_) | ureq::Error::RequireHttpsOnly(_) => {
+                "it is not an http or https URL, or redirects to one that is not".to_owned()
+            }
+            ureq::Error::Timeout(_) => format!("no answer within {:?}", self.options.timeout),
+            error if is_untrusted(error) => format!(
+                "{error}; if its certificate is from a private authority, add that authority as \
+                 ca.crt to the Secret"
+            ),
+            ureq::Error::Io(error) => error.to_string(),
+            error => error.to_string(),
+        }
+    }
+}
+
+fn unreachable(url: &str, reason: String) -> Error {
+    Error::Unreachable { url: origin(url), reason }
+}
+
+/// Whether the server's certificate was refused.
+fn is_untrusted(error: &ureq::Error) -> bool {
+    error.to_string().to_lowercase().contains("certificate")
+}

@@ -1,0 +1,29 @@
+//! Requests to servers that users name: plain HTTP, and OCI registries.
+//!
+//! The rules for all such requests are here. Credentials go only to their own host. A Secret's
+//! certificate authority is trusted beside the system's. Tenants reach no address of the hub's
+//! machine. Every body has a size limit, and no error contains credentials.
+//!
+//! All functions block. Reading order: [`Client`], [`Response`], [`Registry`]. [`archive`] reads and
+//! writes the `.tar.gz` files that such servers have.
+
+mod access;
+pub mod archive;
+mod client;
+mod credentials;
+mod error;
+mod oci;
+mod proxy;
+mod response;
+#[cfg(test)]
+mod tests;
+mod url;
+
+pub use access::Access;
+pub use client::{Client, Options};
+pub use credentials::{Login, SecretData, Tls};
+pub use error::{Error, Result};
+pub use oci::{Descriptor, Location, Manifest, Registry};
+pub use proxy::Proxy;
+pub use response::{Response, Saved, digest};
+pub use url::{Host, redacted, redirected};

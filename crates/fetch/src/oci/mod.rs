@@ -1,0 +1,229 @@
+//! Pulls from a repository of an OCI registry: tags, manifests and blobs. Checks every digest.
+
+mod challenge;
+mod location;
+
+use std::{collections::BTreeMap, io::Write, sync::Mutex};
+
+use kogge_model::locks;
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::Value;
+
+pub use self::location::Location;
+use crate::{
+    client::Client,
+    credentials::Login,
+    error::{Error, Result},
+    response::{Response, digest},
+    url::{Host, redirected},
+};
+
+/// The limit of manifests in the OCI distribution specification. It also suits a page of tags.
+const MAX_JSON_BYTES: u64 = 4 << 20;
+const MAX_PAGES: usize = 1000;
+const MAX_TAGS: usize = 200_000;
+
+const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, \
+    application/vnd.oci.image.index.v1+json, \
+    application/vnd.docker.distribution.manifest.v2+json, \
+    application/vnd.docker.distribution.manifest.list.v2+json";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Descriptor {
+    pub media_type: String,
+    pub digest: String,
+    pub size: u64,
+    pub annotations: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct Manifest {
+    /// The digest that the tag points to. That may be the digest of an index.
+    #[serde(skip)]
+    pub digest: String,
+    pub config: Descriptor,
+    pub layers: Vec<Descriptor>,
+    pub annotations: BTreeMap<String, String>,
+}
+
+/// One repository of a registry.
+pub struct Registry {
+    client: Client,
+    location: Location,
+    login: Option<Login>,
+    is_insecure: bool,
+    session: Mutex<Session>,
+}
+
+/// The results of earlier requests.
+#[derive(Default)]
+struct Session {
+    uses_plain_http: bool,
+    authorization: Option<String>,
+}
+
+impl Registry {
+    /// With `is_insecure`, plain HTTP is used if https fails.
+    pub fn new(
+        client: Client,
+        location: Location,
+        login: Option<Login>,
+        is_insecure: bool,
+    ) -> Self {
+        Self { client, location, login, is_insecure, session: Mutex::default() }
+    }
+
+    /// Lists all tags, in the registry's order.
+    pub fn tags(&self) -> Result<Vec<String>> {
+        #[derive(Deserialize)]
+        struct Page {
+            tags: Option<Vec<String>>,
+        }
+        let (mut tags, mut response) = (Vec::new(), self.get("tags/list?n=1000")?);
+        for _ in 0..MAX_PAGES {
+            let (url, next) = (response.url.clone(), next_page(&response));
+            let page: Page = parse(&url, &response.bytes(MAX_JSON_BYTES)?)?;
+            tags.extend(page.tags.unwrap_or_default());
+            match next {
+                None => return Ok(tags),
+                Some(_) if tags.len() > MAX_TAGS => break,
+                Some(next) => response = self.authorized(&next)?.success()?,
+            }
+        }
+        Err(self.invalid("its list of tags does not end".to_owned()))
+    }
+
+    /// Reads the manifest of a tag or a digest. For an index, that is the manifest for linux/amd64
+    /// or the first one.
+    pub fn manifest(&self, reference: &str) -> Result<Manifest> {
+        let (digest, mut document) = self.document(reference)?;
+        if let Some(entries) = document["manifests"].as_array() {
+            let is_default = |it: &&Value| {
+                it["platform"]["os"] == "linux" && it["platform"]["architecture"] == "amd64"
+            };
+            let entry = entries.iter().find(is_default).or(entries.first());
+            let entry = entry.and_then(|it| it["digest"].as_str());
+            let empty = || self.invalid(format!("the index {reference} is empty"));
+            document = self.document(entry.ok_or_else(empty)?)?.1;
+        }
+        // Go writes an empty list or map as null.
+        if let Some(fields) = document.as_object_mut() {
+            fields.retain(|_, it| !it.is_null());
+        }
+        let manifest = serde_json::from_value(document)
+            .map_err(|it| self.invalid(format!("{reference} is not a manifest: {it}")))?;
+        Ok(Manifest { digest, ..manifest })
+    }
+
+    /// Copies a blob of at most `limit` bytes. After an error, the content of `to` must not be used.
+    pub fn blob(&self, blob: &Descriptor, to: &mut impl Write, limit: u64) -> Result<()> {
+        let Descriptor { digest, size, .. } = blob;
+        if !is_digest(digest) {
+            return Err(self.invalid(format!("{digest:?} is not a sha256 digest")));
+        } else if *size > limit {
+            return Err(self.invalid(format!("{digest} has {size} bytes; the limit is {limit}")));
+        }
+        let saved = self.get(&format!("blobs/{digest}"))?.save(to, *size)?;
+        self.check_digest(digest, &saved.digest)
+    }
+
+    fn document(&self, reference: &str) -> Result<(String, Value)> {
+        if !is_digest(reference) && !is_tag(reference) {
+            let reason = format!("{reference:?} is neither a tag nor a sha256 digest");
+            return Err(Error::bad_url(&self.url(), reason));
+        }
+        let bytes = self.get(&format!("manifests/{reference}"))?.bytes(MAX_JSON_BYTES)?;
+        let found = digest(&bytes);
+        if is_digest(reference) {
+            self.check_digest(reference, &found)?;
+        }
+        Ok((found, parse(&self.url(), &bytes)?))
+    }
+
+    fn check_digest(&self, expected: &str, found: &str) -> Result<()> {
+        if expected == found {
+            return Ok(());
+        }
+        Err(self.invalid(format!("the content of {expected} has the digest {found}")))
+    }
+
+    /// Requests a path below the repository.
+    fn get(&self, path: &str) -> Result<Response> {
+        let response = match self.authorized(&self.api(path)) {
+            Err(Error::Unreachable { .. }) if self.switch_to_plain_http() => {
+                self.authorized(&self.api(path))
+            }
+            Err(Error::Unreachable { url, reason }) if reason.contains("corrupt message") => {
+                let reason = "it does not use https; set spec.insecure for plain HTTP".to_owned();
+                Err(Error::Unreachable { url, reason })
+            }
+            other => other,
+        };
+        response?.success()
+    }
+
+    /// Returns false if plain HTTP is not allowed or already in use.
+    fn switch_to_plain_http(&self) -> bool {
+        self.is_insecure
+            && !std::mem::replace(&mut locks::lock(&self.session).uses_plain_http, true)
+    }
+
+    fn api(&self, path: &str) -> String {
+        let scheme = if locks::lock(&self.session).uses_plain_http { "http" } else { "https" };
+        format!("{scheme}://{}/v2/{}/{path}", self.location.host, self.location.repository)
+    }
+
+    /// Sends a request, and again with credentials if the registry itself asks for them.
+    fn authorized(&self, url: &str) -> Result<Response> {
+        let home = Host::of(&self.api(""));
+        let is_home =
+            |url: &str| home.as_ref().zip(Host::of(url)).is_some_and(|(it, to)| it.trusts(&to));
+        let headers = [("accept", MANIFEST_TYPES)];
+        let known = locks::lock(&self.session).authorization.clone().filter(|_| is_home(url));
+        let response = self.client.get(url, &headers, known.as_deref())?;
+        if response.status != 401 || !is_home(url) || !is_home(&response.url) {
+            return Ok(response);
+        }
+        let (login, repository) = (self.login.as_ref(), &self.location.repository);
+        let Some(answer) = challenge::answer(&self.client, &response, login, repository)? else {
+            return Ok(response);
+        };
+        locks::lock(&self.session).authorization = Some(answer.clone());
+        self.client.get(url, &headers, Some(&answer))
+    }
+
+    fn url(&self) -> String {
+        format!("oci://{}", self.location)
+    }
+
+    fn invalid(&self, reason: String) -> Error {
+        Error::invalid(&self.url(), reason)
+    }
+}
+
+/// The target of `Link: <URL>; rel="next"`.
+fn next_page(response: &Response) -> Option<String> {
+    let mut links = response.header("link")?.split('<').filter_map(|it| it.split_once('>'));
+    let (target, _) = links.find(|(_, parameters)| parameters.contains("next"))?;
+    match target.strip_prefix('?') {
+        Some(query) => Some(format!("{}?{query}", response.url.split('?').next()?)),
+        None => redirected(&response.url, target),
+    }
+}
+
+fn parse<T: DeserializeOwned>(url: &str, bytes: &[u8]) -> Result<T> {
+    serde_json::from_slice(bytes)
+        .map_err(|_| Error::invalid(url, "it is not the JSON of an OCI registry"))
+}
+
+fn is_digest(text: &str) -> bool {
+    let is_hex = |it: u8| matches!(it, b'0'..=b'9' | b'a'..=b'f');
+    text.strip_prefix("sha256:").is_some_and(|it| it.len() == 64 && it.bytes().all(is_hex))
+}
+
+fn is_tag(text: &str) -> bool {
+    let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b"._-".contains(&it);
+    (1..=128).contains(&text.len()) && !text.starts_with(['.', '-']) && text.bytes().all(is_allowed)
+}

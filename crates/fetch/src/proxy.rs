@@ -1,0 +1,148 @@
+//! The proxy of a request: from a Secret, or from the environment of the process.
+
+use std::{env, fmt, net::IpAddr};
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::{
+    credentials::{SecretData, line},
+    error::{Error, Result},
+    url::Host,
+};
+
+const SCHEMES: [&str; 2] = ["http", "https"];
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Proxy(String);
+
+impl Proxy {
+    /// `login` is a user and a password. It replaces those in the address.
+    pub fn new(address: &str, login: Option<(&str, &str)>) -> Result<Self> {
+        let (scheme, rest) = address.split_once("://").unwrap_or(("http", address));
+        let proxy = Self(match login {
+            None => format!("{scheme}://{rest}"),
+            Some((user, password)) => {
+                let [user, password] =
+                    [user, password].map(|it| utf8_percent_encode(it, NON_ALPHANUMERIC));
+                let host = rest.rsplit('@').next().unwrap_or(rest);
+                format!("{scheme}://{user}:{password}@{host}")
+            }
+        });
+        if !SCHEMES.contains(&scheme) {
+            return Err(bad_address());
+        }
+        proxy.to_ureq()?;
+        Ok(proxy)
+    }
+
+    /// Reads `address`, `username` and `password`.
+    pub fn from_secret(data: &SecretData) -> Result<Self> {
+        let missing = || Error::bad_credentials("the Secret of the proxy has no key address");
+        let address = line(data, "address")?.ok_or_else(missing)?;
+        let (user, password) = (line(data, "username")?, line(data, "password")?);
+        Self::new(&address, user.as_deref().map(|it| (it, password.as_deref().unwrap_or_default())))
+    }
+
+    /// The proxy for `url` by Go's rules: `HTTPS_PROXY` or `HTTP_PROXY`, unless `NO_PROXY` matches
+    /// or the host is loopback. `ALL_PROXY` is the fallback for both.
+    pub fn from_environment(url: &str) -> Option<Self> {
+        Self::from_variables(&Host::of(url)?, |name| env::var(name).ok())
+    }
+
+    fn from_variables(host: &Host, variable: impl Fn(&str) -> Option<String>) -> Option<Self> {
+        let read = |name: &str| {
+            [name, &name.to_lowercase()].into_iter().filter_map(&variable).find(|it| !it.is_empty())
+        };
+        let address = host.name().parse::<IpAddr>();
+        let is_loopback = host.name() == "localhost" || address.is_ok_and(|it| it.is_loopback());
+        let exceptions = read("NO_PROXY").unwrap_or_default().to_lowercase();
+        if is_loopback || exceptions.split(',').any(|it| is_exception(it.trim(), host)) {
+            return None;
+        }
+        let name = if host.is_encrypted() { "HTTPS_PROXY" } else { "HTTP_PROXY" };
+        Self::new(&read(name).or_else(|| read("ALL_PROXY"))?, None).ok()
+    }
+
+    /// The URL of the proxy, with its credentials.
+    pub fn address(&self) -> &str {
+        &self.0
+    }
+
+    pub(crate) fn to_ureq(&self) -> Result<ureq::Proxy> {
+        ureq::Proxy::new(&self.0).map_err(|_| bad_address())
+    }
+}
+
+impl fmt::Debug for Proxy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Proxy(..)")
+    }
+}
+
+fn bad_address() -> Error {
+    Error::bad_credentials("the address of the proxy is not an http or https URL")
+}
+
+/// Whether an entry of `NO_PROXY` matches: `*`, a network, an address, or a domain. The last two
+/// may have a port. A domain with a leading dot matches only its subdomains.
+fn is_exception(entry: &str, host: &Host) -> bool {
+    if let Some((network, length)) = entry.split_once('/') {
+        return is_in_network(host.name(), network, length).unwrap_or(false);
+    }
+    let entry = entry.strip_suffix(&format!(":{}", host.port())).unwrap_or(entry);
+    let domain = entry.trim_start_matches(['*', '.']).trim_matches(['[', ']']);
+    let is_below = host.name().strip_suffix(domain).is_some_and(|it| it.ends_with('.'));
+    let is_same = host.name() == domain && !entry.starts_with(['*', '.']);
+    entry == "*" || !domain.is_empty() && (is_below || is_same)
+}
+
+fn is_in_network(address: &str, network: &str, length: &str) -> Option<bool> {
+    let (difference, bits) = match (address.parse().ok()?, network.parse().ok()?) {
+        (IpAddr::V4(a), IpAddr::V4(b)) => (u128::from(a.to_bits() ^ b.to_bits()), 32_u32),
+        (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits() ^ b.to_bits(), 128),
+        _ => return None,
+    };
+    Some(difference.checked_shr(bits.checked_sub(length.parse().ok()?)?).unwrap_or(0) == 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn environment_selects_the_proxy_as_in_go() {
+        let variable = |name: &str| match name {
+            "https_proxy" => Some("secure.test:1".to_owned()),
+            "HTTP_PROXY" => Some("http://plain.test:2".to_owned()),
+            "NO_PROXY" => Some("a.test, .b.test,c.test:8443,192.0.2.0/28".to_owned()),
+            _ => None,
+        };
+        let (secure, plain) = (Some("http://secure.test:1"), Some("http://plain.test:2"));
+        for (url, expected) in [
+            ("https://example.test", secure),
+            ("http://example.test", plain),
+            ("http://localhost:1", None),
+            ("http://[::1]:1", None),
+            ("https://a.test", None),
+            ("https://x.a.test", None),
+            ("https://xa.test", secure),
+            ("https://b.test", secure),
+            ("https://x.b.test", None),
+            ("https://c.test:8443", None),
+            ("https://c.test", secure),
+            ("https://192.0.2.15", None),
+            ("https://192.0.2.16", secure),
+        ] {
+            let found = Proxy::from_variables(&Host::of(url).unwrap(), variable);
+            assert_eq!(found.as_ref().map(Proxy::address), expected, "{url}");
+        }
+    }
+
+    #[test]
+    fn login_is_escaped_and_never_shown() {
+        let proxy = Proxy::new("http://old@proxy.test:3128", Some(("me", "a@b/c"))).unwrap();
+        assert_eq!(proxy.to_ureq().unwrap().password(), Some("a@b/c"));
+        let error = Proxy::new("ftp://me:hunter2@proxy.test", None).unwrap_err();
+        assert!(!format!("{error} {error:?} {proxy:?}").contains("hunter2"));
+    }
+}

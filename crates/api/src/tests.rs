@@ -24,6 +24,7 @@ fn hub_serves_these_kinds() {
     work.karmada.io/v1alpha2 ClusterResourceBinding clusterresourcebindings cluster
     work.karmada.io/v1alpha1 Work works namespaced
     source.toolkit.fluxcd.io/v1 GitRepository gitrepositories namespaced
+    source.toolkit.fluxcd.io/v1 OCIRepository ocirepositories namespaced
     kustomize.toolkit.fluxcd.io/v1 Kustomization kustomizations namespaced
     autoscaling/v1beta2 ClusterAutoscaler clusterautoscalers cluster
     kogge.dev/v1alpha1 NodeGroup nodegroups cluster

@@ -40,8 +40,8 @@ fn available(existing: &[String]) -> String {
 /// A path of a commit could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum TreeError {
-    #[error("path {path} is not in commit {commit}{}", .reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
-    PathMissing { path: String, commit: String, reason: Option<String> },
+    #[error("path {path} is not in {within}{}", .reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
+    PathMissing { path: String, within: String, reason: Option<String> },
     #[error("{file} is a symlink to {target}, which {reason}")]
     Symlink { file: String, target: String, reason: &'static str },
     #[error("{path} has more than {limit}")]

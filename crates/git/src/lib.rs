@@ -10,8 +10,11 @@
 //! later fetch fails. Reading order: [`Reference`], [`Repository`], [`Tree`], [`Renderer`].
 //! [`init_with`] and [`commit_all`] write repositories.
 
+mod directory;
 mod error;
 mod ignore;
+mod listing;
+mod objects;
 mod origin;
 mod path;
 mod range;
@@ -20,9 +23,11 @@ mod remote;
 mod render;
 mod repository;
 mod source;
+mod store;
 mod tree;
 mod write;
 
+pub use directory::Directory;
 pub use error::{FetchError, TreeError};
 pub use reference::{Reference, Revision};
 pub use remote::{Access, Credentials, Remote};

@@ -6,20 +6,12 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use gix::url::Scheme;
+pub use kogge_fetch::Access;
 
 use crate::error::FetchError;
 
 /// The default timeout of a fetch, as in Flux.
 const TIMEOUT: Duration = Duration::from_mins(1);
-
-/// The parts of this machine that a fetch may use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Access {
-    /// The network, the files and the SSH identity. For URLs of the machine's owner.
-    Machine,
-    /// Only the network, as in Flux. For URLs of tenants.
-    Network,
-}
 
 /// A repository to fetch from: `https://`, `http://`, `ssh://`, `git@host:path`, `file://` or a
 /// path.

@@ -1,37 +1,37 @@
-//! The local cache of one remote.
+//! The local cache of one source.
 //!
 //! It is a bare repository that can be deleted at any time. Objects of a repository on this machine
 //! are not copied but read through `objects/info/alternates`, as after `git clone --shared`.
 
-use std::fs;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use gix::{ObjectId, ThreadSafeRepository};
+use gix::ObjectId;
 use kogge_model::locks;
 
 use crate::error::{FetchError, TreeError};
+use crate::objects::{copy, write_files};
 use crate::origin::{self, Origin, Source};
 use crate::reference::{Reference, RemoteReference, Revision, Wanted};
 use crate::remote::Remote;
+use crate::store::{Store, remove_before};
 use crate::tree::Tree;
 
 /// The number of attempts to fetch a branch that moves between its listing and its fetch.
 const ATTEMPTS: usize = 3;
 
-/// The number of packs after which a store is replaced. Every fetch adds a pack, and nothing
-/// repacks them.
-const MAX_PACKS: usize = 50;
-/// The number of packs that gix can open at once, including those of a repository that is read in
-/// place.
-const SLOTS: u16 = 2048;
+/// The number of revisions after which a store is replaced.
+const MAX_REVISIONS: usize = 50;
 
-/// The local cache of one remote. Share it in an `Arc`: fetches run one at a time, and reads never
+/// The local cache of one source. Share it in an `Arc`: fetches run one at a time, and reads never
 /// wait for them.
 #[derive(Debug)]
 pub struct Repository {
     directory: PathBuf,
     store: Mutex<Store>,
+    /// The tree that the next store gets as well.
+    kept: Mutex<Option<ObjectId>>,
     /// Locked during a fetch.
     fetching: Mutex<()>,
 }
@@ -45,36 +45,20 @@ pub struct Commit {
     pub author: String,
 }
 
-/// A bare repository, `<generation>.git` in the cache directory.
-#[derive(Debug, Clone)]
-struct Store {
-    generation: u32,
-    path: PathBuf,
-    repository: ThreadSafeRepository,
-}
-
 impl Repository {
     /// Opens the store in `cache_dir`. Creates a new one if it is missing or unreadable.
     pub fn open_or_init(cache_dir: &Path) -> Result<Self, FetchError> {
-        let mut generations = generations(cache_dir);
-        let newest = generations.pop();
-        let store = newest.and_then(|it| Store::open(cache_dir, it).ok());
-        // Removes stores that an interrupted run left, and an unreadable one. Their objects can be
-        // fetched again.
-        let old = generations.into_iter().chain(newest.filter(|_| store.is_none()));
-        for generation in old {
-            let path = path_of(cache_dir, generation);
-            fs::remove_dir_all(&path).map_err(|error| store_error(&path, error))?;
-        }
-        let store = match store {
-            Some(store) => store,
-            None => Store::init(cache_dir, newest.unwrap_or(1))?,
-        };
         Ok(Self {
             directory: cache_dir.to_owned(),
-            store: Mutex::new(store),
+            store: Mutex::new(Store::newest(cache_dir)?),
+            kept: Mutex::default(),
             fetching: Mutex::new(()),
         })
+    }
+
+    /// Whether the store is still on disk.
+    pub fn exists(&self) -> bool {
+        locks::lock(&self.store).path.exists()
     }
 
     /// Finds the current commit of `reference` at `remote`, and fetches it if the store lacks it.
@@ -88,15 +72,49 @@ impl Repository {
         let store = self.store().reading_through(origin.objects().as_deref())?;
         self.use_store(store.clone());
         let revision = find(origin.as_ref(), &store, &wanted, remote)?;
-        if store.packs() > MAX_PACKS {
-            self.replace_store(&store, origin.as_ref(), &wanted, remote)?;
+        if store.revisions() > MAX_REVISIONS {
+            let next = Store::init(&self.directory, store.generation + 1)?;
+            let next = next.reading_through(origin.objects().as_deref())?;
+            let revision = find(origin.as_ref(), &next, &wanted, remote)?;
+            self.replace_store(&store, next)?;
+            return Ok(revision);
         }
         Ok(revision)
     }
 
+    /// Stores files, given by their path, as a tree. `name` describes them in errors.
+    pub fn import(
+        &self,
+        files: &BTreeMap<String, Vec<u8>>,
+        name: &str,
+    ) -> Result<Tree, FetchError> {
+        let _one_at_a_time = locks::lock(&self.fetching);
+        let old = self.store();
+        if old.revisions() > MAX_REVISIONS {
+            self.replace_store(&old, Store::init(&self.directory, old.generation + 1)?)?;
+        }
+        let store = self.store();
+        let id = write_files(&store.repository.to_thread_local(), files);
+        let id = id.map_err(|error| store.error(error))?;
+        store.record(id)?;
+        Ok(Tree::root(store.repository, id, name.to_owned()))
+    }
+
     /// The directory `path` of a fetched commit. `""`, `.` and `./` are the root.
     pub fn tree(&self, commit: &str, path: &str) -> Result<Tree, TreeError> {
-        Tree::open(self.store().repository, commit, path)
+        Tree::of_commit(self.store().repository, commit)?.at(path)
+    }
+
+    /// The tree with this [`Tree::digest`], if the store has it. `name` describes it in errors.
+    pub fn root(&self, digest: &str, name: &str) -> Option<Tree> {
+        let (id, store) = (id_of(digest)?, self.store().repository);
+        let is_stored = store.to_thread_local().find_tree(id).is_ok();
+        is_stored.then(|| Tree::root(store, id, name.to_owned()))
+    }
+
+    /// Keeps the tree with this [`Tree::digest`] readable, however many revisions follow.
+    pub fn keep(&self, digest: &str) {
+        *locks::lock(&self.kept) = id_of(digest);
     }
 
     /// Describes a fetched commit. `None` if it is missing or unreadable.
@@ -108,7 +126,7 @@ impl Repository {
         Some(Commit { subject, author: commit.author().ok()?.name.to_string() })
     }
 
-    fn store(&self) -> Store {
+    pub(crate) fn store(&self) -> Store {
         locks::lock(&self.store).clone()
     }
 
@@ -116,88 +134,22 @@ impl Repository {
         *locks::lock(&self.store) = store;
     }
 
-    /// Replaces the store by a new one with only the wanted commit. The old one stays until the
-    /// next replacement, for trees that are still being read.
-    fn replace_store(
-        &self,
-        old: &Store,
-        origin: &dyn Origin,
-        wanted: &Wanted,
-        remote: &Remote,
-    ) -> Result<(), FetchError> {
-        let store = Store::init(&self.directory, old.generation + 1)?;
-        find(origin, &store, wanted, remote)?;
-        for generation in generations(&self.directory).into_iter().filter(|it| *it < old.generation)
-        {
-            let path = path_of(&self.directory, generation);
-            fs::remove_dir_all(&path).map_err(|error| store_error(&path, error))?;
+    /// Replaces the store. The old one stays until the next replacement, for trees that are still
+    /// being read.
+    fn replace_store(&self, old: &Store, next: Store) -> Result<(), FetchError> {
+        let from = old.repository.to_thread_local();
+        let kept = *locks::lock(&self.kept);
+        if let Some(kept) = kept.filter(|it| from.has_object(it)) {
+            copy(&from, &next.repository.to_thread_local(), kept).map_err(|it| next.error(it))?;
         }
-        self.use_store(store);
+        remove_before(&self.directory, old.generation)?;
+        self.use_store(next);
         Ok(())
     }
 }
 
-impl Store {
-    fn open(directory: &Path, generation: u32) -> Result<Self, FetchError> {
-        let path = path_of(directory, generation);
-        let repository = ThreadSafeRepository::open_opts(&path, options());
-        let repository = repository.map_err(|error| store_error(&path, error))?;
-        Ok(Self { generation, path, repository })
-    }
-
-    fn init(directory: &Path, generation: u32) -> Result<Self, FetchError> {
-        let path = path_of(directory, generation);
-        let failed = |error: std::io::Error| store_error(&path, error);
-        if path.exists() {
-            fs::remove_dir_all(&path).map_err(failed)?;
-        }
-        fs::create_dir_all(&path).map_err(failed)?;
-        let bare = gix::create::Kind::Bare;
-        ThreadSafeRepository::init_opts(&path, bare, gix::create::Options::default(), options())
-            .map_err(|error| store_error(&path, error))?;
-        Self::open(directory, generation)
-    }
-
-    /// The same store, which also reads the directory `objects` if there is one.
-    fn reading_through(self, objects: Option<&Path>) -> Result<Self, FetchError> {
-        let failed = |error: std::io::Error| store_error(&self.path, error);
-        let file = self.path.join("objects/info/alternates");
-        let wanted = objects.map(|it| format!("{}\n", it.display()));
-        if wanted == fs::read_to_string(&file).ok() {
-            return Ok(self);
-        }
-        match wanted {
-            Some(text) => {
-                fs::create_dir_all(self.path.join("objects/info")).map_err(failed)?;
-                fs::write(&file, text).map_err(failed)?;
-            }
-            None => fs::remove_file(&file).map_err(failed)?,
-        }
-        let repository = ThreadSafeRepository::open_opts(&self.path, options());
-        let repository = repository.map_err(|error| store_error(&self.path, error))?;
-        Ok(Self { repository, ..self })
-    }
-
-    fn packs(&self) -> usize {
-        fs::read_dir(self.path.join("objects/pack")).map_or(0, |it| {
-            let is_pack =
-                |path: &Path| path.extension().is_some_and(|extension| extension == "pack");
-            it.flatten().filter(|entry| is_pack(&entry.path())).count()
-        })
-    }
-}
-
-fn path_of(directory: &Path, generation: u32) -> PathBuf {
-    directory.join(format!("{generation}.git"))
-}
-
-/// The generations of the stores in `directory`, oldest first. Ignores other files.
-fn generations(directory: &Path) -> Vec<u32> {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let number = |it: fs::DirEntry| it.file_name().to_str()?.strip_suffix(".git")?.parse().ok();
-    let mut found: Vec<u32> = entries.filter_map(number).collect();
-    found.sort_unstable();
-    found
+fn id_of(digest: &str) -> Option<ObjectId> {
+    ObjectId::from_hex(digest.strip_prefix("sha1:")?.as_bytes()).ok()
 }
 
 /// Finds the wanted commit and fetches it into `store`.
@@ -280,14 +232,4 @@ fn fetch_commit(
 
 fn has(store: &gix::Repository, id: ObjectId) -> bool {
     store.find_commit(id).is_ok_and(|commit| commit.tree_id().is_ok_and(|it| store.has_object(it)))
-}
-
-/// Ignores the configuration of the user and the system.
-fn options() -> gix::open::Options {
-    use gix::odb::store::init::Slots;
-    gix::open::Options::isolated().open_path_as_is(true).object_store_slots(Slots::Given(SLOTS))
-}
-
-fn store_error(path: &Path, source: impl Into<crate::error::Source>) -> FetchError {
-    FetchError::Store { path: path.display().to_string(), source: source.into() }
 }

@@ -21,10 +21,13 @@ const OUTSIDE: &str = "is outside of the repository";
 const MISSING: &str = "does not exist";
 const LOOP: &str = "leads through too many symlinks";
 
-/// A directory of a commit. It also gives access to the other files of the commit.
+/// A directory of a commit or of another source. It also gives access to the other files of the
+/// source.
 #[derive(Debug, Clone)]
 pub struct Tree {
     store: ThreadSafeRepository,
+    /// Describes the source in errors: `commit <hash>`.
+    name: String,
     root: ObjectId,
     id: ObjectId,
     path: String,
@@ -33,20 +36,25 @@ pub struct Tree {
 }
 
 impl Tree {
-    pub(crate) fn open(
-        store: ThreadSafeRepository,
-        commit: &str,
-        path: &str,
-    ) -> Result<Self, TreeError> {
-        let repository = store.to_thread_local();
-        let object = |error: Source| TreeError::object(format!("commit {commit}"), error);
+    pub(crate) fn root(store: ThreadSafeRepository, id: ObjectId, name: String) -> Self {
+        Self { store, name, root: id, id, path: String::new(), above: Vec::new() }
+    }
+
+    pub(crate) fn of_commit(store: ThreadSafeRepository, commit: &str) -> Result<Self, TreeError> {
+        let (repository, name) = (store.to_thread_local(), format!("commit {commit}"));
+        let object = |error: Source| TreeError::object(&name, error);
         let id = ObjectId::from_hex(commit.as_bytes()).map_err(|error| object(error.into()))?;
         let found = repository.find_commit(id).and_then(|it| it.tree_id().map(gix::Id::detach));
         let root = found.map_err(|error| object(error.into()))?;
-        let files = Files { repository, root };
+        Ok(Self::root(store, root, name))
+    }
+
+    /// Another directory of the same source. `path` is its path from the root.
+    pub fn at(&self, path: &str) -> Result<Self, TreeError> {
+        let files = self.files();
         let missing = |reason: Option<&str>| TreeError::PathMissing {
             path: path.to_owned(),
-            commit: commit.to_owned(),
+            within: self.name.clone(),
             reason: reason.map(str::to_owned),
         };
         let found = match normal(path) {
@@ -57,12 +65,19 @@ impl Tree {
             Found::Directory { id, path } => (id, path),
             Found::File { .. } => return Err(missing(Some("it is a file, not a directory"))),
             Found::Submodule => {
-                return Err(missing(Some("it is a submodule, and submodules are not fetched")));
+                return Err(missing(Some(
+                    "it is a submodule, and spec.recurseSubmodules is not set",
+                )));
             }
             Found::Missing => return Err(missing(None)),
         };
         let above = files.ignores_above(&path);
-        Ok(Self { store, root, id, path, above })
+        Ok(Self { id, path, above, ..self.clone() })
+    }
+
+    /// Git's id of the whole source's tree: `sha1:<hex>`.
+    pub fn digest(&self) -> String {
+        format!("sha1:{}", self.root)
     }
 
     /// The path from the root, with symlinks resolved and without slashes at its ends. Empty for

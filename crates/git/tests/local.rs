@@ -191,7 +191,7 @@ fn submodules_are_not_followed() {
     assert!(fixture.tree("deploy").read("deploy/other/b.yaml").is_err());
     let commit = fixture.fetch().commit;
     let error = fixture.cache.tree(&commit, "deploy/other").unwrap_err();
-    assert_snapshot!(error.to_string().replace(&commit, "COMMIT"), @"path deploy/other is not in commit COMMIT: it is a submodule, and submodules are not fetched");
+    assert_snapshot!(error.to_string().replace(&commit, "COMMIT"), @"path deploy/other is not in commit COMMIT: it is a submodule, and spec.recurseSubmodules is not set");
 }
 
 #[test]

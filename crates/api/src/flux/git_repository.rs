@@ -1,20 +1,15 @@
 //! `GitRepository`: a Git repository that is fetched at an interval.
 
-use std::collections::BTreeMap;
-
-use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use crate::Condition;
-use crate::meta::{LocalReference, Object, is_zero};
-use crate::row::{Column, Row};
+use super::source::{self, Artifact, SourceStatus, VerificationMode};
+use crate::meta::{LocalReference, Object};
+use crate::row::Row;
 use crate::schema::{
-    Schema, anything, boolean, conditions, duration, integer, list, local_reference, map, object,
-    one_of, root, text, time,
+    Schema, anything, boolean, duration, list, local_reference, object, one_of, root, text,
 };
 
-pub type GitRepository = Object<GitRepositorySpec, GitRepositoryStatus>;
+pub type GitRepository = Object<GitRepositorySpec, SourceStatus<GitObserved>>;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -36,11 +31,11 @@ pub struct GitRepositorySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ignore: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub verify: Option<Value>,
+    pub verify: Option<Verification>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub recurse_submodules: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub include: Vec<Value>,
+    pub include: Vec<Include>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sparse_checkout: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -71,35 +66,39 @@ pub struct GitRef {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct GitRepositoryStatus {
-    #[serde(skip_serializing_if = "is_zero")]
-    pub observed_generation: i64,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub conditions: Vec<Condition>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub artifact: Option<Artifact>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_handled_reconcile_at: Option<String>,
+pub struct Verification {
+    pub mode: VerificationMode,
+    /// The Secret with the public keys of the trusted authors.
+    pub secret_ref: LocalReference,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Files of another GitRepository of the same namespace.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Artifact {
-    /// In Flux's format: `main@sha1:<commit>`.
-    pub revision: String,
-    /// Digest of the tree.
+pub struct Include {
+    pub repository: LocalReference,
+    /// The default is the root.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub digest: String,
+    pub from_path: String,
+    /// The default is the name of the GitRepository.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub path: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub url: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_update_time: Option<Timestamp>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub size: Option<i64>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub metadata: BTreeMap<String, String>,
+    pub to_path: String,
+}
+
+/// The settings with which the artifact of a GitRepository was made.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GitObserved {
+    #[serde(rename = "observedIgnore", skip_serializing_if = "Option::is_none")]
+    pub ignore: Option<String>,
+    #[serde(rename = "observedInclude", skip_serializing_if = "Vec::is_empty")]
+    pub include: Vec<Include>,
+    #[serde(rename = "includedArtifacts", skip_serializing_if = "Vec::is_empty")]
+    pub included_artifacts: Vec<Artifact>,
+    #[serde(rename = "observedRecurseSubmodules", skip_serializing_if = "std::ops::Not::not")]
+    pub recurse_submodules: bool,
+    #[serde(rename = "observedSparseCheckout", skip_serializing_if = "Vec::is_empty")]
+    pub sparse_checkout: Vec<String>,
 }
 
 pub(super) fn row() -> Row {
@@ -120,12 +119,7 @@ pub(super) fn row() -> Row {
         )
         .required(&["spec"])
         .build(),
-        columns: vec![
-            Column::text("URL", ".spec.url"),
-            Column::age(),
-            Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
-            Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
-        ],
+        columns: source::columns(),
     }
 }
 
@@ -147,18 +141,15 @@ fn spec() -> Schema {
             ("timeout", duration("Time limit for a fetch.").default("60s")),
             ("suspend", boolean("Stop fetching for now.")),
             ("ignore", text("Files to ignore, in the format of .gitignore.")),
-            ("verify", anything("Signature to verify.")),
+            ("verify", verify()),
             ("recurseSubmodules", boolean("Also fetch submodules.")),
-            (
-                "include",
-                list("Other repositories to copy into the tree.", anything("A repository.")),
-            ),
+            ("include", list("Other repositories to copy into the tree.", include())),
             ("sparseCheckout", list("Directories to check out.", text("Directory."))),
             (
                 "provider",
                 one_of("Provider of credentials.", &["generic", "aws", "azure", "github"]),
             ),
-            ("proxySecretRef", local_reference("Secret with the URL of a proxy.")),
+            ("proxySecretRef", local_reference("Secret with the address of a proxy.")),
             ("serviceAccountName", text("ServiceAccount that gets the credentials.")),
         ],
     )
@@ -178,37 +169,36 @@ fn git_ref() -> Schema {
     )
 }
 
-fn status() -> Schema {
+fn verify() -> Schema {
+    let modes = ["head", "HEAD", "Tag", "TagAndHEAD"];
     object(
-        "State of the last fetch.",
+        "Signatures that a revision needs.",
         [
-            ("observedGeneration", integer("Generation that this status is about.")),
-            ("conditions", conditions()),
-            (
-                "artifact",
-                object(
-                    "The last fetched revision.",
-                    [
-                        ("revision", text("Branch and commit.")),
-                        ("digest", text("Digest of the tree.")),
-                        ("path", text("Path of the artifact.")),
-                        ("url", text("URL of the artifact.")),
-                        ("lastUpdateTime", time("Time of the fetch.")),
-                        ("size", integer("Size in bytes.")),
-                        ("metadata", map("Further properties of the artifact.", text("Value."))),
-                    ],
-                ),
-            ),
-            (
-                "includedArtifacts",
-                list("Artifacts copied into the tree.", anything("An artifact.")),
-            ),
-            ("observedIgnore", text("Ignore rules in use.")),
-            ("observedInclude", list("Includes in use.", anything("An include."))),
-            ("observedRecurseSubmodules", boolean("Whether submodules are in use.")),
-            ("observedSparseCheckout", list("Directories in use.", text("Directory."))),
-            ("sourceVerificationMode", text("Verification in use.")),
-            ("lastHandledReconcileAt", text("Last handled request to reconcile.")),
+            ("mode", one_of("The commit, the tag, or both.", &modes).default("HEAD")),
+            ("secretRef", local_reference("Secret with public keys of OpenPGP or SSH.")),
         ],
     )
+    .required(&["secretRef"])
+}
+
+fn include() -> Schema {
+    object(
+        "A repository.",
+        [
+            ("repository", local_reference("GitRepository of the same namespace.")),
+            ("fromPath", text("Path to copy. The default is the root.")),
+            ("toPath", text("Path of the copy. The default is the name of the GitRepository.")),
+        ],
+    )
+    .required(&["repository"])
+}
+
+fn status() -> Schema {
+    source::status().fields([
+        ("includedArtifacts", list("Artifacts copied into the tree.", anything("An artifact."))),
+        ("observedInclude", list("Includes in use.", anything("An include."))),
+        ("observedRecurseSubmodules", boolean("Whether submodules are in use.")),
+        ("observedSparseCheckout", list("Directories in use.", text("Directory."))),
+        ("sourceVerificationMode", text("Verification in use.")),
+    ])
 }

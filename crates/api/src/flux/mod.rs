@@ -2,8 +2,12 @@
 
 mod git_repository;
 mod kustomization;
+mod oci_repository;
+mod source;
 
-pub use git_repository::{Artifact, GitRef, GitRepository, GitRepositorySpec, GitRepositoryStatus};
+pub use git_repository::{GitObserved, GitRef, GitRepository, GitRepositorySpec, Include, Verification};
+pub use oci_repository::{LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec};
+pub use source::{Artifact, SourceStatus, VerificationMode};
 pub use kustomization::{
     Dependency, Inventory, InventoryEntry, Kustomization, KustomizationSpec, KustomizationStatus,
     Snapshot, SourceRef,
@@ -12,5 +16,5 @@ pub use kustomization::{
 use crate::Row;
 
 pub(crate) fn rows() -> Vec<Row> {
-    vec![git_repository::row(), kustomization::row()]
+    vec![git_repository::row(), oci_repository::row(), kustomization::row()]
 }

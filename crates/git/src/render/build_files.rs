@@ -184,7 +184,7 @@ impl BuildFiles {
             }
             Node::Directory { .. } => refuse("is a directory, but a file is needed"),
             Node::Excluded(list) => refuse(&format!("is excluded by {list}")),
-            Node::Submodule => refuse("is in a submodule, and submodules are not fetched"),
+            Node::Submodule => refuse("is in a submodule, and spec.recurseSubmodules is not set"),
             Node::Missing if may_be_remote(path) => {
                 self.reach = Reach::Network;
                 Ok(None)

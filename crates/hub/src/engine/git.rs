@@ -1,4 +1,4 @@
-//! Local copies of Git repositories, and the shared renderer.
+//! Local copies of sources, and the shared renderer.
 
 use std::{
     collections::BTreeMap,
@@ -31,16 +31,16 @@ pub(crate) struct Open {
 }
 
 impl Git {
-    /// Stores the copies in `directory`, which may be deleted while no hub runs.
+    /// Stores the copies in `directory`, which may be deleted at any time.
     pub fn new(directory: PathBuf) -> Self {
         let renderer = Arc::new(Renderer::new(CACHED_OBJECTS));
         Self { directory, open: Arc::default(), renderer, is_untrusted: false }
     }
 
-    /// Opens or creates the copy for a GitRepository. Blocks. Each URL has a copy of its own.
+    /// Opens or creates the copy for a source. Blocks. Each URL has a copy of its own.
     pub fn repository(&self, key: &ObjectKey, url: &str) -> Result<Arc<Repository>, FetchError> {
         let mut open = locks::lock(&self.open);
-        if let Some(it) = open.get(key).filter(|it| it.url == url) {
+        if let Some(it) = open.get(key).filter(|it| it.url == url && it.repository.exists()) {
             return Ok(it.repository.clone());
         }
         let hash = kogge_sync::canonical::hash(url.as_bytes());
@@ -70,7 +70,7 @@ impl Git {
         locks::lock(&self.open).extend(copy.map(|it| (key.clone(), it)));
     }
 
-    /// Closes the copy of a deleted GitRepository. It stays on disk for a new one of the same name.
+    /// Closes the copy of a deleted source. It stays on disk for a new one of the same name.
     pub fn forget(&self, key: &ObjectKey) {
         locks::lock(&self.open).remove(key);
     }

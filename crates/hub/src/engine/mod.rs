@@ -5,3 +5,4 @@ pub(crate) mod context;
 pub(crate) mod events;
 pub(crate) mod git;
 pub(crate) mod runner;
+pub(crate) mod sources;

@@ -56,7 +56,7 @@ impl<'a> GitSync<'a> {
                     if !self.reader.may("patch", &key) {
                         self.controller.restrict_builds();
                     }
-                    let status = json!({"artifact": {"revision": label}});
+                    let status = json!({"artifact": {"revision": label, "digest": null}});
                     sandbox.run(hub.patch_status(source::API_VERSION, &key, &status)).await?;
                     plan.revisions.push(Remark::new(&key, label));
                     self.queue.extend(kustomizations);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
     Condition, find_condition,
-    flux::{GitRepository, InventoryEntry, Kustomization},
+    flux::{InventoryEntry, Kustomization},
 };
 use kogge_client::{ObjectKey, chain};
 use kogge_git::{Access, BuildError, Commit, Options, RenderedObject};
@@ -22,6 +22,7 @@ use super::{
     source_of,
     spec::{render_options, unsupported},
 };
+use crate::engine::sources::{Snapshot, Unavailable};
 
 /// Objects wait this long for a Kustomization that can no longer be built. A permanently broken one
 /// must not keep others from pruning.
@@ -38,26 +39,22 @@ impl KustomizationController {
         if let Some(message) = unsupported(&it.spec).refusal() {
             return Err(Attempt::failed("", UNSUPPORTED, message));
         }
-        let source_key = source_of(it);
-        let Some(source) = self.source(&source_key) else {
-            let message = format!(
-                "GitRepository {}/{} does not exist",
-                source_key.namespace, source_key.name
-            );
-            return Err(Attempt::failed("", ARTIFACT_FAILED, message));
-        };
-        let Some(artifact) = &source.status.artifact else {
-            let message = "the source has no artifact yet".to_owned();
-            return Err(Attempt::blocked("", ARTIFACT_FAILED, message));
-        };
-        let revision = artifact.revision.clone();
+        let source =
+            Snapshot::of(&self.hub.cache, &source_of(it)).map_err(|error| match error {
+                Unavailable::NoArtifact(message) => Attempt::blocked("", ARTIFACT_FAILED, message),
+                other => Attempt::failed("", ARTIFACT_FAILED, other.to_string()),
+            })?;
+        let revision = source.artifact.revision.clone();
         if let Some(message) =
             waits_for(it, &revision, |namespace, name| self.find(namespace, name))
         {
             return Err(Attempt::blocked(&revision, "DependencyNotReady", message));
         }
-        match self.build(it, source_key, source, &revision).await {
+        match self.build(it, source).await {
             Ok(rendered) => Ok((revision, rendered)),
+            Err((ARTIFACT_FAILED, message)) => {
+                Err(Attempt::blocked(&revision, ARTIFACT_FAILED, message))
+            }
             Err((reason, message)) => Err(Attempt::failed(&revision, reason, message)),
         }
     }
@@ -67,35 +64,23 @@ impl KustomizationController {
         if !needs_commit(it, revision) {
             return None;
         }
-        let (git, key, id) = (self.git.clone(), source_of(it), commit_id(revision));
-        let url = self.source(&key)?.spec.url;
-        let read = move || git.repository(&key, &url).ok()?.commit(&id);
-        tokio::task::spawn_blocking(read).await.ok()?
+        let (git, source) = (self.git.clone(), Snapshot::of(&self.hub.cache, &source_of(it)).ok());
+        let source = source.filter(|it| it.artifact.revision == revision)?;
+        tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
     }
 
-    fn source(&self, key: &ObjectKey) -> Option<GitRepository> {
-        serde_json::from_value(self.hub.cache.value(key)?).ok()
-    }
-
-    async fn build(
-        &self,
-        it: &Kustomization,
-        key: ObjectKey,
-        source: GitRepository,
-        revision: &str,
-    ) -> Result<Rendered, Failure> {
-        let commit = commit_id(revision);
+    async fn build(&self, it: &Kustomization, source: Snapshot) -> Result<Rendered, Failure> {
         // The source contains the URLs of remote bases, so its namespace must have the access as
         // well.
-        let access = self.hub.tenants.shared_access(&it.metadata.namespace, &key.namespace);
+        let access = self.hub.tenants.shared_access(&it.metadata.namespace, &source.key.namespace);
         let access = if self.git.is_untrusted { Access::Network } else { access };
-        let options = Options { access, ..render_options(it, source.spec.ignore) };
-        let (git, path, url) = (self.git.clone(), it.spec.path.clone(), source.spec.url);
+        let options = Options { access, ..render_options(it, source.ignore.clone()) };
+        let (git, path) = (self.git.clone(), it.spec.path.clone());
         let rendered = tokio::task::spawn_blocking(move || {
-            let repository = git.repository(&key, &url).map_err(|it| chain(&it));
-            let repository = repository.map_err(|it| (ARTIFACT_FAILED, it))?;
-            let tree = repository.tree(&commit, &path);
-            let tree = tree.map_err(|it| ("BuildFailed", chain(&it)))?;
+            let tree = source.tree(&git, &path).map_err(|error| match error {
+                Unavailable::Unreadable(message) => ("BuildFailed", message),
+                other => (ARTIFACT_FAILED, other.to_string()),
+            })?;
             git.renderer.render(&tree, &options).map_err(|it| (reason(&it), chain(&it)))
         });
         rendered.await.unwrap_or_else(|error| Err(("BuildFailed", error.to_string())))
@@ -146,21 +131,16 @@ impl KustomizationController {
         let applies = !other.spec.suspend
             && unsupported(&other.spec).blocking.is_empty()
             && self.may_use_source(other);
-        let source = (applies && key == source_of(it)).then(|| self.source(&key)).flatten();
-        let Some(source) = source else { return Contents::Owned };
-        let Some(revision) = source.status.artifact.as_ref().map(|it| it.revision.clone()) else {
+        let source = Snapshot::of(&self.hub.cache, &key).ok();
+        let Some(source) = source.filter(|_| applies && key == source_of(it)) else {
             return Contents::Owned;
         };
-        match self.build(other, key, source, &revision).await {
+        match self.build(other, source).await {
             Ok(rendered) => Contents::Rendered(rendered),
             Err(_) if broke_recently(other, (self.hub.now)()) => Contents::Unknown,
             Err(_) => Contents::Owned,
         }
     }
-}
-
-fn commit_id(revision: &str) -> String {
-    revision.rsplit_once("sha1:").map_or("", |it| it.1).to_owned()
 }
 
 fn is_entry_of(entry: &InventoryEntry, key: &ObjectKey) -> bool {

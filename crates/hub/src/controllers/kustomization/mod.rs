@@ -57,6 +57,7 @@ use crate::{
         events::Event,
         git::Git,
         runner::{Controller, Requeue},
+        sources::artifact_changed,
     },
     reports::Reports,
     state::cache::{Changed, Object},
@@ -317,16 +318,6 @@ fn owners(change: &Changed) -> Vec<ObjectKey> {
     keys
 }
 
-/// Whether the change of a source may change the rendered objects. The result of its last fetch
-/// does not matter.
-fn may_render_differently(change: &Changed) -> bool {
-    let revision = |it: &Option<Object>| {
-        let it = it.as_ref().map(Object::value)?;
-        it.pointer("/status/artifact/revision").cloned()
-    };
-    revision(&change.object) != revision(&change.previous) || change.changes_more_than_status()
-}
-
 fn contains(text: &[u8], part: &[u8]) -> bool {
     text.windows(part.len()).any(|it| it == part)
 }
@@ -340,7 +331,7 @@ impl Controller for KustomizationController {
             return self.find_all(|_| true);
         }
         let mut keys = owners(change);
-        if key.group == source::GROUP && may_render_differently(change) {
+        if key.group == source::GROUP && artifact_changed(change) {
             keys.extend(self.find_all(|it| source_of(it) == *key));
         }
         if key.group == GROUP && key.kind == "Kustomization" {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kogge_api::{
     Condition, find_condition,
-    flux::{Artifact, GitRepository, GitRepositorySpec, GitRepositoryStatus},
+    flux::{Artifact, GitRepository, GitRepositorySpec, GitObserved, SourceStatus},
     parse_duration, set_condition,
 };
 use kogge_client::chain;
@@ -56,7 +56,7 @@ pub(super) struct Fetched {
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Plan {
     /// `None` if the status did not change.
-    pub status: Option<GitRepositoryStatus>,
+    pub status: Option<SourceStatus<GitObserved>>,
     /// An event: whether it is a warning, its reason and its message.
     pub event: Option<(bool, &'static str, String)>,
 }

@@ -1,0 +1,79 @@
+//! Writes trees into a store, and copies them from one store to another.
+//!
+//! A tree is written after its entries. A store that has a tree therefore has all of its files.
+
+use std::collections::BTreeMap;
+
+use gix::ObjectId;
+use gix::objs::Write as _;
+use gix::objs::tree::EntryKind;
+
+use crate::error::Source;
+
+/// The deepest nesting of directories that is copied.
+const MAX_DEPTH: usize = 200;
+
+/// A path from the root, with the kind and the id of its object.
+pub(crate) type Entry = (String, EntryKind, ObjectId);
+
+/// Writes `base` with `entries` added or replaced. Without `base` the tree has only `entries`.
+pub(crate) fn write_tree(
+    store: &gix::Repository,
+    base: Option<ObjectId>,
+    entries: impl IntoIterator<Item = Entry>,
+) -> Result<ObjectId, Source> {
+    let base = base.unwrap_or_else(|| ObjectId::empty_tree(store.object_hash()));
+    let mut editor = store.edit_tree(base)?;
+    for (path, kind, id) in entries {
+        editor.upsert(path.as_str(), kind, id)?;
+    }
+    Ok(editor.write()?.detach())
+}
+
+/// Writes a tree of files, given by path. Leaves out `.git`, which no tree may contain.
+pub(crate) fn write_files(
+    store: &gix::Repository,
+    files: &BTreeMap<String, Vec<u8>>,
+) -> Result<ObjectId, Source> {
+    let mut entries = Vec::new();
+    for (path, content) in files {
+        if !path.split('/').any(|it| it.eq_ignore_ascii_case(".git")) {
+            entries.push((path.clone(), EntryKind::Blob, store.write_blob(content)?.detach()));
+        }
+    }
+    write_tree(store, None, entries)
+}
+
+/// Copies a file, or a tree with all of its files, unless `to` has it.
+pub(crate) fn copy(
+    from: &gix::Repository,
+    to: &gix::Repository,
+    id: ObjectId,
+) -> Result<(), Source> {
+    copy_at(from, to, id, 0)
+}
+
+fn copy_at(
+    from: &gix::Repository,
+    to: &gix::Repository,
+    id: ObjectId,
+    depth: usize,
+) -> Result<(), Source> {
+    if to.has_object(id) {
+        return Ok(());
+    }
+    if depth > MAX_DEPTH {
+        return Err(format!("it has more than {MAX_DEPTH} levels of directories").into());
+    }
+    let object = from.find_object(id)?;
+    if object.kind.is_tree() {
+        for entry in from.find_tree(id)?.iter() {
+            let entry = entry?;
+            if !entry.mode().is_commit() {
+                copy_at(from, to, entry.object_id(), depth + 1)?;
+            }
+        }
+    }
+    to.objects.write_buf(object.kind, &object.data)?;
+    Ok(())
+}

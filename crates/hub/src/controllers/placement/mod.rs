@@ -261,7 +261,11 @@ impl Controller for PlacementController {
         // An earlier release placed more kinds. Their bindings are deleted with them.
         let key = &change.key;
         let is_placed = || self.hub.cache.get(&bindings::key_for(key)).is_some();
-        if bindings::may_be_template(key) || is_placed() { vec![key.clone()] } else { Vec::new() }
+        if self.hub.cache.may_be_template(key) || is_placed() {
+            vec![key.clone()]
+        } else {
+            Vec::new()
+        }
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {

@@ -2,6 +2,7 @@
 //!
 //! docs/internals/placement.md describes the input and the output. Scripts depend on both.
 
+mod defaults;
 mod summary;
 
 use std::{collections::BTreeMap, fmt::Display, sync::Arc};
@@ -47,7 +48,9 @@ struct Case {
 
 /// Returns the decision for `{template, policy, clusters, binding}`.
 pub fn replay(case: &Value) -> Result<Value, InvalidCase> {
-    let seen = observe(parse("case", case)?)?;
+    let mut case = case.clone();
+    defaults::remove_unset(&mut case);
+    let seen = observe(parse("case", &case)?)?;
     let plan = decide(&seen);
     let before = group(seen.binding.as_ref());
     let group = plan.effects.iter().fold(before, |before, effect| match effect {
@@ -67,12 +70,16 @@ pub fn replay(case: &Value) -> Result<Value, InvalidCase> {
     Ok(output)
 }
 
-fn observe(case: Case) -> Result<Observed, InvalidCase> {
-    let template = case.template;
+fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
+    let mut template = case.template;
     if ["/apiVersion", "/kind"].iter().any(|it| text(&template, it).is_empty()) {
         return Err(invalid("template", "apiVersion and kind are required"));
     }
-    let binding = case.binding.as_ref().map(binding).transpose()?;
+    let recorded = case.binding.filter(|it| *it != json!({}));
+    let stub = recorded.as_ref().unwrap_or(&Value::Null);
+    defaults::complete_template(&mut template, &case.policy, stub);
+    defaults::complete_policy(&mut case.policy, &template);
+    let binding = recorded.as_ref().map(binding).transpose()?;
     let index = PolicyIndex::new(vec![policy(&case.policy)?]);
     let claim = binding.as_ref().and_then(|it| claim(it, &template));
     let (policy, passed_over) = policies::follow(&index, &template, claim);
@@ -118,9 +125,13 @@ fn policy(object: &Value) -> Result<Policy, InvalidCase> {
 }
 
 fn cluster(field: &str, mut object: Value) -> Result<Cluster, InvalidCase> {
-    // Go writes an unset sync mode as an empty string. Placement does not read it.
-    if let Some(Value::Object(spec)) = object.get_mut("spec") {
-        spec.remove("syncMode");
+    defaults::set_default(&mut object, &["spec"], &json!({}));
+    // Go writes an unset sync mode as an empty string, and people write quantities as numbers.
+    // Placement reads neither from the typed object.
+    for (parent, name) in [("spec", "syncMode"), ("status", "resourceSummary")] {
+        if let Some(Value::Object(fields)) = object.get_mut(parent) {
+            fields.remove(name);
+        }
     }
     let typed: fleet::Cluster = parse(field, &object)?;
     let mut cluster = policies::cluster(object).ok_or_else(|| invalid(field, "not a Cluster"))?;
@@ -184,6 +195,27 @@ mod tests {
         assert_eq!(replay(&case).unwrap()["clusters"], placed);
         case["binding"]["spec"]["rescheduleTriggeredAt"] = "2026-01-01T00:00:01Z".into();
         assert_eq!(replay(&case).unwrap()["clusters"][0], json!({"name": "a", "replicas": 2}));
+    }
+
+    #[test]
+    fn stub_of_a_template_gets_its_size_from_the_binding() {
+        let cluster = |name: &str, cpu: u32| {
+            json!({"metadata": {"name": name}, "status": {"apiEnablements": null,
+                "resourceSummary": {"allocatable": {"cpu": cpu, "pods": 110}}}})
+        };
+        let scheduling = json!({"replicaSchedulingType": "Divided",
+            "replicaDivisionPreference": "Weighted",
+            "weightPreference": {"dynamicWeight": "AvailableReplicas", "staticWeightList": null}});
+        let case = json!({
+            "template": {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "a"}},
+            "policy": {"metadata": {"name": "all", "namespace": "shop"}, "spec": {"preemption": "",
+                "resourceSelectors": null, "placement": {"replicaScheduling": scheduling}}},
+            "clusters": [cluster("a", 2), cluster("b", 4), cluster("c", 12)],
+            "binding": {"spec": {"replicas": 9, "clusters": null,
+                "replicaRequirements": {"resourceRequest": {"cpu": "1"}}}}});
+        let want = json!([{"name": "a", "replicas": 1}, {"name": "b", "replicas": 2},
+            {"name": "c", "replicas": 6}]);
+        assert_eq!(replay(&case).unwrap()["clusters"], want);
     }
 
     #[test]

@@ -6,6 +6,7 @@
 use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
 use kogge_client::object;
 use kogge_placement::policy::ResourceSelector;
+use serde::Deserialize as _;
 
 use super::{
     invalid,
@@ -32,6 +33,9 @@ pub(super) fn review(
         ));
         // An older release stored policies without any check.
         if request.object["spec"] == request.old["spec"] {
+            if object::annotation(&request.old, INACTIVE).is_none() {
+                check_turning_off(request, server)?;
+            }
             return Ok(warnings);
         }
     } else if object::annotation(&request.old, INACTIVE).is_some() {
@@ -55,6 +59,17 @@ pub(super) fn review(
         ));
     }
     Ok(warnings)
+}
+
+/// Turning a policy off changes its objects, so it needs the same rights as writing it.
+fn check_turning_off(
+    request: &AdmissionRequest,
+    server: Option<&ApiServer>,
+) -> Result<(), Failure> {
+    let Some(server) = server.filter(|_| !request.user.is_master()) else { return Ok(()) };
+    let selectors = Vec::deserialize(&request.object["spec"]["resourceSelectors"]);
+    let power = "turning this policy off changes fields";
+    check_rights(request, &selectors.unwrap_or_default(), power, server)
 }
 
 /// Checks that the author may write every kind that the selectors name. `power` is the reason.

@@ -161,6 +161,9 @@ fn check_rights(hub: &Kubectl) {
     };
     let scale = add("apps/v1", "Deployment", "/spec/replicas", "1");
     create(&scale).ok();
+    hub.send("apply -n shop", &policy("OverridePolicy", "all", ""));
+    hub.line("-n shop --as=jane annotate overridepolicy all kogge.dev/inactive=me")
+        .fails("turning this policy off");
     create("").fails(r#"jane may not create "*""#);
     create(&add("v1", "ResourceQuota", "/spec", "{}")).fails("resourcequotas");
     create(&add("rbac.authorization.k8s.io/v1", "Role", "/rules", "[]")).fails("may not escalate");

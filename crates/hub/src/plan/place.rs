@@ -48,6 +48,7 @@ impl Placer {
             if std::mem::take(&mut sandbox.has_new_rules) {
                 queue.extend(sandbox.templates());
             }
+            queue.extend(sandbox.take_staged_deletions());
             let Some(key) = queue.pop_first() else { continue };
             sandbox.run(self.placement.reconcile(&key)).await?;
             let has_changed = |it: &ObjectKey| sandbox.originals.contains_key(it);

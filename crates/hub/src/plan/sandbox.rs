@@ -54,6 +54,8 @@ pub(super) struct Sandbox {
     pub scope: Scope,
     /// A change of a policy or a cluster has not reached placement yet.
     pub has_new_rules: bool,
+    /// Deleted templates that a staged rollout still runs, until the scope reaches them.
+    staged_deletions: BTreeSet<ObjectKey>,
     copied_at: Revision,
     changes: Changes,
 }
@@ -71,6 +73,9 @@ impl Sandbox {
             }
         }
         policies.read(&cache);
+        let rollouts = live.hub.rollouts.all();
+        let staged = rollouts.iter().flat_map(|it| it.objects());
+        let staged_deletions = staged.filter(|it| cache.get(it).is_none()).cloned().collect();
         let hub = Arc::new(context(&live.hub, server, cache));
         hub.revisions.advance(copied_at);
         started.set(&hub);
@@ -81,6 +86,7 @@ impl Sandbox {
             applied: BTreeSet::new(),
             scope: Scope::default(),
             has_new_rules: false,
+            staged_deletions,
             copied_at,
             changes,
         })
@@ -108,6 +114,11 @@ impl Sandbox {
     /// The templates in the scope, without the deleted ones.
     pub fn templates(&self) -> Vec<ObjectKey> {
         self.state.hub.cache.templates().into_iter().filter(|it| self.scope.has(it)).collect()
+    }
+
+    /// Returns each staged deletion in the scope once. The next revision would carry it out.
+    pub fn take_staged_deletions(&mut self) -> Vec<ObjectKey> {
+        self.staged_deletions.extract_if(.., |it| self.scope.has(it)).collect()
     }
 
     pub fn is_new(&self, key: &ObjectKey) -> bool {

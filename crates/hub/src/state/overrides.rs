@@ -10,6 +10,8 @@ use kogge_placement::{
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use super::policies;
+
 pub(crate) const KINDS: [&str; 2] = ["ClusterOverridePolicy", "OverridePolicy"];
 
 /// The annotation that turns off an override policy, a taint policy or an autoscaler. Its value is
@@ -99,6 +101,12 @@ impl Overrides {
     fn all(&self) -> impl Iterator<Item = &OverridePolicy> {
         self.0.values().flat_map(BTreeMap::values).map(Arc::as_ref)
     }
+}
+
+/// The key of an override policy. A ClusterOverridePolicy has no namespace.
+pub(crate) fn key(namespace: Option<&str>, name: &str) -> ObjectKey {
+    let kind = KINDS[usize::from(namespace.is_some())];
+    ObjectKey::new(policies::GROUP, kind, namespace.unwrap_or_default(), name)
 }
 
 pub(crate) fn policy(stored: &Value, spec: OverrideSpec) -> OverridePolicy {

@@ -39,6 +39,10 @@ pub(crate) struct StagingInput<'a> {
     /// Sorted by name.
     pub clusters: &'a [Cluster],
     pub has_binding: &'a dyn Fn(&ObjectKey) -> bool,
+    /// The `dependentOverrides` of the template's policy.
+    pub dependent_overrides: &'a [ObjectKey],
+    /// Whether a cluster has reported a copy of the template.
+    pub has_copy: &'a dyn Fn(&str) -> bool,
     /// Returns a message if a version of the template does not fit into its quota.
     pub quota_refusal: &'a dyn Fn(&Value) -> Option<String>,
     pub render: &'a dyn Fn(&Content<'_>, &BindingSpec) -> Rendered,
@@ -61,6 +65,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         let staged = by_revision.entry(revision).or_insert_with(|| input.render_revision(revision));
         let quota_refusal = staged.as_ref().and_then(|it| it.1.clone());
         match staged {
+            Some(_) if input.awaits_override(name, revision, &rendered.1) => hold(name, rendered),
             Some((staged, _)) => transfer(name, staged, rendered),
             None => input.withhold(name, revision, rendered),
         }
@@ -90,7 +95,31 @@ fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
     to.1.extend(from.1.remove_entry(cluster));
 }
 
+/// Keeps the template off a new cluster. Its old copies on other clusters stay meanwhile.
+fn hold(cluster: &str, (wanted, overridden): &mut Rendered) {
+    for work in wanted.claims.get_mut(cluster).into_iter().flatten() {
+        *work = held(work);
+    }
+    wanted.outdated.insert(cluster.to_owned());
+    overridden.remove(cluster);
+}
+
 impl StagingInput<'_> {
+    /// Whether a new cluster needs one of the `dependentOverrides`, and its revision lacks that
+    /// policy. `present` has the overrides of the hub's present objects.
+    fn awaits_override(&self, cluster: &str, revision: u32, present: &OverriddenWorks) -> bool {
+        let Some(revision) = self.rollout.revision(revision) else { return false };
+        let is_needed = |policy: &ObjectKey| {
+            present.get(cluster).into_iter().flatten().any(|it| {
+                let is_cluster_wide = policy.namespace.is_empty();
+                let names = if is_cluster_wide { &it.cluster_policies } else { &it.policies };
+                names.contains(&policy.name)
+            })
+        };
+        let mut needed = self.dependent_overrides.iter().filter(|it| is_needed(it));
+        needed.any(|it| !revision.policies.contains_key(it)) && !(self.has_copy)(cluster)
+    }
+
     /// `None` for a cluster that is leaving the fleet.
     fn stage_of(&self, cluster: &str) -> Option<&str> {
         let at = self.clusters.binary_search_by(|it| it.name.as_str().cmp(cluster)).ok()?;

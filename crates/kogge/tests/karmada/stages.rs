@@ -176,4 +176,53 @@ fn selectors_and_other_rollouts_release_no_change_early() {
     canary.wait_gone(&["get", "deploy", "web"]);
     hub.shows("get stagedrollout first", "3 Soaking");
     assert_eq!(rest.line(WEB).ok(), "<1,web:2>");
+
+    hub.kogge("rollout undo first").ok();
+    canary.shows(WEB, "<1,web:2>");
+    fs::write(data.join("other.yaml"), "{apiVersion: v1, kind: ConfigMap, metadata: {name: b}}")
+        .expect("written");
+    let plan = hub.kogge(&format!("plan -f {}", data.join("other.yaml").display())).ok();
+    assert!(plan.contains("- delete deployment.apps/web"), "{plan}");
+}
+
+#[test]
+fn new_cluster_waits_for_its_dependent_override_and_a_label_skips_no_stage() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let (canary, rest) = (hub.member("member1"), hub.member("member2"));
+    let _running = up_with(&data, &TWO, &[]);
+    let policy = |clusters: &str, overrides: &str| {
+        format!(
+            "{{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy,
+  metadata: {{name: web}}, spec: {{dependentOverrides: [{overrides}], propagateDeps: true,
+    resourceSelectors: [{{apiVersion: apps/v1, kind: Deployment}}],
+    placement: {{clusterAffinity: {{clusterNames: [{clusters}]}}}}}}}}"
+        )
+    };
+    hub.send("apply", &policy("member1", ""));
+    hub.send("apply", &application("web", "a"));
+    canary.shows(WEB, "<1,web:1>");
+    let by_label = "Deployment, labelSelector: {matchLabels: {app: a}}";
+    hub.send("apply", &ROLLOUT.replace("Deployment", by_label));
+    hub.shows(STATUS, "1 Complete");
+
+    hub.send("apply", OVERRIDE);
+    hub.send("apply", &policy("member1, member2", "tag"));
+    hub.shows("get resourcebinding web-deployment -o yaml", "waits for an approval");
+    hub.line("create secret generic marker").ok();
+    rest.shows("get secrets", "marker");
+    rest.line(WEB).fails("NotFound");
+    hub.kogge("rollout approve web").ok();
+    rest.shows(WEB, "<1,web:2>");
+    hub.shows(STATUS, "2 Complete");
+
+    let labels = "get deploy web -o jsonpath=<{.metadata.labels.app}>";
+    hub.line("label deploy web app=b --overwrite").ok();
+    canary.shows(labels, "<b>");
+    hub.shows(STATUS, "3 WaitingForApproval");
+    assert_eq!(rest.line(labels).ok(), "<a>");
+    hub.kogge("rollout approve web").ok();
+    hub.shows(STATUS, "4 Complete");
+    rest.shows(labels, "<b>");
 }

@@ -83,11 +83,6 @@ impl RolloutController {
         // A ClusterOverridePolicy may add the label by which an OverridePolicy selects.
         let may_get_labels = found.iter().any(|it| it.namespace.is_none() && selects(it));
         found.retain(|it| selects(it) || (may_get_labels && it.namespace.is_some()));
-        let [cluster_wide, namespaced] = overrides::KINDS;
-        let key = |it: &OverridePolicy| match &it.namespace {
-            Some(namespace) => ObjectKey::new(policies::GROUP, namespaced, namespace, &it.name),
-            None => ObjectKey::new(policies::GROUP, cluster_wide, "", &it.name),
-        };
-        found.into_iter().map(key).collect()
+        found.into_iter().map(|it| overrides::key(it.namespace.as_deref(), &it.name)).collect()
     }
 }

@@ -2,13 +2,14 @@
 //! staged rollout.
 
 use kogge_api::work::BindingSpec;
-use kogge_client::ObjectKey;
+use kogge_client::{ObjectKey, object::items};
 use serde_json::Value;
 
 use super::{WorksController, admitted, namespace_of};
 use crate::{
     state::{
         bindings::{self, claim},
+        overrides,
         reserved::allows_overwrite,
         services,
     },
@@ -49,6 +50,8 @@ impl WorksController {
         let written = template.map(|it| self.hub.written.of(it));
         let takes_over = template.is_some_and(|it| self.takes_over(it));
         let room = self.policies.quotas().room(key);
+        let stored = self.hub.cache.value(&bindings::key_for(key)).unwrap_or_default();
+        let dependent_overrides = template.map(|it| self.dependent_overrides(it, &stored));
         let input = StagingInput {
             key,
             template: written.as_ref(),
@@ -56,10 +59,20 @@ impl WorksController {
             rollout: &rollout,
             clusters: &self.policies.clusters(),
             has_binding: &|it| self.hub.cache.get(&bindings::key_for(it)).is_some(),
+            dependent_overrides: &dependent_overrides.unwrap_or_default(),
+            has_copy: &|cluster| has_copy(&stored, cluster),
             quota_refusal: &|it| admitted::refusal(room.as_ref()?, it, binding),
             render: &|content, spec| self.render(content, spec, takes_over),
         };
         staged::apply(&input, rendered);
+    }
+
+    fn dependent_overrides(&self, template: &Value, binding: &Value) -> Vec<ObjectKey> {
+        let (Some(policy), _) = self.policies.follow(template, claim(binding, template)) else {
+            return Vec::new();
+        };
+        let names = policy.spec.dependent_overrides.iter();
+        names.map(|it| overrides::key(policy.namespace.as_deref(), it)).collect()
     }
 
     fn render(&self, content: &Content<'_>, binding: &BindingSpec, takes_over: bool) -> Rendered {
@@ -109,4 +122,11 @@ impl WorksController {
         let is_allowed = || allows_overwrite(self.hub.cache.value(&namespace).as_ref());
         is_by_cluster_policy || self.policies.all_overwrite() || is_allowed()
     }
+}
+
+/// Reads the binding's status, which also has the reports from before the hub's start.
+fn has_copy(binding: &Value, cluster: &str) -> bool {
+    let reports = items(binding, "/status/aggregatedStatus").iter();
+    let mut own = reports.filter(|it| it["clusterName"] == cluster);
+    own.any(|it| it["health"] == "Healthy" || it.get("status").is_some())
 }

@@ -54,9 +54,17 @@ impl Rollout {
         ["", key.namespace.as_str()].contains(&self.key.namespace.as_str()) && may_be_staged(key)
     }
 
+    /// A change of the template's labels is staged too. So the rollout selects a template as long as
+    /// it selects a version that a stage runs.
     pub fn selects(&self, template: &Value) -> bool {
-        self.covers(&ObjectKey::of(template))
-            && self.spec.selects(&policies::template(template, &policies::labels(template)))
+        let key = ObjectKey::of(template);
+        let mut versions = self.in_use().filter_map(|it| it.objects.get(&key));
+        self.covers(&key)
+            && (self.matches(template) || versions.any(|it| self.matches(&it.object())))
+    }
+
+    fn matches(&self, template: &Value) -> bool {
+        self.spec.selects(&policies::template(template, &policies::labels(template)))
     }
 
     /// The revisions that the stages run, and the stable one, which an undo restores.
@@ -143,7 +151,8 @@ impl Rollouts {
                     .any(|it| it.objects.contains_key(key))
         };
         let selecting = covering().filter(|it| template.is_some_and(|found| it.selects(found)));
-        let selecting = selecting.min_by_key(|it| !is_busy(it));
+        let is_relabelled = |it: &Rollout| template.is_some_and(|found| !it.matches(found));
+        let selecting = selecting.min_by_key(|it| !is_busy(it) && !is_relabelled(it));
         selecting.or_else(|| covering().find(|it| it.in_use().any(needs))).cloned()
     }
 }

@@ -1,0 +1,147 @@
+//! Builds the artifact of a HelmChart: selects the version, merges values files, and packages.
+
+use kogge_model::yaml;
+use serde_json::{Map, Value};
+
+use crate::{
+    chart::{Chart, VALUES, mapping},
+    error::{Error, Result},
+    local::{Source, clean},
+    repository::Repository,
+    version,
+};
+
+/// The fields of a HelmChart.
+#[derive(Debug, Clone, Default)]
+pub struct Request {
+    /// The name in a repository, or the path in a source.
+    pub chart: String,
+    /// A version or a range, for a repository.
+    pub version: String,
+    pub values_files: Vec<String>,
+    pub ignores_missing_values_files: bool,
+    /// Part of the version if values files are merged, so that other files give a new version.
+    pub generation: i64,
+    /// Part of the version, for `reconcileStrategy: Revision`.
+    pub commit: Option<String>,
+    /// The name and the version of an archive that was built for these fields.
+    pub known: Option<(String, String)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Built {
+    pub name: String,
+    pub version: String,
+    pub archive: Vec<u8>,
+    /// False if the archive is the one that the source has.
+    pub is_packaged: bool,
+    /// The values files that were merged.
+    pub values_files: Vec<String>,
+}
+
+impl Request {
+    /// Builds a chart of a repository. `None` if it is the known one. Values files are paths in the
+    /// chart.
+    pub fn pull(&self, repository: &Repository) -> Result<Option<Built>> {
+        let entry = repository.find(&self.chart, &self.version)?;
+        let Some(version) = self.new_version(&entry.name, &entry.version)? else { return Ok(None) };
+        let archive = repository.download(&entry)?;
+        let chart = Chart::from_archive(archive.as_slice())?;
+        let name = entry.name;
+        if !self.changes_chart() {
+            return Ok(Some(Built::unchanged(name, version, archive)));
+        }
+        let values = self.merge_values(|path| Ok(chart.files.get(path).cloned()))?;
+        Ok(Some(Built { name, ..Built::package(chart, version, values) }))
+    }
+
+    /// Builds a chart from a directory or an archive in a source. `None` if it is the known one.
+    /// Values files are paths in the source.
+    pub fn package(&self, source: &Source<'_>) -> Result<Option<Built>> {
+        let (mut chart, archive) = source.chart(&self.chart)?;
+        let name = chart.name().to_owned();
+        let Some(version) = self.new_version(&name, chart.version())? else { return Ok(None) };
+        match archive {
+            Some(archive) if !self.changes_chart() => {
+                return Ok(Some(Built::unchanged(name, version, archive)));
+            }
+            Some(_) => {}
+            None => source.add_dependencies(&mut chart, &self.chart)?,
+        }
+        let values = self.merge_values(|path| source.file(path))?;
+        Ok(Some(Built::package(chart, version, values)))
+    }
+
+    /// `values.yaml` alone changes nothing.
+    fn effective_values_files(&self) -> &[String] {
+        match self.values_files.as_slice() {
+            [only] if clean(only) == VALUES => &[],
+            all => all,
+        }
+    }
+
+    fn changes_chart(&self) -> bool {
+        self.commit.is_some() || !self.effective_values_files().is_empty()
+    }
+
+    /// The version of the artifact, unless that is the known one.
+    fn new_version(&self, name: &str, given: &str) -> Result<Option<String>> {
+        let has_values = !self.effective_values_files().is_empty();
+        let commit = self.commit.as_ref().map(|it| it.chars().take(12).collect::<String>());
+        let parts: Vec<String> =
+            commit.into_iter().chain(has_values.then(|| self.generation.to_string())).collect();
+        let version = if parts.is_empty() {
+            given.to_owned()
+        } else {
+            format!("{}+{}", version::complete(given)?, parts.join("."))
+        };
+        let is_known = self.known.as_ref().is_some_and(|it| it.0 == name && it.1 == version);
+        Ok((!is_known).then_some(version))
+    }
+
+    fn merge_values(&self, read: impl Fn(&str) -> Result<Option<Vec<u8>>>) -> Result<Merged> {
+        let mut merged = Merged::default();
+        for file in self.effective_values_files() {
+            let error = |reason: String| Error::Values { file: file.clone(), reason };
+            match read(&clean(file))? {
+                Some(content) => merge(&mut merged.values, mapping(&content).map_err(error)?),
+                None if self.ignores_missing_values_files => continue,
+                None => return Err(error("it does not exist".to_owned())),
+            }
+            merged.files.push(file.clone());
+        }
+        Ok(merged)
+    }
+}
+
+#[derive(Default)]
+struct Merged {
+    values: Map<String, Value>,
+    files: Vec<String>,
+}
+
+/// Merges mappings key by key. Every other value replaces the earlier one.
+fn merge(base: &mut Map<String, Value>, other: Map<String, Value>) {
+    for (key, value) in other {
+        match (base.get_mut(&key), value) {
+            (Some(Value::Object(base)), Value::Object(other)) => merge(base, other),
+            (_, value) => drop(base.insert(key, value)),
+        }
+    }
+}
+
+impl Built {
+    fn unchanged(name: String, version: String, archive: Vec<u8>) -> Self {
+        Self { name, version, archive, is_packaged: false, values_files: Vec::new() }
+    }
+
+    fn package(mut chart: Chart, version: String, merged: Merged) -> Self {
+        chart.set_version(&version);
+        if !merged.files.is_empty() {
+            let values = yaml::to_string(&Value::Object(merged.values));
+            chart.files.insert(VALUES.to_owned(), values.into_bytes());
+        }
+        let (name, archive) = (chart.name().to_owned(), chart.to_archive());
+        Self { name, version, archive, is_packaged: true, values_files: merged.files }
+    }
+}

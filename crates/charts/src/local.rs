@@ -1,0 +1,92 @@
+//! Reads a chart from the files of a source, and adds the dependencies that it lacks.
+
+use kogge_git::{Tree, TreeError, version_of};
+
+use crate::{
+    chart::{Chart, Dependency},
+    error::{Error, Result},
+    ignore,
+    repository::Repository,
+    version,
+};
+
+/// The files of a GitRepository.
+pub struct Source<'a> {
+    pub root: &'a Tree,
+    /// `spec.ignore` of the source.
+    pub ignore: Option<&'a str>,
+    /// Returns the repository that a dependency names by its URL.
+    pub repository: &'a dyn Fn(&str) -> Result<Repository>,
+}
+
+impl Source<'_> {
+    /// Reads the chart at a path. If the path is an archive, returns that too.
+    pub(crate) fn chart(&self, path: &str) -> Result<(Chart, Option<Vec<u8>>)> {
+        let path = clean(path);
+        if let Some(archive) = self.file(&path)? {
+            return Ok((Chart::from_archive(archive.as_slice())?, Some(archive)));
+        }
+        let directory = self.root.at(&path).map_err(|it| Error::Reference(it.to_string()))?;
+        let mut files = directory.list(self.ignore).map_err(|it| Error::Package(it.to_string()))?;
+        ignore::apply(&mut files)?;
+        if !files.contains_key("Chart.yaml") {
+            return Err(Error::Reference(format!("./{path} has no Chart.yaml")));
+        }
+        Ok((Chart::from_files(files)?, None))
+    }
+
+    /// `None` if the path is not a file.
+    pub(crate) fn file(&self, path: &str) -> Result<Option<Vec<u8>>> {
+        match self.root.read(path) {
+            Ok(content) => Ok(Some(content)),
+            Err(TreeError::Object { .. } | TreeError::PathMissing { .. }) => Ok(None),
+            Err(error) => Err(Error::Package(error.to_string())),
+        }
+    }
+
+    /// Adds the direct dependencies of the chart at `path`, as `helm dependency build` does.
+    pub(crate) fn add_dependencies(&self, chart: &mut Chart, path: &str) -> Result<()> {
+        for it in chart.missing_dependencies()? {
+            let failed =
+                |error| Error::Dependency { name: it.name.clone(), source: Box::new(error) };
+            chart.add_dependency(&self.dependency(&it, path).map_err(failed)?);
+        }
+        Ok(())
+    }
+
+    fn dependency(&self, it: &Dependency, parent: &str) -> Result<Chart> {
+        let Dependency { name, version, repository } = it;
+        if let Some(path) = repository.strip_prefix("file://") {
+            return self.local_dependency(&format!("{parent}/{path}"), version);
+        } else if repository.is_empty() {
+            return self.local_dependency(&format!("{parent}/charts/{name}"), version);
+        } else if repository.starts_with('@') || repository.starts_with("alias:") {
+            let reason = format!("{repository} is an alias of a repository; write its URL instead");
+            return Err(Error::Reference(reason));
+        }
+        let repository = (self.repository)(repository)?;
+        Chart::from_archive(repository.download(&repository.find(name, version)?)?.as_slice())
+    }
+
+    fn local_dependency(&self, path: &str, wanted: &str) -> Result<Chart> {
+        let ((chart, _), range) = (self.chart(path)?, version::range(wanted)?);
+        if version_of(&version::complete(chart.version())?).is_some_and(|it| range.matches(&it)) {
+            return Ok(chart);
+        }
+        let (path, found) = (clean(path), chart.version());
+        Err(Error::Reference(format!("./{path} has version {found}, which is not in '{wanted}'")))
+    }
+}
+
+/// Resolves `.` and `..`. The result cannot leave the root.
+pub(crate) fn clean(path: &str) -> String {
+    let mut parts = Vec::new();
+    for part in path.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => drop(parts.pop()),
+            name => parts.push(name),
+        }
+    }
+    parts.join("/")
+}

@@ -1,0 +1,202 @@
+//! A chart repository: an HTTP server with an `index.yaml`, or an OCI registry.
+
+use std::{
+    fs::File,
+    io::{BufReader, BufWriter, Seek, Write},
+    path::PathBuf,
+};
+
+use kogge_fetch::{
+    Client, Descriptor, Host, Location, Login, Options, Registry, Saved, SecretData, redacted,
+    redirected,
+};
+use kogge_git::version_of;
+
+use crate::{
+    chart::MAX_ARCHIVE_BYTES,
+    error::{Error, Result},
+    index::{self, Entry},
+    version,
+};
+
+/// Four times Flux's limit. The index is never in memory.
+const MAX_INDEX_BYTES: u64 = 200 << 20;
+
+/// The media types of a chart's layer: the current one, and that of Helm before 3.7.
+const LAYER_TYPES: [&str; 2] =
+    ["application/vnd.cncf.helm.chart.content.v1.tar+gzip", "application/tar+gzip"];
+
+/// The fields of a HelmRepository, with the data of its Secrets.
+pub struct Settings {
+    pub url: String,
+    pub options: Options,
+    pub secret: SecretData,
+    /// Whether the credentials also go to other hosts that the index names.
+    pub passes_credentials: bool,
+    /// Whether a registry may use plain HTTP.
+    pub is_insecure: bool,
+    /// A file that [`Repository::fetch_index`] has written. If it is missing, each search fetches
+    /// the index.
+    pub index: Option<PathBuf>,
+}
+
+impl Settings {
+    /// A repository without credentials.
+    pub fn new(url: &str, options: Options) -> Self {
+        Self {
+            url: url.to_owned(),
+            options,
+            secret: SecretData::new(),
+            passes_credentials: false,
+            is_insecure: false,
+            index: None,
+        }
+    }
+}
+
+pub struct Repository {
+    settings: Settings,
+    client: Client,
+}
+
+impl Repository {
+    /// Sends no request yet.
+    pub fn new(settings: Settings) -> Result<Self> {
+        if !settings.url.starts_with("oci://") && Host::of(&settings.url).is_none() {
+            let reason = "it is not an http, https or oci URL with a host";
+            return Err(kogge_fetch::Error::bad_url(&settings.url, reason).into());
+        }
+        Ok(Self { client: Client::new(&settings.options)?, settings })
+    }
+
+    /// Downloads the index, and writes its short form. Returns the digest and the size of the
+    /// original. Writes nothing if the digest is `known`.
+    pub fn fetch_index(&self, to: &mut File, known: Option<&str>) -> Result<Saved> {
+        let url = resolve(&self.settings.url, "index.yaml");
+        let mut original = tempfile::tempfile().map_err(store)?;
+        let saved = self.get(&url)?.save(&mut original, MAX_INDEX_BYTES)?;
+        if known != Some(&saved.digest) {
+            original.rewind().map_err(store)?;
+            let mut to = BufWriter::new(to);
+            index::condense(BufReader::new(original), &mut to)
+                .map_err(|reason| Error::Index { url: redacted(&url), reason })?;
+            to.flush().map_err(store)?;
+        }
+        Ok(saved)
+    }
+
+    /// Finds the version of a chart that a version or a range selects.
+    pub(crate) fn find(&self, name: &str, wanted: &str) -> Result<Entry> {
+        if self.settings.url.starts_with("oci://") {
+            return self.find_tag(name, wanted);
+        }
+        let entries = index::versions(BufReader::new(self.index()?), name).map_err(store)?;
+        if entries.is_empty() {
+            let url = redacted(&self.settings.url);
+            return Err(Error::Reference(format!("the index of {url} has no chart '{name}'")));
+        }
+        let entry = version::select(name, &entries, |it| &it.version, wanted)?;
+        Ok(Entry { url: resolve(&self.settings.url, &entry.url), ..entry.clone() })
+    }
+
+    /// Helm stores the `+` of a version as `_`, since tags cannot have it.
+    fn find_tag(&self, name: &str, wanted: &str) -> Result<Entry> {
+        let repository = format!("{}/{name}", self.settings.url.trim_end_matches('/'));
+        let version = if version_of(wanted).is_some() {
+            wanted.to_owned()
+        } else {
+            let tags = self.registry(&repository)?.tags()?;
+            let versions: Vec<String> = tags.iter().map(|it| it.replace('_', "+")).collect();
+            version::select(name, &versions, |it| it, wanted)?.clone()
+        };
+        let url = format!("{repository}:{}", version.replace('+', "_"));
+        let name = name.rsplit('/').next().unwrap_or(name).to_owned();
+        Ok(Entry { name, version, url, created: String::new() })
+    }
+
+    /// Downloads the archive. An index may also name a chart in a registry.
+    pub(crate) fn download(&self, entry: &Entry) -> Result<Vec<u8>> {
+        if !entry.url.starts_with("oci://") {
+            return Ok(self.get(&entry.url)?.bytes(MAX_ARCHIVE_BYTES)?);
+        }
+        let tagged = entry.url.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
+        let (repository, tag) = tagged.unwrap_or((&entry.url, &entry.version));
+        let registry = self.registry(repository)?;
+        let manifest = registry.manifest(&tag.replace('+', "_"))?;
+        let is_chart = |it: &&Descriptor| LAYER_TYPES.contains(&it.media_type.as_str());
+        let layer = manifest.layers.iter().find(is_chart).ok_or_else(|| {
+            Error::Reference(format!("{} is not a Helm chart", redacted(&entry.url)))
+        })?;
+        let mut archive = Vec::new();
+        registry.blob(layer, &mut archive, MAX_ARCHIVE_BYTES)?;
+        Ok(archive)
+    }
+
+    fn index(&self) -> Result<File> {
+        if let Some(file) = self.settings.index.as_ref().and_then(|it| File::open(it).ok()) {
+            return Ok(file);
+        }
+        let mut file = tempfile::tempfile().map_err(store)?;
+        self.fetch_index(&mut file, None)?;
+        file.rewind().map_err(store)?;
+        Ok(file)
+    }
+
+    fn get(&self, url: &str) -> Result<kogge_fetch::Response> {
+        let Settings { url: home, secret, passes_credentials, .. } = &self.settings;
+        let is_home = Host::of(home).zip(Host::of(url)).is_some_and(|(it, to)| it.trusts(&to));
+        let login = Login::from_secret(secret)?.filter(|_| is_home || *passes_credentials);
+        Ok(self.client.get(url, &[], login.map(|it| it.header()).as_deref())?.success()?)
+    }
+
+    fn registry(&self, url: &str) -> Result<Registry> {
+        let Settings { url: home, secret, passes_credentials, is_insecure, .. } = &self.settings;
+        let location = Location::parse(url)?;
+        let is_trusted = home.starts_with("oci://") || *passes_credentials;
+        let login = Login::for_registry(secret, &location)?.filter(|_| is_trusted);
+        Ok(Registry::new(self.client.clone(), location, login, *is_insecure))
+    }
+}
+
+fn store(error: std::io::Error) -> Error {
+    kogge_fetch::Error::Store(error).into()
+}
+
+/// Resolves a URL of the index. A relative one keeps the query of the repository, as in Helm.
+fn resolve(repository: &str, url: &str) -> String {
+    let url = url.replace(' ', "%20");
+    let (base, query) = repository.split_at(repository.find('?').unwrap_or(repository.len()));
+    let (mut base, mut rest) = (base.trim_end_matches('/'), url.trim_start_matches("./"));
+    while let Some(below) = rest.strip_prefix("../") {
+        let parent = base.rsplit_once('/').map(|it| it.0).filter(|it| !it.ends_with('/'));
+        (base, rest) = (parent.unwrap_or(base), below);
+    }
+    match redirected(&format!("{base}/"), rest) {
+        Some(found) if found != url && !url.starts_with("//") && !found.contains('?') => {
+            found + query
+        }
+        Some(found) => found,
+        None => url.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn urls_of_an_index_are_relative_to_the_repository() {
+        for (repository, url, expected) in [
+            ("https://h", "a.tgz", "https://h/a.tgz"),
+            ("https://h/x/", "./charts/a b.tgz", "https://h/x/charts/a%20b.tgz"),
+            ("https://h/x/y", "../../../a.tgz", "https://h/a.tgz"),
+            ("https://h/x", "/a.tgz", "https://h/a.tgz"),
+            ("https://h/x?sig=1", "a.tgz", "https://h/x/a.tgz?sig=1"),
+            ("https://h/x?sig=1", "https://other/a.tgz", "https://other/a.tgz"),
+            ("https://h/x?sig=1", "//other/a.tgz", "https://other/a.tgz"),
+            ("https://h/x", "oci://r/a:1.0.0", "oci://r/a:1.0.0"),
+        ] {
+            assert_eq!(resolve(repository, url), expected);
+        }
+    }
+}

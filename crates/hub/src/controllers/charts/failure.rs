@@ -1,0 +1,78 @@
+//! The failures of a HelmRepository and a HelmChart, with Flux's reasons.
+
+use kogge_charts::Error;
+use kogge_client::chain;
+
+pub(super) const UNSUPPORTED: &str = "Unsupported";
+pub(super) const AUTHENTICATION: &str = "AuthenticationFailed";
+pub(super) const INVALID_URL: &str = "URLInvalid";
+pub(super) const NO_SOURCE: &str = "SourceUnavailable";
+pub(super) const NO_ARTIFACT: &str = "NoSourceArtifact";
+const REFERENCE: &str = "InvalidChartReference";
+const STORAGE: &str = "ArchiveOperationFailed";
+const PACKAGE: &str = "ChartPackageError";
+const VALUES: &str = "ValuesFilesError";
+const DEPENDENCY: &str = "DependencyBuildError";
+
+/// The conditions that name the step that failed.
+pub(super) const CONDITIONS: [&str; 3] = ["FetchFailed", "BuildFailed", "StorageOperationFailed"];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Failure {
+    pub reason: &'static str,
+    pub message: String,
+}
+
+impl Failure {
+    pub fn new(reason: &'static str, message: String) -> Self {
+        Self { reason, message }
+    }
+
+    pub fn of_repository(error: &Error) -> Self {
+        Self::of(error, "Failed")
+    }
+
+    pub fn of_chart(error: &Error) -> Self {
+        Self::of(error, "ChartPullError")
+    }
+
+    pub fn of_storage(error: &std::io::Error) -> Self {
+        Self::new(STORAGE, format!("could not use the hub's copy: {error}"))
+    }
+
+    /// `download` is the reason of a failed request.
+    fn of(error: &Error, download: &'static str) -> Self {
+        let reason = match error {
+            Error::Fetch(it) if it.is_about_credentials() => AUTHENTICATION,
+            Error::Fetch(kogge_fetch::Error::BadUrl { .. }) => INVALID_URL,
+            Error::Fetch(kogge_fetch::Error::Store(_)) => STORAGE,
+            Error::Fetch(_) => download,
+            Error::Index { .. } => "IndexationFailed",
+            Error::Reference(_) => REFERENCE,
+            Error::Package(_) => PACKAGE,
+            Error::Values { .. } => VALUES,
+            Error::Dependency { .. } => DEPENDENCY,
+        };
+        Self::new(reason, chain(error))
+    }
+
+    /// One of [`CONDITIONS`].
+    pub fn condition(&self) -> &'static str {
+        let [fetch, build, storage] = CONDITIONS;
+        match self.reason {
+            PACKAGE | VALUES | DEPENDENCY => build,
+            STORAGE => storage,
+            _ => fetch,
+        }
+    }
+
+    /// Whether only a change of the object or its source helps.
+    pub fn is_stalled(&self) -> bool {
+        [UNSUPPORTED, INVALID_URL, REFERENCE].contains(&self.reason)
+    }
+
+    /// A source is often applied together with its chart, so this is no fault yet.
+    pub fn waits_for_source(&self) -> bool {
+        [NO_SOURCE, NO_ARTIFACT].contains(&self.reason)
+    }
+}

@@ -1,0 +1,121 @@
+//! Fetches the index of each HelmRepository, and builds the archive of each HelmChart.
+//!
+//! The crate `kogge_charts` downloads and packages. Reading order: [`decide`] computes the status
+//! of both kinds, [`repository`] and [`chart`] are their controllers, and [`storage`] keeps the
+//! files. A HelmRelease gets its chart from [`Charts::archive`].
+
+mod chart;
+mod decide;
+mod failure;
+mod repository;
+mod storage;
+
+use std::path::PathBuf;
+
+use kogge_api::{Object, flux::HelmChartStatus};
+use kogge_client::{Error, ObjectKey};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+pub(crate) use self::{chart::ChartController, repository::RepositoryController};
+use self::{
+    decide::{Observed, Outcome, decide},
+    failure::Failure,
+    storage::Storage,
+};
+use super::source::{API_VERSION, GROUP, Unsupported};
+use crate::engine::{context::Shared, events::Event, git::Git, runner::Requeue};
+
+const REPOSITORY: &str = "HelmRepository";
+const CHART: &str = "HelmChart";
+
+/// The state that both controllers and the HelmReleases share.
+#[derive(Clone)]
+pub(crate) struct Charts {
+    hub: Shared,
+    git: Git,
+    storage: Storage,
+}
+
+/// A HelmRepository or a HelmChart.
+#[derive(Clone)]
+struct Stored<Spec> {
+    key: ObjectKey,
+    value: Value,
+    typed: Object<Spec, HelmChartStatus>,
+    unsupported: Unsupported,
+}
+
+impl Charts {
+    /// Stores the files in `directory`, which may be deleted at any time.
+    pub fn new(hub: Shared, git: Git, directory: PathBuf) -> Self {
+        Self { hub, git, storage: Storage::new(directory) }
+    }
+
+    /// `None` if the object does not exist, or is left to clusters.
+    fn stored<Spec>(&self, key: &ObjectKey) -> Option<Stored<Spec>>
+    where
+        Object<Spec, HelmChartStatus>: DeserializeOwned,
+    {
+        let value =
+            self.hub.cache.value(key).filter(|_| !self.hub.cache.is_left_to_clusters(key))?;
+        let typed = serde_json::from_value(value.clone()).ok()?;
+        let unsupported = Unsupported::of(&key.kind, &value["spec"]);
+        Some(Stored { key: key.clone(), value, typed, unsupported })
+    }
+
+    /// The objects of a kind in a namespace.
+    fn all(&self, kind: &str, namespace: &str) -> Vec<Value> {
+        let prefix = ObjectKey::new(GROUP, kind, namespace, "");
+        self.hub.cache.with_prefix(&prefix, |_| true).iter().map(|it| it.value()).collect()
+    }
+
+    /// Runs a download or a build on a thread that may block.
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let charts = self.clone();
+        let done = tokio::task::spawn_blocking(move || work(&charts)).await;
+        done.unwrap_or_else(|it| Err(Failure::new("Failed", it.to_string())))
+    }
+
+    /// Writes the status and the event, and removes the files of older artifacts.
+    async fn apply<Spec: Sync>(
+        &self,
+        it: &Stored<Spec>,
+        outcome: Result<Outcome, Failure>,
+    ) -> Result<Requeue, Error> {
+        let Stored { key, value, typed, unsupported } = it;
+        let plan = decide(&Observed {
+            metadata: &typed.metadata,
+            status: &typed.status,
+            interval: value["spec"]["interval"].as_str(),
+            unsupported,
+            outcome,
+            now: (self.hub.now)(),
+        });
+        let written = self.hub.replace_status(API_VERSION, key, &json!(plan.status)).await?;
+        if let Some(written) = written {
+            self.hub.revisions.reached(&written).await;
+        }
+        let artifact = plan.status.artifact.clone().unwrap_or_default();
+        if let Some((is_warning, reason, message)) = plan.event {
+            let event = Event::about(value, is_warning, reason, message);
+            self.hub
+                .events
+                .record(event.with_revision(&artifact.revision).with("digest", &artifact.digest));
+        }
+        // A reader may still have the previous status.
+        let previous = typed.status.artifact.as_ref().map_or("", |it| &it.digest);
+        self.storage.retain(key, &[&artifact.digest, previous]);
+        Ok(plan.next_check)
+    }
+}
+
+impl<Spec> Stored<Spec> {
+    /// Fails if an unsupported field would change the result.
+    fn check_support(&self) -> Result<(), Failure> {
+        self.unsupported.refusal().map_or(Ok(()), |it| Err(Failure::new(failure::UNSUPPORTED, it)))
+    }
+}

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{
     object,
-    registry::{Column, KindRow, Resource, ScalePaths, Scope, VersionRow},
+    registry::{Column, KindRow, OnDefinition, Resource, ScalePaths, Scope, VersionRow},
     schema::check_structural,
     status::Cause,
 };
@@ -29,9 +29,11 @@ pub(crate) struct CustomKinds {
 
 pub(crate) struct Definition {
     pub object: Value,
-    /// Empty if the names are not accepted.
+    /// Empty if the names are not accepted, or if the definition is ignored.
     pub rows: Vec<Arc<Resource>>,
     pub refused: Option<String>,
+    /// Whether a row of the embedder serves the kind instead.
+    is_ignored: bool,
 }
 
 impl CustomKinds {
@@ -39,16 +41,21 @@ impl CustomKinds {
     /// same.
     pub fn set(&mut self, base: &[Arc<Resource>], name: &str, object: Option<Value>) -> bool {
         let Some(object) = object else { return self.definitions.remove(name).is_some() };
+        let (plural, group) = name.split_once('.').unwrap_or_default();
+        let is_ignored =
+            base.iter().any(|it| it.is(group, plural) && it.on_definition.ignores(&object));
         if let Some(known) = self.definitions.get_mut(name)
             && known.object["spec"] == object["spec"]
+            && known.is_ignored == is_ignored
         {
             known.object = object;
             return false;
         }
         let row = kind_row(&object["spec"]);
         let refused = self.conflict(base, name, &row);
-        let rows = if refused.is_none() { Resource::of(&row, true) } else { Vec::new() };
-        self.definitions.insert(name.to_owned(), Definition { object, rows, refused });
+        let rows =
+            if refused.is_none() && !is_ignored { Resource::of(&row, true) } else { Vec::new() };
+        self.definitions.insert(name.to_owned(), Definition { object, rows, refused, is_ignored });
         true
     }
 
@@ -102,7 +109,7 @@ fn version_row(version: &Value) -> VersionRow {
         create_only: false,
         read_only: false,
         no_collection: false,
-        replaceable: false,
+        on_definition: OnDefinition::Refuse,
         schema: version["schema"]["openAPIV3Schema"].clone(),
         status: version["subresources"].get("status").is_some_and(|it| !it.is_null()),
         scale: scale.is_object().then(|| ScalePaths {

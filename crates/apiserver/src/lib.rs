@@ -65,7 +65,7 @@ pub use self::{
     in_flight::{Permit, Permits},
     local::LocalService,
     mirror::{Mirror, MirrorReader},
-    registry::{Column, KindRow, Registry, Resource, ScalePaths, Scope, VersionRow},
+    registry::{Column, KindRow, OnDefinition, Registry, Resource, ScalePaths, Scope, VersionRow},
     request::RequestInfo,
     server::ApiServer,
     start::StartError,

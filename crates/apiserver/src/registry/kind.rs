@@ -5,7 +5,7 @@ use std::{borrow::Cow, sync::Arc};
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::row::{Column, KindRow, ScalePaths, Scope, VersionRow};
+use super::row::{Column, KindRow, OnDefinition, ScalePaths, Scope, VersionRow};
 use crate::{
     convert::{self, Conversion},
     names::NameRule,
@@ -34,7 +34,7 @@ pub struct Resource {
     /// Whether a CustomResourceDefinition or the embedder defines the kind.
     pub custom: bool,
     pub(crate) is_served: bool,
-    pub(crate) is_replaceable: bool,
+    pub(crate) on_definition: OnDefinition,
     pub(crate) is_storage_version: bool,
     /// The storage prefix `/group/plural/`. The core group is `core`.
     pub(crate) prefix: String,
@@ -105,7 +105,7 @@ impl Resource {
             open_api: version.schema.clone(),
             custom,
             is_served: !version.not_served,
-            is_replaceable: version.replaceable,
+            on_definition: version.on_definition,
             is_storage_version: version.name == storage,
         }
     }
@@ -125,7 +125,7 @@ impl Resource {
     }
 
     pub(crate) fn is_replaced_by(&self, group: &str, plural: &str) -> bool {
-        self.is_replaceable && self.is(group, plural)
+        self.on_definition != OnDefinition::Refuse && self.is(group, plural)
     }
 
     pub(crate) fn is(&self, group: &str, plural: &str) -> bool {

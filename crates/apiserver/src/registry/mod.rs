@@ -15,7 +15,7 @@ use kogge_model::locks;
 
 pub use self::{
     kind::{Resource, Verbs},
-    row::{Column, KindRow, ScalePaths, Scope, VersionRow},
+    row::{Column, KindRow, OnDefinition, ScalePaths, Scope, VersionRow},
 };
 
 /// An immutable snapshot of the table.

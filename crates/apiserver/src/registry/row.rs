@@ -37,8 +37,7 @@ pub struct VersionRow {
     pub read_only: bool,
     /// Whether `deletecollection` is missing.
     pub no_collection: bool,
-    /// Whether a CustomResourceDefinition with the same plural replaces this row. The objects stay.
-    pub replaceable: bool,
+    pub on_definition: OnDefinition,
     /// An OpenAPI v3 schema as in a CustomResourceDefinition. `Null` allows any fields.
     pub schema: Value,
     pub status: bool,
@@ -46,6 +45,30 @@ pub struct VersionRow {
     pub columns: Vec<Column>,
     /// Field paths that field selectors support, in addition to name and namespace.
     pub selectable: Vec<String>,
+}
+
+/// The effect of a CustomResourceDefinition with the group and the plural of a row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OnDefinition {
+    /// The names of the definition are not accepted.
+    #[default]
+    Refuse,
+    /// The definition is established, and the row stays. Its deletion deletes no objects.
+    Ignore,
+    /// The definition replaces the row. The objects stay.
+    Replace,
+    /// `Replace` if this annotation of the definition is `true`, else `Ignore`.
+    ReplaceIf(&'static str),
+}
+
+impl OnDefinition {
+    pub(crate) fn ignores(self, definition: &Value) -> bool {
+        match self {
+            Self::Refuse | Self::Replace => false,
+            Self::Ignore => true,
+            Self::ReplaceIf(name) => definition["metadata"]["annotations"][name] != "true",
+        }
+    }
 }
 
 /// JSON paths (`.spec.replicas`) of the scale subresource.

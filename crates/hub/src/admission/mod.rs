@@ -6,6 +6,7 @@
 //! `overrides` override policies.
 
 mod agents;
+mod flux;
 mod handover;
 mod import;
 mod job;
@@ -14,6 +15,7 @@ mod overrides;
 mod pod;
 pub(crate) mod policy;
 mod quota;
+mod release;
 mod rollout;
 mod scaling;
 mod secrets;
@@ -29,6 +31,7 @@ use kogge_apiserver::{
     Admission, AdmissionRequest, ApiServer, Operation, RequestInfo, User,
     status::{Cause, Failure},
 };
+use kogge_client::ObjectKey;
 use serde_json::Value;
 
 use self::agents::Pace;
@@ -112,8 +115,14 @@ impl HubAdmission {
         if id.0 == kogge_api::scaling::GROUP && id.1.ends_with("FederatedHPA") {
             return scaling::review(request, server);
         }
+        if id.0 == kogge_release::GROUP {
+            return release::review(request);
+        }
         if id.0 == source::GROUP || id.0 == kustomization::GROUP {
             return Ok(Unsupported::of(&id.1, &request.object["spec"]).messages());
+        }
+        if id.0 == kogge_api::flux::NOTIFICATION_GROUP {
+            return Ok(kogge_notify::unsupported(&id.1, &request.object["spec"]));
         }
         if id.0 == AUTOSCALER_GROUP && id.1 == AUTOSCALER_KIND {
             let causes = crossed_bounds(&request.object["spec"]);
@@ -164,6 +173,10 @@ impl Admission for HubAdmission {
         }
         if request.operation == Operation::Delete {
             return Ok(Vec::new());
+        }
+        flux::review_definition(request, &self.cache)?;
+        if self.cache.is_left_to_clusters(&ObjectKey::new(&id.0, &id.1, "", "")) {
+            return Ok(template::advise(request, &self.policies, &self.cache));
         }
         self.review_content(request, &id, server)
     }

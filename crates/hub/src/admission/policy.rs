@@ -39,6 +39,7 @@ pub(super) fn review(
     let spec = spec.map_err(|faults| invalid(request, faults))?;
     let mut warnings = warnings(&spec, &policies.clusters());
     warnings.extend(ignored_marks(&request.object));
+    warnings.extend(super::flux::advise_policy(&spec, cache));
     if spec.resource_selectors.is_empty() {
         warnings.push("spec.resourceSelectors is empty: the policy selects nothing".into());
         return Ok(warnings);
@@ -178,7 +179,7 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
     let all = policies.index_with(policy);
     let keys = cache.keys(|id| kinds.contains("*") || kinds.contains(&id.1));
     let mut selects_something = false;
-    for (i, key) in keys.iter().filter(|it| bindings::may_be_template(it)).enumerate() {
+    for (i, key) in keys.iter().filter(|it| cache.may_be_template(it)).enumerate() {
         if selects_something && MAX_CHECKED <= i {
             break;
         }

@@ -71,7 +71,7 @@ pub(super) fn advise(
     let mut warnings = ignored_marks(object);
     let is_new = request.operation == Operation::Create;
     warnings.extend(runs_nowhere(&key).filter(|_| is_new));
-    if bindings::may_be_template(&key)
+    if cache.may_be_template(&key)
         && key.kind != "Namespace"
         && policies.select(object).is_none()
     {

@@ -18,6 +18,7 @@ use crate::{
     reports::{ReportEvent, placement_status::PlacementStatuses},
     state::{
         cache::{Changed, NOT_CACHED, Object},
+        flux,
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, cluster_key, is_cluster},
         overrides::{Overrides, may_affect},
         policies::Policies,
@@ -119,6 +120,7 @@ impl Dispatch {
         }
         self.enqueue_overridden(&change.key, &overrides, cluster.as_ref());
         self.enqueue_staged(change);
+        self.enqueue_defined(&change.key);
         self.controllers.enqueue_affected(change);
         if is_cluster(&change.key) {
             match change.object {
@@ -180,6 +182,14 @@ impl Dispatch {
         };
         for template in templates {
             self.controllers.works.enqueue(template);
+        }
+    }
+
+    /// Enqueues the objects of one of Flux's kinds, since its definition decides who runs them.
+    fn enqueue_defined(&self, definition: &ObjectKey) {
+        let Some((group, kind)) = flux::defined_by(definition) else { return };
+        for (key, object) in self.hub.cache.all(group, kind) {
+            self.controllers.enqueue_affected(&Changed::new(key, Some(object), None));
         }
     }
 

@@ -1,6 +1,8 @@
 //! Converts the hub's own kinds to rows of the API server's table of kinds.
 
-use kogge_apiserver::{Column, KindRow, Scope, VersionRow, resource_metrics};
+use kogge_apiserver::{Column, KindRow, OnDefinition, Scope, VersionRow, resource_metrics};
+
+use crate::state::flux;
 
 pub(crate) fn rows() -> Vec<KindRow> {
     kogge_api::rows().into_iter().map(row).chain(resource_metrics::rows()).collect()
@@ -19,11 +21,13 @@ fn row(it: kogge_api::Row) -> KindRow {
         storage: true,
         columns: columns.collect(),
         status: it.has_status,
+        on_definition: on_definition(it.group, it.kind),
         schema: it.schema,
-        // Other implementations of this API need their own versions and fields.
-        replaceable: it.group == kogge_api::services::GROUP,
         ..VersionRow::default()
     };
+    let older =
+        |name: &&str| VersionRow { name: (*name).to_owned(), storage: false, ..version.clone() };
+    let older: Vec<VersionRow> = older_versions(it.group).iter().map(older).collect();
     let owned = |names: &[&str]| names.iter().map(|it| (*it).to_owned()).collect();
     KindRow {
         group: it.group.to_owned(),
@@ -33,6 +37,29 @@ fn row(it: kogge_api::Row) -> KindRow {
         short_names: owned(it.short_names),
         categories: owned(it.categories),
         scope: if it.namespaced { Scope::Namespaced } else { Scope::Cluster },
-        versions: vec![version],
+        versions: [vec![version], older].concat(),
+    }
+}
+
+fn on_definition(group: &str, kind: &str) -> OnDefinition {
+    if group == kogge_api::services::GROUP {
+        // Other implementations of this API need their own versions and fields.
+        OnDefinition::Replace
+    } else if flux::definition_of(group, kind).is_some() {
+        OnDefinition::ReplaceIf(flux::ON_CLUSTERS)
+    } else if flux::is_flux(group) {
+        OnDefinition::Ignore
+    } else {
+        OnDefinition::Refuse
+    }
+}
+
+/// The beta versions that repositories still use. They have the schema of the current version, so a
+/// field that Flux has removed is an unknown field.
+fn older_versions(group: &str) -> &'static [&'static str] {
+    match group {
+        "helm.toolkit.fluxcd.io" => &["v2beta2", "v2beta1"],
+        _ if flux::is_flux(group) => &["v1beta2"],
+        _ => &[],
     }
 }

@@ -4,7 +4,8 @@
 //! The Secret of each Cluster gets the server that its token is for. A Namespace that is now
 //! reserved keeps the effect of its policies, and so does one whose policies took over objects.
 //! Pods stay unplaced, since older releases stored them without running them. Override and taint
-//! policies and autoscalers stay inactive, since they would change workloads.
+//! policies and autoscalers stay inactive, since they would change workloads. Stored definitions of
+//! Flux's kinds keep replacing the built-in ones.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +22,7 @@ use crate::{
         failover::taint_policy,
     },
     state::{
+        flux::{self, ON_CLUSTERS},
         kinds::CLUSTER_API_VERSION,
         overrides::{self, INACTIVE},
         policies,
@@ -32,6 +34,7 @@ use crate::{
 
 /// The annotations that mark the steps as done.
 const AUTOSCALERS_DONE: &str = "kogge.dev/autoscalers-recorded";
+const FLUX_DONE: &str = "kogge.dev/flux-definitions-recorded";
 const OVERRIDES_DONE: &str = "kogge.dev/overrides-recorded";
 const PODS_DONE: &str = "kogge.dev/pods-recorded";
 const RIGHTS_DONE: &str = "kogge.dev/rights-recorded";
@@ -44,7 +47,27 @@ pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), E
     deactivate(client, policies::GROUP, &[taint_policy::KIND], TAINTS_DONE).await?;
     let autoscalers = [scaling::HPA_KIND, scaling::CRON_KIND];
     deactivate(client, scaling::GROUP, &autoscalers, AUTOSCALERS_DONE).await?;
+    record_flux(client).await?;
     record_pods(client).await
+}
+
+async fn record_flux(client: &Client) -> Result<(), Error> {
+    if is_done(client, FLUX_DONE).await? {
+        return Ok(());
+    }
+    let definitions = client.resource_of_kind(flux::DEFINITION_GROUP, flux::DEFINITION).await?;
+    for name in flux::definitions() {
+        match client.get(&definitions, "", name).await {
+            Err(error) if error.is_not_found() => continue,
+            found => found?,
+        };
+        annotate(client, &definitions, ("", name), &json!({ON_CLUSTERS: "true"})).await?;
+        tracing::warn!(
+            "the hub stores objects of {name} without running them; to change that, run: kubectl \
+             annotate crd {name} {ON_CLUSTERS}=false --overwrite"
+        );
+    }
+    mark_done(client, FLUX_DONE).await
 }
 
 async fn deactivate(client: &Client, group: &str, kinds: &[&str], mark: &str) -> Result<(), Error> {

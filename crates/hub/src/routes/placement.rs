@@ -95,7 +95,7 @@ impl Routes {
             let why = if key.namespace.is_empty() { "Required value" } else { "must be empty" };
             return Err(invalid("template.metadata.namespace", why));
         }
-        if !bindings::may_be_template(&key) {
+        if !self.hub.cache.may_be_template(&key) {
             return Err(invalid("template", &format!("{key} always stays on the hub")));
         }
         Ok((key, resource.clone()))

@@ -6,8 +6,10 @@
 pub(crate) mod bindings;
 pub(crate) mod cache;
 pub(crate) mod departures;
+pub(crate) mod flux;
 pub(crate) mod followers;
 pub(crate) mod kinds;
+pub(crate) mod links;
 pub(crate) mod node_history;
 pub(crate) mod overrides;
 pub(crate) mod peers;

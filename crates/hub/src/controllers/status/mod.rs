@@ -86,7 +86,7 @@ impl StatusController {
             self.hub.events.record(event);
         }
         // An older release may have placed a kind that now has a controller on the hub.
-        if let Some(status) = plan.template.filter(|_| bindings::may_be_template(key)) {
+        if let Some(status) = plan.template.filter(|_| self.hub.cache.may_be_template(key)) {
             let api_version = object::text(template, "/apiVersion");
             match self.hub.replace_status(api_version, key, &status).await.map(drop) {
                 // The hub may have another schema of a custom resource than the cluster.
@@ -129,7 +129,7 @@ impl Controller for StatusController {
     /// Records when a template changed, since clusters need some time to report that.
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        let is_template = bindings::may_be_template(key) && change.object.is_some();
+        let is_template = self.hub.cache.may_be_template(key) && change.object.is_some();
         if is_template && !change.is_status_only() {
             locks::lock(&self.arrivals).begin(key, Instant::now());
         }
@@ -148,7 +148,7 @@ impl Controller for StatusController {
                 Vec::new()
             };
         }
-        if change.object.is_none() || !bindings::may_be_template(key) {
+        if change.object.is_none() || !self.hub.cache.may_be_template(key) {
             return Vec::new();
         }
         // A status that another client wrote is corrected.

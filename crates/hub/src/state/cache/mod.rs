@@ -15,7 +15,7 @@ use kogge_model::locks;
 use kogge_sync::strip::REVISION;
 use serde_json::Value;
 
-use crate::state::bindings::{may_be_template, template_of};
+use crate::state::bindings::{self, template_of};
 
 /// Kinds that no controller reads, and that change too often to be cached.
 pub(crate) const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
@@ -175,8 +175,9 @@ impl Cache {
 
     /// The keys of all templates.
     pub fn templates(&self) -> Vec<ObjectKey> {
-        let may_be = |id: &GroupKind| may_be_template(&ObjectKey::new(&id.0, &id.1, "any", "any"));
-        self.keys(may_be).into_iter().filter(may_be_template).collect()
+        let mut kinds: Vec<GroupKind> = self.read().keys().cloned().collect();
+        kinds.retain(|id| self.may_be_template(&ObjectKey::new(&id.0, &id.1, "any", "any")));
+        self.keys(|id| kinds.contains(id)).into_iter().filter(bindings::may_be_template).collect()
     }
 
     fn read(&self) -> RwLockReadGuard<'_, BTreeMap<GroupKind, Objects>> {

@@ -57,7 +57,8 @@ pub(super) async fn read(
     let binding = binding(client, &key).await?;
     let is_dependency = binding.is_null() && DEPENDENCIES.contains(&key.kind.as_str());
     Ok(Observed {
-        may_run: kogge_hub::may_run(&key),
+        may_run: kogge_hub::may_run(&key)
+            && !(binding.is_null() && kogge_hub::is_run_by_hub(client, &key).await),
         source: source(client, &found).await?,
         clusters: clusters(client, &found, &binding).await?,
         needed_by: if is_dependency { needed_by(client, &key).await? } else { Vec::new() },

@@ -1,0 +1,88 @@
+//! Decides whether the hub runs the objects of one of Flux's kinds, or leaves them to clusters.
+//!
+//! Earlier releases did not have the kinds of [`OPTIONAL`]. Users stored their definitions, and
+//! placed the objects on clusters that run Flux. A definition with [`ON_CLUSTERS`] keeps that
+//! meaning: it replaces the built-in kind. Every other definition of a built-in kind has no effect
+//! on the hub, since most repositories contain Flux's own installation.
+
+use kogge_client::{Client, ObjectKey, object};
+use serde_json::Value;
+
+use super::{bindings, cache::Cache};
+
+/// The annotation of a CustomResourceDefinition. Its value is `true`.
+pub const ON_CLUSTERS: &str = "kogge.dev/flux-on-clusters";
+
+pub(crate) const DEFINITION_GROUP: &str = "apiextensions.k8s.io";
+pub(crate) const DEFINITION: &str = "CustomResourceDefinition";
+
+/// The kinds that a definition can replace, each with the name of that definition.
+const OPTIONAL: [(&str, &str); 7] = [
+    ("Alert", "alerts.notification.toolkit.fluxcd.io"),
+    ("HelmChart", "helmcharts.source.toolkit.fluxcd.io"),
+    ("HelmRelease", "helmreleases.helm.toolkit.fluxcd.io"),
+    ("HelmRepository", "helmrepositories.source.toolkit.fluxcd.io"),
+    ("OCIRepository", "ocirepositories.source.toolkit.fluxcd.io"),
+    ("Provider", "providers.notification.toolkit.fluxcd.io"),
+    ("Receiver", "receivers.notification.toolkit.fluxcd.io"),
+];
+
+pub(crate) fn is_flux(group: &str) -> bool {
+    group.ends_with(".toolkit.fluxcd.io")
+}
+
+/// The names of the definitions that can replace a built-in kind.
+pub(crate) fn definitions() -> impl Iterator<Item = &'static str> {
+    OPTIONAL.iter().map(|it| it.1)
+}
+
+/// The name of the definition that can replace this kind.
+pub(crate) fn definition_of(group: &str, kind: &str) -> Option<&'static str> {
+    let (_, name) = OPTIONAL.iter().find(|it| it.0 == kind)?;
+    (name.split_once('.')?.1 == group).then_some(name)
+}
+
+/// The group and the kind that this object can replace, if it is such a definition.
+pub(crate) fn defined_by(key: &ObjectKey) -> Option<(&'static str, &'static str)> {
+    let is_definition = key.group == DEFINITION_GROUP && key.kind == DEFINITION;
+    let (kind, name) = OPTIONAL.iter().find(|it| is_definition && it.1 == key.name)?;
+    Some((name.split_once('.')?.1, kind))
+}
+
+pub(crate) fn is_on_clusters(definition: &Value) -> bool {
+    object::annotation(definition, ON_CLUSTERS) == Some("true")
+}
+
+/// Adds [`ON_CLUSTERS`] to an object if it is a definition that can replace a built-in kind.
+pub fn leave_to_clusters(object: &mut Value) {
+    if defined_by(&ObjectKey::of(object)).is_some() {
+        object["metadata"]["annotations"][ON_CLUSTERS] = "true".into();
+    }
+}
+
+/// Whether a hub runs this object itself, as one of [`OPTIONAL`]. That is the default, so it is also
+/// the answer for a user who may not read definitions.
+pub async fn is_run_by_hub(hub: &Client, key: &ObjectKey) -> bool {
+    let Some(name) = definition_of(&key.group, &key.kind) else { return false };
+    let Ok(definitions) = hub.resource_of_kind(DEFINITION_GROUP, DEFINITION).await else {
+        return true;
+    };
+    !hub.get(&definitions, "", name).await.is_ok_and(|it| is_on_clusters(&it))
+}
+
+impl Cache {
+    /// Whether a definition has replaced the kind of this object. The hub must not act on it then.
+    pub fn is_left_to_clusters(&self, key: &ObjectKey) -> bool {
+        let Some(name) = definition_of(&key.group, &key.kind) else { return false };
+        let definition = self.get(&ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", name));
+        // A definition has up to 100 kB, so most are not parsed.
+        let may_have = |bytes| str::from_utf8(bytes).is_ok_and(|it| it.contains(ON_CLUSTERS));
+        definition.as_ref().is_some_and(|it| may_have(&it.bytes) && is_on_clusters(&it.value()))
+    }
+
+    /// [`bindings::may_be_template`], without the objects of Flux that this hub runs itself.
+    pub fn may_be_template(&self, key: &ObjectKey) -> bool {
+        let is_optional = definition_of(&key.group, &key.kind).is_some();
+        bindings::may_be_template(key) && (!is_optional || self.is_left_to_clusters(key))
+    }
+}

@@ -25,7 +25,13 @@ fn hub_serves_these_kinds() {
     work.karmada.io/v1alpha1 Work works namespaced
     source.toolkit.fluxcd.io/v1 GitRepository gitrepositories namespaced
     source.toolkit.fluxcd.io/v1 OCIRepository ocirepositories namespaced
+    source.toolkit.fluxcd.io/v1 HelmRepository helmrepositories namespaced
+    source.toolkit.fluxcd.io/v1 HelmChart helmcharts namespaced
     kustomize.toolkit.fluxcd.io/v1 Kustomization kustomizations namespaced
+    helm.toolkit.fluxcd.io/v2 HelmRelease helmreleases namespaced
+    notification.toolkit.fluxcd.io/v1 Receiver receivers namespaced
+    notification.toolkit.fluxcd.io/v1beta3 Provider providers namespaced
+    notification.toolkit.fluxcd.io/v1beta3 Alert alerts namespaced
     autoscaling/v1beta2 ClusterAutoscaler clusterautoscalers cluster
     kogge.dev/v1alpha1 NodeGroup nodegroups cluster
     apps.karmada.io/v1alpha1 WorkloadRebalancer workloadrebalancers cluster

@@ -15,6 +15,7 @@ mod serving;
 mod stop;
 mod tenancy;
 mod text;
+mod webhooks;
 
 use std::{io, process::ExitCode};
 

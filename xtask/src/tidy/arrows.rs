@@ -13,6 +13,9 @@ const CORE: &[(&str, &[&str])] = &[
     ("gossip", &["model"]),
     ("sync", &["model"]),
     ("checks", &["model"]),
+    ("goyaml", &[]),
+    ("sops", &["goyaml"]),
+    ("cel", &[]),
 ];
 
 /// The crates above, each with the crates that it may use besides ring 0. The binary and xtask may
@@ -29,9 +32,11 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("plan", &["client"]),
     ("git", &["api", "fetch"]),
     ("charts", &["fetch", "git"]),
+    ("notify", &["api"]),
+    ("release", &["api", "client", "fetch", "git"]),
     ("agent", &["api", "files", "client", "net"]),
     ("sim", &["api", "apiserver", "client", "store"]),
-    ("hub", &["agent", "api", "apiserver", "files", "git", "client", "net", "plan", "store"]),
+    ("hub", &["agent", "api", "apiserver", "charts", "fetch", "files", "git", "client", "net", "notify", "plan", "release", "store"]),
     ("web", &["api", "client", "net", "why"]),
     ("testkit", &[]),
 ];

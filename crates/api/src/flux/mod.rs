@@ -1,20 +1,42 @@
 //! Flux's kinds: a GitRepository is fetched, and a Kustomization applies a path of it.
 
+mod alert;
 mod git_repository;
+mod helm_chart;
+mod helm_release;
+mod helm_repository;
 mod kustomization;
+mod kustomization_fields;
 mod oci_repository;
+mod provider;
+mod receiver;
 mod source;
 
 pub use git_repository::{GitObserved, GitRef, GitRepository, GitRepositorySpec, Include, Verification};
 pub use oci_repository::{LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec};
 pub use source::{Artifact, SourceStatus, VerificationMode};
-pub use kustomization::{
-    Dependency, Inventory, InventoryEntry, Kustomization, KustomizationSpec, KustomizationStatus,
-    Snapshot, SourceRef,
+pub use helm_chart::{ChartSourceRef, HelmChart, HelmChartSpec, HelmChartStatus};
+pub use helm_release::{
+    Action, ChartTemplate, ChartTemplateSpec, DriftDetection, DriftMode, HelmRelease,
+    HelmReleaseSpec, HelmReleaseStatus, Kustomize, Metadata, PostRenderer, ReleaseSnapshot,
+    Remediation, RetryStrategy, Test, TestFilter, TestHook, ValuesReference,
 };
+pub use helm_repository::{HelmRepository, HelmRepositorySpec};
+pub use kustomization::{
+    Dependency, HAS_SECRETS, Inventory, InventoryEntry, Kustomization, KustomizationSpec,
+    KustomizationStatus, OWNER_NAME, OWNER_NAMESPACE, STRICT_SUBSTITUTE, Snapshot, SourceRef,
+    has_secrets,
+};
+pub use kustomization_fields::{
+    Decryption, HealthCheckExpr, IgnoreRule, InvalidField, PostBuild, Selector,
+    SubstituteReference, SubstituteStrategy,
+};
+pub use alert::{Alert, AlertSpec, NOTIFICATION_GROUP, NotificationStatus, ObjectSelector};
+pub use provider::{Provider, ProviderSpec};
+pub use receiver::{Receiver, ReceiverResource, ReceiverSpec, ReceiverStatus};
 
 use crate::Row;
 
 pub(crate) fn rows() -> Vec<Row> {
-    vec![git_repository::row(), oci_repository::row(), kustomization::row()]
+    vec![git_repository::row(), oci_repository::row(), helm_repository::row(), helm_chart::row(), kustomization::row(), helm_release::row(), receiver::row(), provider::row(), alert::row()]
 }

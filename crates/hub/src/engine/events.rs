@@ -1,10 +1,12 @@
 //! Records Kubernetes events about objects on the hub. Repeated events are counted.
+//!
+//! Events about Flux's kinds also go to the Alerts, through a queue of their own.
 
 use std::{
     borrow::Cow,
     collections::BTreeMap,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -17,6 +19,13 @@ use tokio::sync::mpsc;
 
 /// The number of events that wait to be written. Further events are dropped, or their sender waits.
 const QUEUE_LENGTH: usize = 1_000;
+
+/// The number of events that wait for the Alerts. One commit may cause several events for each of
+/// thousands of Kustomizations.
+const ALERTS_QUEUE_LENGTH: usize = 10_000;
+
+/// The prefix of an object's annotations that its notifications show.
+const SHOWN_ANNOTATIONS: &str = "event.toolkit.fluxcd.io/";
 
 /// The number of events that are written at a time, so that they share one write to disk.
 const CONCURRENCY: usize = 64;
@@ -32,11 +41,26 @@ pub(crate) struct Event {
     pub warning: bool,
     pub reason: Cow<'static, str>,
     pub message: String,
+    /// `None` unless the object has one of Flux's kinds.
+    pub for_alerts: Option<Box<ForAlerts>>,
+}
+
+/// The parts of an event that only Alerts use.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ForAlerts {
+    pub resource_version: String,
+    pub labels: BTreeMap<String, String>,
+    /// The object's annotations with the prefix [`SHOWN_ANNOTATIONS`], without it.
+    pub annotations: BTreeMap<String, String>,
+    /// The controller's facts, such as `revision`.
+    pub metadata: BTreeMap<String, String>,
+    pub is_commit_status: bool,
 }
 
 #[derive(Clone)]
 pub(crate) struct Recorder {
     send: mpsc::Sender<Event>,
+    alerts: Arc<OnceLock<mpsc::Sender<Event>>>,
     dropped: Dropped,
 }
 
@@ -57,13 +81,55 @@ impl Event {
         reason: impl Into<Cow<'static, str>>,
         message: String,
     ) -> Self {
+        let about = ObjectKey::of(object);
+        let is_flux = about.group.ends_with(".toolkit.fluxcd.io");
         Self {
-            about: ObjectKey::of(object),
+            about,
             api_version: object::text(object, "/apiVersion").to_owned(),
             uid: object::uid(object).to_owned(),
             warning,
             reason: reason.into(),
             message,
+            for_alerts: is_flux.then(|| Box::new(ForAlerts::of(object))),
+        }
+    }
+
+    /// Adds Flux's metadata for notifications, such as `originRevision`. Skips an empty value.
+    pub fn with(mut self, key: &str, value: &str) -> Self {
+        if let Some(it) = self.for_alerts.as_mut().filter(|_| !value.is_empty()) {
+            it.metadata.insert(key.to_owned(), value.to_owned());
+        }
+        self
+    }
+
+    pub fn with_revision(self, revision: &str) -> Self {
+        self.with("revision", revision)
+    }
+
+    /// Marks an event that reports the condition `Ready`. Only these set the status of a commit.
+    #[expect(clippy::wrong_self_convention, reason = "a step of a builder")]
+    pub fn as_commit_status(mut self) -> Self {
+        if let Some(it) = &mut self.for_alerts {
+            it.is_commit_status = true;
+        }
+        self
+    }
+}
+
+impl ForAlerts {
+    fn of(object: &Value) -> Self {
+        let with_prefix = |field: &str, prefix: &str| {
+            let all = object["metadata"][field].as_object().into_iter().flatten();
+            all.filter_map(|(key, it)| {
+                Some((key.strip_prefix(prefix)?.into(), it.as_str()?.into()))
+            })
+            .collect()
+        };
+        Self {
+            resource_version: object::resource_version(object).to_owned(),
+            labels: with_prefix("labels", ""),
+            annotations: with_prefix("annotations", SHOWN_ANNOTATIONS),
+            ..Self::default()
         }
     }
 }
@@ -72,18 +138,39 @@ impl Recorder {
     pub fn new() -> (Self, Queue) {
         let (send, receive) = mpsc::channel(QUEUE_LENGTH);
         let dropped = Dropped::default();
-        (Self { send, dropped: dropped.clone() }, Queue { receive, dropped })
+        (
+            Self { send, alerts: Arc::default(), dropped: dropped.clone() },
+            Queue { receive, dropped },
+        )
+    }
+
+    /// Returns the later events about Flux's kinds. Only the first caller receives them.
+    pub fn for_alerts(&self) -> mpsc::Receiver<Event> {
+        let (send, receive) = mpsc::channel(ALERTS_QUEUE_LENGTH);
+        self.alerts.get_or_init(|| send);
+        receive
+    }
+
+    fn forward(&self, event: &mut Event) {
+        let (Some(alerts), Some(details)) = (self.alerts.get(), event.for_alerts.take()) else {
+            return;
+        };
+        if alerts.try_send(Event { for_alerts: Some(details), ..event.clone() }).is_err() {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Queues an event, or drops it if too many are waiting, so that the caller never waits.
-    pub fn record(&self, event: Event) {
+    pub fn record(&self, mut event: Event) {
+        self.forward(&mut event);
         if self.send.try_send(event).is_err() {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
     }
 
     /// Queues an event that must not be lost. Waits while the queue is full.
-    pub async fn record_reliably(&self, event: Event) {
+    pub async fn record_reliably(&self, mut event: Event) {
+        self.forward(&mut event);
         // The queue is gone only while the hub stops.
         let _ = self.send.send(event).await;
     }
@@ -204,6 +291,7 @@ mod tests {
             warning: true,
             reason: "FailedOver".into(),
             message: number.to_string(),
+            for_alerts: None,
         }
     }
 

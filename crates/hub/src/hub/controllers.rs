@@ -1,6 +1,6 @@
 //! Starts the hub's controllers, and enqueues the keys that a change affects.
 
-use std::sync::Arc;
+use std::{path::PathBuf, sync::Arc};
 
 use kogge_client::ObjectKey;
 use tokio::task::JoinSet;
@@ -8,14 +8,17 @@ use tokio::task::JoinSet;
 use crate::{
     controllers::{
         autoscaler::AutoscalerController,
+        charts::{ChartController, Charts, RepositoryController},
         cluster::ClusterController,
         failover::FailoverController,
         federation::FederationController,
         history::HistoryController,
         kustomization::KustomizationController,
+        notification::{self, NotificationStatusController, Outbox, ReceiverController, Webhooks},
         placement::PlacementController,
         quota::QuotaController,
         rebalancer::RebalancerController,
+        release::ReleaseController,
         rollout::RolloutController,
         scaling::CronController,
         scaling::HpaController,
@@ -45,6 +48,8 @@ pub(super) struct Parts {
     pub fleet_health: FleetHealth,
     pub placement_statuses: PlacementStatuses,
     pub git: Git,
+    /// The directory for indexes and archives of Helm charts.
+    pub charts: PathBuf,
 }
 
 /// The queues of the running controllers.
@@ -57,6 +62,7 @@ pub(super) struct Controllers {
     pub services: Handle,
     pub status: Handle,
     pub works: Handle,
+    pub webhooks: Webhooks,
     /// Every controller, also those without a field.
     all: Vec<Running>,
 }
@@ -77,11 +83,12 @@ impl Controllers {
         runs: fn(&str) -> bool,
         tasks: &mut JoinSet<()>,
     ) -> Self {
-        let Parts { hub, policies, fleet_health, placement_statuses, git } = parts;
+        let Parts { hub, policies, fleet_health, placement_statuses, git, charts } = parts;
         let (failover_statuses, reports) =
             (FailoverStatuses::default(), fleet_health.reports().clone());
         let (hub, policies, reports) = (|| hub.clone(), || policies.clone(), || reports.clone());
         let mut start = Start { hub: hub(), runs, tasks, all: Vec::new() };
+        let webhooks = start.add_notifications();
         let cluster = start.add(ClusterController::new(hub(), reports()));
         start.add(FederationController::new(hub(), fleet_health.clone()));
         let autoscaler = start.add(AutoscalerController::new(hub(), policies(), reports()));
@@ -111,6 +118,12 @@ impl Controllers {
         start.add(CronController::new(hub()));
         let services = start.add(ServicesController::new(hub(), reports()));
         start.add(DefinitionsController(hub()));
+        let charts = Charts::new(hub(), git.clone(), charts);
+        start.add(RepositoryController(charts.clone()));
+        start.add(ChartController(charts.clone()));
+        let queue = Arc::default();
+        let releases = ReleaseController::new(hub(), git.clone(), charts, reports(), Arc::clone(&queue));
+        queue.get_or_init(|| start.add(releases));
         start.add(SourceController::new(hub(), git.clone()));
         start.add(KustomizationController::new(hub(), git, reports()));
         if let Some(certificates) = certificates {
@@ -125,6 +138,7 @@ impl Controllers {
             services,
             status,
             works,
+            webhooks,
             all: start.all,
         }
     }
@@ -147,6 +161,19 @@ struct Start<'a> {
 }
 
 impl Start<'_> {
+    fn add_notifications(&mut self) -> Webhooks {
+        let (hub, outbox) = (self.hub.clone(), Outbox::default());
+        let webhooks = Webhooks::new(hub.clone());
+        self.add(ReceiverController(webhooks.clone()));
+        let status =
+            self.add(NotificationStatusController { hub: hub.clone(), outbox: outbox.clone() });
+        if (self.runs)(NotificationStatusController::NAME) {
+            let events = hub.events.for_alerts();
+            self.tasks.spawn(notification::route(hub, events, outbox, status));
+        }
+        webhooks
+    }
+
     fn add<C: Controller>(&mut self, controller: C) -> Handle {
         if !(self.runs)(C::NAME) {
             return Handle::stopped();

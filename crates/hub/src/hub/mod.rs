@@ -165,6 +165,7 @@ impl Hub {
             fleet_health: fleet_health.clone(),
             placement_statuses: placement_statuses.clone(),
             git,
+            charts: options.data_dir.join("charts"),
         };
         let controllers = Controllers::start(parts, certificates, runs, &mut tasks);
         let dispatch = Dispatch { hub: hub.clone(), policies, placement_statuses, controllers };
@@ -191,6 +192,11 @@ impl Hub {
     /// The routes and the authentication for agents, for the server of the hub's API.
     pub fn extensions(&self) -> Extensions {
         Extensions { alias: Some(proxy::expand), ..self.extensions.clone() }
+    }
+
+    /// The webhooks of Receivers, for a listener without authentication.
+    pub fn webhooks(&self) -> crate::Webhooks {
+        self.dispatch.controllers.webhooks.clone()
     }
 
     /// Joins the fleet's gossip, until this hub stops.

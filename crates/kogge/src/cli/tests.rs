@@ -157,6 +157,9 @@ fn help_of_up() {
           --namespaced-overwrite
               Let PropagationPolicies take over objects on a cluster that kogge did not create
 
+          --webhook-address <IP:PORT>
+              Serve the webhooks of Receivers with plain HTTP, such as 0.0.0.0:9292 [default: off]
+
       -v, --verbose...
               Log more: -v for each action, -vv for its details
 

@@ -29,6 +29,7 @@ use crate::{
     serving::{self, Endpoint, Port, ServerOptions},
     stop::Stop,
     tenancy::TenancyArgs,
+    webhooks::WebhookArgs,
 };
 
 /// The hub's default port, the usual one of Kubernetes API servers.
@@ -80,6 +81,8 @@ pub struct Args {
     limits: LimitArgs,
     #[command(flatten)]
     tenancy: TenancyArgs,
+    #[command(flatten)]
+    webhooks: WebhookArgs,
 }
 
 /// The default of `--agent-certificate-life`.
@@ -128,10 +131,14 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         console::serve_with_hub(hub.server(), &options, extensions, sign_in).await?
     };
     let _gossip = gossip(&hub, &dir, address, args.gossip_port, &args.names).await?;
+    let webhooks = args.webhooks.listen(&hub).await?;
     let path = dir.join("kubeconfig");
     writeln!(out, "The fleet's API: {}", admin.server)?;
     if !args.no_console {
         writeln!(out, "The console: {}/ui", admin.server)?;
+    }
+    if let Some(webhooks) = &webhooks {
+        writeln!(out, "Webhooks: {}", webhooks.url)?;
     }
     kubeconfig::write(&path, &kubeconfig::build(&[admin]))?;
     print_recovery(&hub, out)?;
@@ -147,6 +154,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     writeln!(out, "To add a cluster that the hub cannot connect to: kogge token create NAME")?;
     out.flush()?;
     stop.requested().await;
+    drop(webhooks);
     serving.stop().await;
     drop(hub);
     if let Some(audit) = audit {

@@ -32,6 +32,7 @@ use crate::{
     serving::{self, Port, ServerOptions},
     stop::Stop,
     tenancy::TenancyArgs,
+    webhooks::WebhookArgs,
 };
 
 /// The address that the hub and all members listen on.
@@ -66,6 +67,8 @@ pub struct Args {
     yes: bool,
     #[command(flatten)]
     tenancy: TenancyArgs,
+    #[command(flatten)]
+    webhooks: WebhookArgs,
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -83,12 +86,16 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let access = Access::read(&dir.join("kubeconfig"), None)?;
             let console = console::Local::start(&access, Port::Preferred(console::PORT)).await?;
             writeln!(out, "console  {}", console.url)?;
+            let webhooks = args.webhooks.listen(&fleet.hub).await?;
+            if let Some(webhooks) = &webhooks {
+                writeln!(out, "webhooks {}", webhooks.url)?;
+            }
             let last = fleet.members.last().map_or("", |it| it.name.as_str());
             guide::write(&dir, last, out)?;
             out.flush()?;
             stop.requested().await;
             writeln!(out, "stopping")?;
-            drop(console);
+            drop((console, webhooks));
             fleet.stop().await;
         }
     }

@@ -1,0 +1,122 @@
+//! A bounded queue for each Provider, and the result of its last request. Both are in memory only.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::{Arc, Mutex, Weak},
+};
+
+use kogge_api::Condition;
+use kogge_client::ObjectKey;
+use kogge_model::locks;
+use kogge_notify::{Event, Filter};
+use tokio::sync::Semaphore;
+
+/// The number of notifications that wait for one Provider. It suffices for the commit statuses of a
+/// repository with thousands of Kustomizations.
+const QUEUE_LENGTH: usize = 5_000;
+
+/// The number of requests at a time for the Providers of one namespace. Each takes a thread, and a
+/// tenant must not use up the hub's threads.
+const REQUESTS: usize = 16;
+
+/// An event, and the Alert that selected it.
+pub(super) struct Delivery {
+    pub filter: Arc<Filter>,
+    pub event: Arc<Event>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Outbox(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    /// A queue exists exactly while a task drains it.
+    queues: BTreeMap<ObjectKey, Queue>,
+    /// The condition `Delivered` of each Provider.
+    results: BTreeMap<ObjectKey, Condition>,
+    permits: BTreeMap<String, Weak<Semaphore>>,
+}
+
+#[derive(Default)]
+struct Queue {
+    waiting: VecDeque<Delivery>,
+    dropped: usize,
+}
+
+impl Outbox {
+    /// Queues a notification. A full queue drops its oldest one. If this returns true, the caller
+    /// must start a task that calls [`Outbox::pop`] until it returns `None`.
+    pub(super) fn push(&self, provider: &ObjectKey, delivery: Delivery) -> bool {
+        let mut state = locks::lock(&self.0);
+        let is_new = !state.queues.contains_key(provider);
+        let queue = state.queues.entry(provider.clone()).or_default();
+        if QUEUE_LENGTH <= queue.waiting.len() {
+            queue.waiting.pop_front();
+            queue.dropped += 1;
+        }
+        queue.waiting.push_back(delivery);
+        is_new
+    }
+
+    /// Returns the oldest notification, and the number of those that were dropped before it.
+    pub(super) fn pop(&self, provider: &ObjectKey) -> Option<(Delivery, usize)> {
+        let mut state = locks::lock(&self.0);
+        let queue = state.queues.get_mut(provider)?;
+        let next = queue.waiting.pop_front().map(|it| (it, std::mem::take(&mut queue.dropped)));
+        if next.is_none() {
+            state.queues.remove(provider);
+        }
+        next
+    }
+
+    /// The permits for the requests of a namespace.
+    pub(super) fn permits(&self, namespace: &str) -> Arc<Semaphore> {
+        let all = &mut locks::lock(&self.0).permits;
+        all.retain(|_, it| 0 < it.strong_count());
+        all.get(namespace).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let permits = Arc::new(Semaphore::new(REQUESTS));
+            all.insert(namespace.to_owned(), Arc::downgrade(&permits));
+            permits
+        })
+    }
+
+    /// Returns whether the result differs from the last one.
+    pub(super) fn record(&self, provider: &ObjectKey, result: &Condition) -> bool {
+        locks::lock(&self.0).results.insert(provider.clone(), result.clone()).as_ref()
+            != Some(result)
+    }
+
+    pub(super) fn result(&self, provider: &ObjectKey) -> Option<Condition> {
+        locks::lock(&self.0).results.get(provider).cloned()
+    }
+
+    pub(super) fn forget_result(&self, provider: &ObjectKey) {
+        locks::lock(&self.0).results.remove(provider);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_api::flux::Alert;
+
+    use super::*;
+
+    #[test]
+    fn full_queue_drops_its_oldest_notifications_and_no_others() {
+        let (outbox, filter) = (Outbox::default(), Arc::new(Filter::compile(Alert::default())));
+        let [slow, other] = ["slow", "other"].map(|it| ObjectKey::new("", "Provider", "shop", it));
+        let push = |provider, number: usize| {
+            let event = Arc::new(Event { message: number.to_string(), ..Event::default() });
+            outbox.push(provider, Delivery { filter: filter.clone(), event })
+        };
+        let pop = |provider| outbox.pop(provider).map(|it| (it.0.event.message.clone(), it.1));
+        assert!(push(&other, 0));
+        let tasks = (0..QUEUE_LENGTH + 2).filter(|it| push(&slow, *it)).count();
+        assert_eq!(tasks, 1);
+        assert_eq!([pop(&slow), pop(&slow)], [Some(("2".into(), 2)), Some(("3".into(), 0))]);
+        assert_eq!(pop(&other), Some(("0".into(), 0)));
+        assert!(!push(&other, 1), "its task still runs");
+        assert_eq!([pop(&other), pop(&other)], [Some(("1".into(), 0)), None]);
+        assert!(push(&other, 2), "its task has ended");
+    }
+}

@@ -70,6 +70,13 @@ impl Client {
         Ok(Self { options: options.clone(), tls: options.tls.configs()?, agents: Arc::default() })
     }
 
+    /// Accepts any certificate of a server, and sends none. Only for a user who asks for that.
+    #[must_use]
+    pub fn without_verification(self) -> Self {
+        let tls = vec![TlsConfig::builder().disable_verification(true).build()];
+        Self { tls, agents: Arc::default(), ..self }
+    }
+
     /// Sends a GET and follows redirects. `authorization` goes only to the host of `url`. Returns
     /// the response of any status.
     pub fn get(
@@ -163,8 +170,9 @@ impl Client {
             }
             ureq::Error::Timeout(_) => format!("no answer within {:?}", self.options.timeout),
             error if is_untrusted(error) => format!(
-                "{error}; if its certificate is from a private authority, add that authority as \
-                 ca.crt to the Secret"
+                "{}; if its certificate is from a private authority, add that authority as ca.crt \
+                 to the Secret",
+                error.to_string().trim_start_matches("io: ")
             ),
             ureq::Error::Io(error) => error.to_string(),
             error => error.to_string(),

@@ -15,6 +15,7 @@ mod error;
 mod oci;
 mod proxy;
 mod response;
+mod socks;
 #[cfg(test)]
 mod tests;
 mod url;

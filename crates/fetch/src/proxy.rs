@@ -10,7 +10,7 @@ use crate::{
     url::Host,
 };
 
-const SCHEMES: [&str; 2] = ["http", "https"];
+const SCHEMES: [&str; 4] = ["http", "https", "socks5", "socks5h"];
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Proxy(String);
@@ -49,6 +49,18 @@ impl Proxy {
         Self::from_variables(&Host::of(url)?, |name| env::var(name).ok())
     }
 
+    /// The proxy for another protocol than HTTP: `ALL_PROXY`, if it is a SOCKS5 proxy.
+    pub fn socks_from_environment((host, port): (&str, u16)) -> Option<Self> {
+        let variable =
+            |name: &str| env::var(name).ok().filter(|_| !name.eq_ignore_ascii_case("HTTP_PROXY"));
+        let host = Host::of(&format!("http://{host}:{port}"))?;
+        Self::from_variables(&host, variable).filter(Self::is_socks)
+    }
+
+    pub(crate) fn is_socks(&self) -> bool {
+        self.0.starts_with("socks5")
+    }
+
     fn from_variables(host: &Host, variable: impl Fn(&str) -> Option<String>) -> Option<Self> {
         let read = |name: &str| {
             [name, &name.to_lowercase()].into_iter().filter_map(&variable).find(|it| !it.is_empty())
@@ -69,7 +81,9 @@ impl Proxy {
     }
 
     pub(crate) fn to_ureq(&self) -> Result<ureq::Proxy> {
-        ureq::Proxy::new(&self.0).map_err(|_| bad_address())
+        // With this scheme the proxy resolves names, as it does for Flux.
+        let address = self.0.strip_prefix("socks5://").map(|it| format!("socks5h://{it}"));
+        ureq::Proxy::new(address.as_ref().unwrap_or(&self.0)).map_err(|_| bad_address())
     }
 }
 
@@ -80,7 +94,7 @@ impl fmt::Debug for Proxy {
 }
 
 fn bad_address() -> Error {
-    Error::bad_credentials("the address of the proxy is not an http or https URL")
+    Error::bad_credentials("the address of the proxy is not an http, https or socks5 URL")
 }
 
 /// Whether an entry of `NO_PROXY` matches: `*`, a network, an address, or a domain. The last two

@@ -37,6 +37,23 @@ fn available(existing: &[String]) -> String {
     if existing.is_empty() { String::new() } else { format!("; it has {}", existing.join(", ")) }
 }
 
+/// The tree of a GitRepository could not be made from its commit.
+#[derive(Debug, thiserror::Error)]
+pub enum ComposeError {
+    #[error("could not fetch the submodule {path}")]
+    Submodule { path: String, source: Source },
+    #[error("could not read {file}")]
+    SubmoduleList { file: String, source: Source },
+    #[error("spec.sparseCheckout names {0}, which is not in the repository")]
+    Sparse(String),
+    #[error("could not include {name}")]
+    Include { name: String, source: Source },
+    #[error(transparent)]
+    Tree(#[from] TreeError),
+    #[error(transparent)]
+    Store(#[from] FetchError),
+}
+
 /// A path of a commit could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum TreeError {

@@ -2,14 +2,16 @@
 //! objects.
 //!
 //! gix works in process, so the machine needs no git. Local repositories are read in place. https
-//! uses ureq (rustls with ring), since gix's own clients need curl, OpenSSL or aws-lc. ssh uses the
+//! uses `kogge_fetch`, since gix's own clients need curl, OpenSSL or aws-lc. ssh uses the
 //! `ssh` program, as git does. Only a `kustomization.yaml` needs another program, kustomize or
 //! kubectl.
 //!
 //! All functions block, and none reads the clock. Commits that were fetched stay readable if a
-//! later fetch fails. Reading order: [`Reference`], [`Repository`], [`Tree`], [`Renderer`].
-//! [`init_with`] and [`commit_all`] write repositories.
+//! later fetch fails. Reading order: [`Reference`], [`Repository`], [`Tree`], [`Composition`],
+//! [`Renderer`]. [`init_with`] and [`commit_all`] write repositories.
 
+mod changes;
+mod compose;
 mod directory;
 mod error;
 mod ignore;
@@ -22,18 +24,24 @@ mod reference;
 mod remote;
 mod render;
 mod repository;
+mod signature;
 mod source;
 mod store;
+mod submodules;
 mod tree;
+mod working_dir;
 mod write;
 
+pub use compose::{Composition, Include};
 pub use directory::Directory;
-pub use error::{FetchError, TreeError};
+pub use error::{ComposeError, FetchError, TreeError};
+pub use range::{Range, version_of};
 pub use reference::{Reference, Revision};
 pub use remote::{Access, Credentials, Remote};
 pub use render::{
-    BuildError, KUSTOMIZATIONS, Options, RenderedObject, Renderer, render, try_system_calls,
+    BuildError, Decryption, Lookup, Variables, add_keys, Confined, Start, KUSTOMIZATIONS, Options, RenderedObject, Renderer, render, try_system_calls,
 };
 pub use repository::{Commit, Repository};
+pub use signature::{SignatureError, TrustedKeys};
 pub use tree::Tree;
 pub use write::{Author, WriteError, commit_all, init_with};

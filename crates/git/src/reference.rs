@@ -28,6 +28,8 @@ pub struct Revision {
     /// The hash in hexadecimal.
     pub commit: String,
     pub label: String,
+    /// The hash of the annotated tag that selected the commit.
+    pub tag: Option<String>,
 }
 
 impl Revision {
@@ -35,7 +37,7 @@ impl Revision {
         let commit = commit.to_string();
         let label =
             label.map_or_else(|| format!("sha1:{commit}"), |it| format!("{it}@sha1:{commit}"));
-        Self { commit, label }
+        Self { commit, label, tag: None }
     }
 }
 
@@ -46,6 +48,8 @@ pub(crate) struct RemoteReference {
     pub name: String,
     /// The commit. For an annotated tag, the one that the tag points to.
     pub commit: ObjectId,
+    /// The object of an annotated tag.
+    pub tag: Option<ObjectId>,
 }
 
 /// A reference of a remote and its label in a revision.
@@ -72,6 +76,11 @@ pub(crate) enum Wanted {
 impl Reference {
     pub fn branch(name: impl Into<String>) -> Self {
         Self { branch: Some(name.into()), ..Self::default() }
+    }
+
+    /// Whether it selects a tag.
+    pub fn is_tag(&self) -> bool {
+        self.wanted().is_ok_and(|it| it.prefix() == "refs/tags/")
     }
 
     pub(crate) fn wanted(&self) -> Result<Wanted, FetchError> {

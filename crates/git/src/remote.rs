@@ -7,6 +7,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use gix::url::Scheme;
 pub use kogge_fetch::Access;
+use kogge_fetch::{Proxy, redacted};
 
 use crate::error::FetchError;
 
@@ -22,6 +23,11 @@ pub struct Remote {
     /// The timeout of each request.
     pub timeout: Duration,
     pub access: Access,
+    /// `None` for the proxy of the environment.
+    pub proxy: Option<Proxy>,
+    /// Whether the URL may be an address of this machine, even with [`Access::Network`]. Tenants'
+    /// GitRepositories have always had this right. A proxy never has it.
+    pub may_be_local: bool,
 }
 
 impl Remote {
@@ -32,6 +38,8 @@ impl Remote {
             credentials: Credentials::default(),
             timeout: TIMEOUT,
             access: Access::Machine,
+            proxy: None,
+            may_be_local: true,
         }
     }
 
@@ -58,40 +66,6 @@ impl Remote {
             (_, Access::Network) => Err(bad("it is neither https, http nor ssh")),
         }
     }
-}
-
-/// Removes passwords, the query, the fragment, and user names that may be tokens from `url`.
-///
-/// A password may contain `/` or `@` that the user forgot to escape. This therefore removes all
-/// text up to the last `@`, unless the URL clearly has no credentials.
-fn redacted(url: &str) -> String {
-    let (scheme, rest) = match url.split_once("://") {
-        Some((scheme, rest)) if !scheme.contains(['@', '/']) => (format!("{scheme}://"), rest),
-        _ => (String::new(), url),
-    };
-    let is_path = scheme == "file://" || scheme.is_empty() && url.starts_with(['/', '.', '~']);
-    if is_path {
-        return url.to_owned();
-    }
-    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    let port = authority.rsplit_once(':').map_or("", |(_, port)| port);
-    let has_port = port.bytes().all(|it| it.is_ascii_digit());
-    let is_plain = !scheme.is_empty() && !authority.contains('@') && has_port;
-    let (user, place) = match rest.rsplit_once('@') {
-        Some((user, place)) if !is_plain => (user, place),
-        _ => ("", rest),
-    };
-    // The user of an SSH URL is not secret. Over HTTP it may be a token.
-    let is_ssh = scheme == "ssh://" || scheme.is_empty() && place.contains(':');
-    let is_name =
-        |text: &str| text.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
-    let user = if is_ssh && !user.is_empty() && is_name(user) {
-        format!("{user}@")
-    } else {
-        String::new()
-    };
-    let place = place.split(['?', '#']).next().unwrap_or_default();
-    format!("{scheme}{user}{place}")
 }
 
 /// The credentials from the Secret of a GitRepository. `Debug` shows none of them.

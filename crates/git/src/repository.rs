@@ -126,6 +126,12 @@ impl Repository {
         Some(Commit { subject, author: commit.author().ok()?.name.to_string() })
     }
 
+    /// The cache of a submodule.
+    pub(crate) fn submodule(&self, url: &str) -> Result<Self, FetchError> {
+        let name = kogge_fetch::digest(url.as_bytes()).replace(':', "-");
+        Self::open_or_init(&self.directory.join("submodules").join(name))
+    }
+
     pub(crate) fn store(&self) -> Store {
         locks::lock(&self.store).clone()
     }
@@ -180,19 +186,21 @@ fn follow(
     for _ in 0..ATTEMPTS {
         let references = origin.references(store, wanted.prefix())?;
         let mut found = Vec::new();
-        for (RemoteReference { name, commit }, label) in
+        for (RemoteReference { name, commit, tag }, label) in
             wanted.choose(&references, &remote.redacted())?
         {
-            if !has(store, *commit) {
+            let is_stored = || has(store, *commit) && tag.is_none_or(|it| store.has_object(it));
+            if !is_stored() {
                 origin.fetch_objects(store, &Source::Reference(name))?;
             }
-            if has(store, *commit) {
+            if is_stored() {
                 let time = store.find_commit(*commit).and_then(|it| it.time());
-                found.push((time.map_or(0, |it| it.seconds), label, *commit));
+                found.push((time.map_or(0, |it| it.seconds), label, *commit, *tag));
             }
         }
-        if let Some((_, label, commit)) = found.into_iter().max() {
-            return Ok(Revision::new(Some(&label), commit));
+        if let Some((_, label, commit, tag)) = found.into_iter().max() {
+            let tag = tag.map(|it| it.to_string());
+            return Ok(Revision { tag, ..Revision::new(Some(&label), commit) });
         }
     }
     let source = "the reference does not name a commit, or moves faster than it can be fetched";

@@ -3,11 +3,15 @@
 //! Symlinks are followed within the commit's tree. A symlink that leaves it, that has no target, or
 //! that is part of a loop is an error. Reading order: [`Tree`], then [`Files`].
 
+use std::path::Path;
+use std::sync::Arc;
+
 use gix::objs::tree::EntryKind;
 use gix::{ObjectId, ThreadSafeRepository};
 
 use crate::error::{Source, TreeError};
 use crate::path::{join, normal, resolve, split};
+use crate::working_dir::WorkingDir;
 
 /// The number of symlinks that one lookup follows, as in Linux.
 const MAX_LINKS: usize = 40;
@@ -17,7 +21,7 @@ const MAX_SIZE: u64 = 16 << 20;
 /// The file with patterns of paths that Flux excludes from a source.
 pub(crate) const IGNORE_FILE: &str = ".sourceignore";
 
-const OUTSIDE: &str = "is outside of the repository";
+pub(crate) const OUTSIDE: &str = "is outside of the repository";
 const MISSING: &str = "does not exist";
 const LOOP: &str = "leads through too many symlinks";
 
@@ -25,7 +29,7 @@ const LOOP: &str = "leads through too many symlinks";
 /// source.
 #[derive(Debug, Clone)]
 pub struct Tree {
-    store: ThreadSafeRepository,
+    store: Objects<ThreadSafeRepository>,
     /// Describes the source in errors: `commit <hash>`.
     name: String,
     root: ObjectId,
@@ -35,8 +39,25 @@ pub struct Tree {
     above: Vec<ObjectId>,
 }
 
+/// The place of a tree's objects.
+#[derive(Debug, Clone)]
+enum Objects<Repository> {
+    Git(Repository),
+    Disk(Arc<WorkingDir>),
+}
+
 impl Tree {
+    /// A directory of this machine, read in place. Its hash does not identify its content, so it
+    /// is for [`render`](crate::render) and not for a [`Renderer`](crate::Renderer).
+    pub fn of_directory(root: &Path) -> Self {
+        let (disk, name) = (WorkingDir::default(), format!("directory {}", root.display()));
+        let id = disk.id(root.to_owned());
+        let store = Objects::Disk(Arc::new(disk));
+        Self { store, name, root: id, id, path: String::new(), above: Vec::new() }
+    }
+
     pub(crate) fn root(store: ThreadSafeRepository, id: ObjectId, name: String) -> Self {
+        let store = Objects::Git(store);
         Self { store, name, root: id, id, path: String::new(), above: Vec::new() }
     }
 
@@ -106,8 +127,20 @@ impl Tree {
         self.id
     }
 
+    /// The store with the objects of this tree.
+    pub(crate) fn objects(&self) -> Result<gix::Repository, Source> {
+        match &self.store {
+            Objects::Git(store) => Ok(store.to_thread_local()),
+            Objects::Disk(_) => Err(format!("{} is not in Git", self.name).into()),
+        }
+    }
+
     pub(crate) fn files(&self) -> Files {
-        Files { repository: self.store.to_thread_local(), root: self.root }
+        let objects = match &self.store {
+            Objects::Git(store) => Objects::Git(store.to_thread_local()),
+            Objects::Disk(disk) => Objects::Disk(Arc::clone(disk)),
+        };
+        Files { objects, root: self.root }
     }
 }
 
@@ -129,7 +162,7 @@ pub(crate) enum Found {
 /// Looks up paths of one commit and reads their content.
 #[derive(Debug)]
 pub(crate) struct Files {
-    repository: gix::Repository,
+    objects: Objects<gix::Repository>,
     root: ObjectId,
 }
 
@@ -171,9 +204,7 @@ impl Files {
         rest: &str,
         links: usize,
     ) -> Result<Found, TreeError> {
-        let target = self.repository.find_blob(link);
-        let target =
-            target.map(|it| String::from_utf8_lossy(&it.data).into_owned()).unwrap_or_default();
+        let target = String::from_utf8_lossy(&self.blob(link).unwrap_or_default()).into_owned();
         let broken =
             |reason| TreeError::Symlink { file: file.to_owned(), target: target.clone(), reason };
         let next = resolve(split(file).0, &target).ok_or_else(|| broken(OUTSIDE))?;
@@ -187,7 +218,10 @@ impl Files {
     }
 
     fn child(&self, tree: ObjectId, name: &str) -> Option<(EntryKind, ObjectId)> {
-        let tree = self.repository.find_tree(tree).ok()?;
+        let tree = match &self.objects {
+            Objects::Git(repository) => repository.find_tree(tree).ok()?,
+            Objects::Disk(disk) => return disk.child(tree, name),
+        };
         let entry = tree.find_entry(name)?;
         Some((entry.mode().kind(), entry.object_id()))
     }
@@ -198,11 +232,15 @@ impl Files {
         directory: ObjectId,
         path: &str,
     ) -> Result<Vec<(String, EntryKind, ObjectId)>, TreeError> {
-        let failed = |error| TreeError::object(format!("directory {path:?}"), error);
-        let tree = self.repository.find_tree(directory).map_err(failed)?;
+        let failed = |error: Source| TreeError::object(format!("directory {path:?}"), error);
+        let tree = match &self.objects {
+            Objects::Git(repository) => repository.find_tree(directory),
+            Objects::Disk(disk) => return disk.list(directory).map_err(|it| failed(it.into())),
+        };
+        let tree = tree.map_err(|it| failed(it.into()))?;
         let mut entries = Vec::new();
         for entry in tree.iter() {
-            let entry = entry.map_err(failed)?;
+            let entry = entry.map_err(|it| failed(it.into()))?;
             entries.push((entry.filename().to_string(), entry.mode().kind(), entry.object_id()));
         }
         Ok(entries)
@@ -210,7 +248,12 @@ impl Files {
 
     /// The size of a file in bytes.
     pub fn size(&self, file: &str, id: ObjectId) -> Result<u64, TreeError> {
-        Ok(self.repository.find_header(id).map_err(|it| TreeError::object(file, it))?.size())
+        match &self.objects {
+            Objects::Git(repository) => {
+                Ok(repository.find_header(id).map_err(|it| TreeError::object(file, it))?.size())
+            }
+            Objects::Disk(disk) => disk.size(id).map_err(|it| TreeError::object(file, it)),
+        }
     }
 
     /// Reads a file. `file` is its path, for errors.
@@ -219,8 +262,14 @@ impl Files {
             let limit = format!("{} MiB", MAX_SIZE >> 20);
             return Err(TreeError::TooLarge { path: file.to_owned(), limit });
         }
-        let blob = self.repository.find_blob(id).map_err(|it| TreeError::object(file, it))?;
-        Ok(blob.detach().data)
+        self.blob(id).map_err(|it| TreeError::object(file, it))
+    }
+
+    fn blob(&self, id: ObjectId) -> Result<Vec<u8>, Source> {
+        match &self.objects {
+            Objects::Git(repository) => Ok(repository.find_blob(id)?.detach().data),
+            Objects::Disk(disk) => Ok(disk.read(id)?),
+        }
     }
 
     /// The `.sourceignore` file of a directory. Ignores a broken symlink.

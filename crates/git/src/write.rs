@@ -11,7 +11,6 @@ use jiff::Timestamp;
 
 use crate::error::Source;
 use crate::ignore::Patterns;
-use crate::objects::{Entry, write_tree};
 use crate::path::join;
 
 /// The author of a commit.
@@ -21,7 +20,7 @@ pub struct Author {
     pub email: String,
 }
 
-/// Nothing was committed or copied.
+/// Nothing was committed.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
     #[error("{} is already a Git repository", .0.display())]
@@ -30,10 +29,6 @@ pub enum WriteError {
     File { path: PathBuf, source: io::Error },
     #[error("could not commit in {}", path.display())]
     Git { path: PathBuf, source: Source },
-    #[error("could not read {}", path.display())]
-    Read { path: PathBuf, source: io::Error },
-    #[error("could not make a temporary copy of the files")]
-    Copy { source: Source },
 }
 
 /// Creates a repository in `dir` with the branch `main`. Writes `files`, which are paths from `dir`
@@ -71,8 +66,15 @@ pub fn commit_all(
 ) -> Result<String, WriteError> {
     let git = |error: gix::Error| failed(dir, error);
     let repository = gix::open_opts(dir, options()).map_err(git)?;
-    let entries = write_blobs(&repository, dir, Ignore::All)?;
-    let tree = write_tree(&repository, None, entries).map_err(|error| failed(dir, error))?;
+    let mut walk =
+        Walk { repository: &repository, top: dir, ignored: Patterns::default(), files: Vec::new() };
+    walk.directory("")?;
+    let mut editor =
+        repository.edit_tree(ObjectId::empty_tree(repository.object_hash())).map_err(git)?;
+    for (path, kind, id) in walk.files {
+        editor.upsert(path.as_str(), kind, id).map_err(git)?;
+    }
+    let tree = editor.write().map_err(git)?.detach();
     let head = repository.head_commit().ok();
     if let Some(head) = &head
         && head.tree_id().is_ok_and(|it| it == tree)
@@ -119,38 +121,18 @@ fn write(path: &Path, content: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// The entries that a `.gitignore` can exclude.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Ignore {
-    All,
-    /// Git tracks a file that was added in spite of a pattern.
-    Directories,
-}
-
-/// Writes the files of the working directory `top` as blobs.
-pub(crate) fn write_blobs(
-    repository: &gix::Repository,
-    top: &Path,
-    ignore: Ignore,
-) -> Result<Vec<Entry>, WriteError> {
-    let mut walk =
-        Walk { repository, top, ignore, ignored: Patterns::default(), files: Vec::new() };
-    walk.directory("")?;
-    Ok(walk.files)
-}
-
+/// Writes the files of a working directory as blobs.
 struct Walk<'a> {
     repository: &'a gix::Repository,
     top: &'a Path,
-    ignore: Ignore,
     ignored: Patterns,
-    files: Vec<Entry>,
+    files: Vec<(String, EntryKind, ObjectId)>,
 }
 
 impl Walk<'_> {
     fn directory(&mut self, below: &str) -> Result<(), WriteError> {
         let directory = self.top.join(below);
-        let unreadable = |source| WriteError::Read { path: directory.clone(), source };
+        let unreadable = |source| WriteError::File { path: directory.clone(), source };
         if let Ok(text) = fs::read(directory.join(".gitignore")) {
             self.ignored.add(".gitignore", below, &text);
         }
@@ -160,16 +142,9 @@ impl Walk<'_> {
         for entry in entries {
             let path = join(below, &entry.file_name().to_string_lossy());
             let kind = entry.file_type().map_err(unreadable)?;
-            // A repository inside this one is not a part of its commit.
-            let is_other = self.ignore == Ignore::All && entry.path().join(".git").exists();
-            let may_ignore = kind.is_dir() || self.ignore == Ignore::All;
-            let is_ignored = may_ignore && self.ignored.excludes(&path, kind.is_dir());
-            let is_special = !(kind.is_dir() || kind.is_file() || kind.is_symlink());
-            if entry.file_name() == ".git"
-                || (kind.is_dir() && is_other)
-                || is_ignored
-                || is_special
-            {
+            // A repository inside this one is not a part of it.
+            let skip = path == ".git" || (kind.is_dir() && entry.path().join(".git").exists());
+            if skip || self.ignored.excludes(&path, kind.is_dir()) {
                 continue;
             }
             if kind.is_dir() {
@@ -193,7 +168,7 @@ impl Walk<'_> {
             Ok((kind, fs::read(entry.path())?))
         };
         let (kind, content) =
-            read().map_err(|source| WriteError::Read { path: entry.path(), source })?;
+            read().map_err(|source| WriteError::File { path: entry.path(), source })?;
         let id = self.repository.write_blob(content).map_err(|error| failed(self.top, error))?;
         self.files.push((path, kind, id.detach()));
         Ok(())

@@ -1,4 +1,4 @@
-//! Repositories over HTTP: minimal fetches, credentials, TLS, redirects and errors.
+//! Repositories over HTTP: minimal fetches, credentials, TLS, redirects, proxies and errors.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -6,12 +6,15 @@ mod repo;
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Read;
 use std::net::TcpListener;
+use std::process::Command;
 use std::time::Duration;
 
-use kogge_git::{Credentials, FetchError, Reference, Remote};
+use kogge_fetch::Proxy;
+use kogge_git::{Access, Credentials, FetchError, Reference, Remote};
 use repo::http::Server;
-use repo::{Fixture, git, has_git};
+use repo::{Fixture, git, has_git, proxy};
 
 /// A repository with a history, and a server for it.
 fn served(authorization: Option<&str>) -> Option<(Fixture, Server)> {
@@ -315,4 +318,58 @@ fn a_store_can_change_between_local_and_remote_repositories() {
     assert_eq!(objects(&fixture), 5, "copied into the store");
     fs::rename(fixture.origin(), fixture.place.path().join("away")).unwrap();
     assert!(fixture.cache.tree(&fetched.commit, "").unwrap().read("a.yaml").is_ok());
+}
+
+/// A remote that only the proxy can reach.
+fn behind_proxy(url: &str, address: &str, login: (&str, &str)) -> Remote {
+    let proxy = Some(Proxy::new(address, Some(login)).unwrap());
+    Remote { proxy, ..Remote::new(url.replace("localhost", proxy::NAME)) }
+}
+
+#[test]
+fn repositories_are_fetched_through_http_and_socks5_proxies() {
+    let Some((fixture, server)) = served(None) else { return };
+    let (url, proxy) = (remote(&server).url, proxy::start());
+    let fetch = |remote: &Remote| fixture.cache.fetch(remote, &Reference::branch("main"));
+    for scheme in ["http", "socks5"] {
+        let address = format!("{scheme}://{proxy}");
+        fixture.write("a.yaml", scheme);
+        let commit = fixture.commit();
+        assert_eq!(fetch(&behind_proxy(&url, &address, proxy::LOGIN)).unwrap().commit, commit);
+
+        let error = fetch(&behind_proxy(&url, &address, ("user", "hunter2"))).unwrap_err();
+        assert!(matches!(error, FetchError::Unreachable { .. }), "{error:?}");
+        assert!(!format!("{error:?}").contains("hunter2"), "{error:?}");
+
+        let of_tenant =
+            Remote { access: Access::Network, ..behind_proxy(&url, &address, proxy::LOGIN) };
+        let error = fetch(&of_tenant).unwrap_err().to_string();
+        assert!(error.contains("closed to tenants"), "{error}");
+    }
+}
+
+#[test]
+fn ssh_connects_through_a_socks5_proxy() {
+    let ssh = Command::new("ssh").arg("-V").output().ok();
+    let Some(_) = kogge_testkit::skip::unless_given(ssh, "ssh is not installed") else { return };
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("ssh://localhost:{}/x", server.local_addr().unwrap().port());
+    let greeting = std::thread::spawn(move || {
+        let mut start = [0; 7];
+        server.accept().unwrap().0.read_exact(&mut start).map(|()| start)
+    });
+    let (fixture, proxy) = (Fixture::with(&[]), proxy::start());
+    let fetch = |scheme: &str, login, access| {
+        let (identity, known_hosts) = (Some("none".to_owned()), Some("# none".to_owned()));
+        let credentials = Credentials { identity, known_hosts, ..Credentials::default() };
+        let remote = behind_proxy(&url, &format!("{scheme}://{proxy}"), login);
+        let remote = Remote { credentials, access, ..remote };
+        fixture.cache.fetch(&remote, &Reference::branch("main")).unwrap_err().to_string()
+    };
+    assert!(fetch("http", proxy::LOGIN, Access::Machine).contains("ssh needs a socks5 proxy"));
+    assert!(fetch("socks5", ("a", "b"), Access::Machine).contains("refused the username"));
+    assert!(fetch("socks5", proxy::LOGIN, Access::Network).contains("closed to tenants"));
+    let error = fetch("socks5", proxy::LOGIN, Access::Machine);
+    assert!(!error.contains("proxy"), "{error}");
+    assert_eq!(&greeting.join().unwrap().unwrap(), b"SSH-2.0");
 }

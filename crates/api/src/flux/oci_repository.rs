@@ -124,15 +124,21 @@ fn spec() -> Schema {
             ("certSecretRef", local_reference("Secret with ca.crt, or tls.crt and tls.key.")),
             ("proxySecretRef", local_reference("Secret with the address of a proxy.")),
             ("serviceAccountName", text("ServiceAccount with imagePullSecrets.")),
-            ("insecure", boolean("Allow a registry without TLS.")),
+            ("insecure", boolean("Allow plain HTTP, and without certSecretRef any certificate.")),
             ("timeout", duration("Time limit for a request.").default("60s")),
             ("suspend", boolean("Stop pulling for now.")),
             ("ignore", text("Files to ignore, in the format of .gitignore.")),
             ("provider", one_of("Provider of credentials.", &providers).default("generic")),
-            ("verify", anything("Signature to verify.")),
+            ("verify", verify()),
         ],
     )
     .required(&["interval", "url"])
+}
+
+/// The default makes an empty `verify` a field in use. For Flux it means cosign without a key.
+fn verify() -> Schema {
+    let provider = one_of("Tool that made the signature.", &["cosign", "notation"]);
+    anything("Signature to verify.").fields([("provider", provider.default("cosign"))])
 }
 
 fn oci_ref() -> Schema {

@@ -1,5 +1,4 @@
-//! Git's smart HTTP protocol over ureq, with rustls and ring. Trusts the system's authorities and
-//! the Secret's.
+//! Git's smart HTTP protocol over the client of `kogge_fetch`.
 //!
 //! This module follows redirects itself, so that credentials are sent only to their own host.
 //!
@@ -14,16 +13,13 @@ use gix_transport::client::blocking_io::Transport;
 use gix_transport::client::blocking_io::http::{
     self, GetResponse, Http, PostBodyDataKind, PostResponse,
 };
+use kogge_fetch::{Access, Host, Options, Response, Tls, redirected};
 use kogge_model::locks;
-use ureq::http::{Request, Response};
-use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig, parse_pem};
-use ureq::{Agent, Body};
 
 use super::Fault;
-use super::host::{Host, redirected};
 use super::wire::Connect;
 use crate::error::FetchError;
-use crate::remote::{Credentials, Remote};
+use crate::remote::Remote;
 
 /// Redirects occur for moved repositories and from http to https.
 const MAX_REDIRECTS: u32 = 5;
@@ -31,8 +27,7 @@ const MAX_REDIRECTS: u32 = 5;
 pub(super) struct Connector {
     url: gix::Url,
     redacted: String,
-    agent: Agent,
-    system: Option<Agent>,
+    http: kogge_fetch::Client,
     authorization: Option<String>,
 }
 
@@ -41,56 +36,25 @@ impl Connector {
         let authorization = remote.credentials.authorization(&url)?;
         url.set_user(None);
         url.set_password(None);
-        let agent = |roots| -> Result<Agent, FetchError> {
-            let config = Agent::config_builder()
-                .http_status_as_error(false)
-                .max_redirects(0)
-                .user_agent(concat!("git/kogge-", env!("CARGO_PKG_VERSION")))
-                .timeout_global(Some(remote.timeout))
-                .tls_config(tls(&remote.credentials, roots)?);
-            Ok(config.build().into())
+        let credentials = &remote.credentials;
+        let is_unlimited = remote.may_be_local && remote.proxy.is_none();
+        let options = Options {
+            access: if is_unlimited { Access::Machine } else { remote.access },
+            timeout: remote.timeout,
+            tls: Tls { ca: credentials.ca.clone(), client: credentials.client.clone() },
+            proxy: remote.proxy.clone(),
+            user_agent: concat!("git/kogge-", env!("CARGO_PKG_VERSION")),
         };
-        let system = agent(RootCerts::PlatformVerifier)?;
-        let (agent, system) = match &remote.credentials.ca {
-            None => (system, None),
-            Some(ca) => (agent(RootCerts::from(certificates("ca.crt", ca)?))?, Some(system)),
-        };
-        Ok(Self { url, redacted: remote.redacted(), agent, system, authorization })
+        let http = kogge_fetch::Client::new(&options);
+        let http = http.map_err(|it| FetchError::BadCredentials { reason: it.reason() })?;
+        Ok(Self { url, redacted: remote.redacted(), http, authorization })
     }
-}
-
-fn tls(credentials: &Credentials, roots: RootCerts) -> Result<TlsConfig, FetchError> {
-    let client = match &credentials.client {
-        None => None,
-        Some((chain, key)) => {
-            let reason = "tls.key is not a private key in PEM format".to_owned();
-            let key = PrivateKey::from_pem(key.as_bytes())
-                .map_err(|_| FetchError::BadCredentials { reason })?;
-            Some(ClientCert::new_with_certs(&certificates("tls.crt", chain)?, key))
-        }
-    };
-    Ok(TlsConfig::builder().root_certs(roots).client_cert(client).build())
-}
-
-fn certificates(key: &str, pem: &str) -> Result<Vec<Certificate<'static>>, FetchError> {
-    let certificate = |item| match item {
-        Ok(PemItem::Certificate(it)) => Some(it),
-        _ => None,
-    };
-    let found: Vec<_> = parse_pem(pem.as_bytes()).filter_map(certificate).collect();
-    if found.is_empty() {
-        return Err(FetchError::BadCredentials {
-            reason: format!("{key} contains no certificate in PEM format"),
-        });
-    }
-    Ok(found)
 }
 
 impl Connect for Connector {
     fn connect(&self, fault: &Fault) -> Result<Box<dyn Transport + Send>, FetchError> {
         let client = Client {
-            agent: self.agent.clone(),
-            system: self.system.clone(),
+            http: self.http.clone(),
             home: Host::of(&self.url.to_string()),
             authorization: self.authorization.clone(),
             redacted: self.redacted.clone(),
@@ -103,9 +67,7 @@ impl Connect for Connector {
 
 #[derive(Clone)]
 pub(super) struct Client {
-    agent: Agent,
-    /// Trusts the system's authorities, if `agent` trusts the Secret's.
-    system: Option<Agent>,
+    http: kogge_fetch::Client,
     /// The host that the credentials are for.
     home: Option<Host>,
     authorization: Option<String>,
@@ -116,26 +78,18 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Sends a request. Returns the response and the URL that it came from. Follows redirects only
-    /// for requests without a body, as git does.
-    fn send(
-        &self,
-        url: &str,
-        headers: &[String],
-        body: Option<&[u8]>,
-    ) -> io::Result<(String, Response<Body>)> {
+    /// Sends a request. Follows redirects only for requests without a body, as git does.
+    fn send(&self, url: &str, headers: &[String], body: Option<&[u8]>) -> io::Result<Response> {
         let mut url = url.to_owned();
         for _ in 0..=MAX_REDIRECTS {
             let response = self.send_once(&url, headers, body)?;
-            let location = response.headers().get("location").and_then(|it| it.to_str().ok());
-            let next = location.and_then(|it| redirected(&url, it));
-            match next.filter(|_| body.is_none() && response.status().is_redirection()) {
+            let next = response.header("location").and_then(|it| redirected(&url, it));
+            match next.filter(|_| body.is_none() && response.status / 100 == 3) {
                 Some(next) => url = next,
-                None => return Ok((url.clone(), self.check(response, &url)?)),
+                None => return self.check(response),
             }
         }
-        let reason = format!("it redirects more than {MAX_REDIRECTS} times");
-        Err(self.fail(FetchError::Unreachable { url: self.redacted.clone(), reason }))
+        Err(self.unreachable(format!("it redirects more than {MAX_REDIRECTS} times")))
     }
 
     fn send_once(
@@ -143,33 +97,14 @@ impl Client {
         url: &str,
         headers: &[String],
         body: Option<&[u8]>,
-    ) -> io::Result<Response<Body>> {
-        let authorization = self.authorization.as_ref().filter(|_| self.is_home(url));
-        let run = |agent: &Agent| {
-            let method = if body.is_some() { "POST" } else { "GET" };
-            let mut request = Request::builder().method(method).uri(url);
-            for (name, value) in headers.iter().filter_map(|it| it.split_once(": ")) {
-                if !name.eq_ignore_ascii_case("user-agent") {
-                    request = request.header(name, value);
-                }
-            }
-            if let Some(value) = authorization {
-                request = request.header("authorization", value);
-            }
-            match body {
-                Some(body) => agent.run(request.body(body)?),
-                None => agent.run(request.body(())?),
-            }
-        };
-        let response = run(&self.agent).or_else(|error| {
-            match self.system.as_ref().filter(|_| is_untrusted(&error)) {
-                Some(system) => {
-                    run(system).map_err(|it| if is_untrusted(&it) { error } else { it })
-                }
-                None => Err(error),
-            }
-        });
-        response.map_err(|error| self.fail(self.unreachable(&error)))
+    ) -> io::Result<Response> {
+        let given = headers.iter().filter_map(|it| it.split_once(": "));
+        let mut headers: Vec<_> =
+            given.filter(|(name, _)| !name.eq_ignore_ascii_case("user-agent")).collect();
+        let authorization = self.authorization.as_deref().filter(|_| self.is_home(url));
+        headers.extend(authorization.map(|it| ("authorization", it)));
+        let method = if body.is_some() { "POST" } else { "GET" };
+        self.http.send(method, url, &headers, body).map_err(|it| self.unreachable(it.reason()))
     }
 
     /// Whether the credentials may be sent to `url`.
@@ -177,17 +112,20 @@ impl Client {
         self.home.as_ref().zip(Host::of(url)).is_some_and(|(home, host)| home.trusts(&host))
     }
 
-    fn check(&self, response: Response<Body>, from: &str) -> io::Result<Response<Body>> {
-        let (url, status) = (self.redacted.clone(), response.status());
+    fn check(&self, response: Response) -> io::Result<Response> {
+        if response.status / 100 == 2 {
+            return Ok(response);
+        }
+        let (url, is_home) = (self.redacted.clone(), self.is_home(&response.url));
+        let status = response.into_inner().status();
         let error = match status.as_u16() {
-            200..=299 => return Ok(response),
             401 | 403 if self.authorization.is_none() => FetchError::AuthRefused {
                 url,
                 reason: format!(
                     "it requires credentials, but none are given ({status}); name a Secret in secretRef"
                 ),
             },
-            401 | 403 if !self.is_home(from) => FetchError::AuthRefused {
+            401 | 403 if !is_home => FetchError::AuthRefused {
                 url,
                 reason: format!(
                     "it redirects to another host, which answered {status}; credentials are sent only \
@@ -206,20 +144,8 @@ impl Client {
         Err(self.fail(error))
     }
 
-    fn unreachable(&self, error: &ureq::Error) -> FetchError {
-        // These two errors repeat the URL, which may contain credentials.
-        let mut reason = match error {
-            ureq::Error::BadUri(_) | ureq::Error::RequireHttpsOnly(_) => {
-                "it is not an http or https URL, or redirects to one that is not".to_owned()
-            }
-            error => error.to_string(),
-        };
-        if is_untrusted(error) {
-            reason.push_str(
-                "; if its certificate is from a private authority, add that authority as ca.crt to the Secret",
-            );
-        }
-        FetchError::Unreachable { url: self.redacted.clone(), reason }
+    fn unreachable(&self, reason: String) -> io::Error {
+        self.fail(FetchError::Unreachable { url: self.redacted.clone(), reason })
     }
 
     fn fail(&self, error: FetchError) -> io::Error {
@@ -227,11 +153,6 @@ impl Client {
         self.fault.note(error);
         io::Error::other(text)
     }
-}
-
-/// Whether the server's certificate was refused.
-fn is_untrusted(error: &ureq::Error) -> bool {
-    error.to_string().to_lowercase().contains("certificate")
 }
 
 impl Http for Client {
@@ -246,9 +167,10 @@ impl Http for Client {
         headers: impl IntoIterator<Item = impl AsRef<str>>,
     ) -> Result<GetResponse<Self::Headers, Self::ResponseBody>, gix::Error> {
         let headers: Vec<String> = headers.into_iter().map(|it| it.as_ref().to_owned()).collect();
-        let (found, response) = self.send(url, &headers, None).map_err(gix::Error::from_error)?;
+        let response = self.send(url, &headers, None).map_err(gix::Error::from_error)?;
         let tail = url.strip_prefix(base_url).unwrap_or_default();
-        self.redirected = found.strip_suffix(tail).filter(|it| *it != base_url).map(str::to_owned);
+        self.redirected =
+            response.url.strip_suffix(tail).filter(|it| *it != base_url).map(str::to_owned);
         let exchange = Shared::new(Exchange::done(response));
         Ok(GetResponse { headers: exchange.head(), body: exchange.tail() })
     }
@@ -297,8 +219,8 @@ struct Pending {
 }
 
 impl Exchange {
-    fn done(response: Response<Body>) -> Self {
-        let mut head = Vec::new();
+    fn done(response: Response) -> Self {
+        let (response, mut head) = (response.into_inner(), Vec::new());
         for (name, value) in response.headers() {
             head.extend_from_slice(name.as_str().as_bytes());
             head.extend_from_slice(b": ");
@@ -328,7 +250,7 @@ impl Shared {
         if let Exchange::Pending(_) = *exchange
             && let Exchange::Pending(it) = std::mem::replace(&mut *exchange, Exchange::Failed)
         {
-            let (_, response) = it.client.send(&it.url, &it.headers, Some(&it.body))?;
+            let response = it.client.send(&it.url, &it.headers, Some(&it.body))?;
             *exchange = Exchange::done(response);
         }
         from(&mut exchange)

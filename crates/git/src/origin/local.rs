@@ -56,9 +56,11 @@ impl Origin for Local {
             if !name.starts_with(prefix) {
                 continue;
             }
+            let target = reference.try_id().map(gix::Id::detach);
             // A tag of a tree and a dangling symbolic reference have no commit to deploy.
             if let Ok(commit) = reference.peel_to_commit() {
-                references.push(RemoteReference { name, commit: commit.id });
+                let tag = target.filter(|it| *it != commit.id);
+                references.push(RemoteReference { name, commit: commit.id, tag });
             }
         }
         Ok(references)

@@ -1,9 +1,9 @@
 //! The sources of commits behind one trait: repositories on this machine, over HTTP and over SSH.
 
-mod host;
 mod http;
 mod local;
 mod ssh;
+mod tunnel;
 mod wire;
 
 use std::sync::{Arc, Mutex};

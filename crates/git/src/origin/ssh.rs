@@ -16,16 +16,19 @@ use base64::Engine as _;
 use gix_transport::Protocol;
 use gix_transport::client::blocking_io::Transport;
 use gix_transport::client::git::{ConnectMode, blocking_io::Connection};
+use kogge_fetch::Proxy;
 use kogge_model::locks;
 use tempfile::TempDir;
 
 use super::Fault;
+use super::tunnel::Tunnel;
 use super::wire::Connect;
 use crate::error::FetchError;
 use crate::remote::{Access, Credentials, Remote};
 
 /// The user for URLs without one. Git hosts have no other.
 const USER: &str = "git";
+const PORT: u16 = 22;
 /// The file for ssh's standard error, in the directory of a session.
 const ERRORS: &str = "errors";
 
@@ -37,6 +40,8 @@ pub(super) struct Connector {
     credentials: Credentials,
     timeout: Duration,
     access: Access,
+    /// With the addresses that the proxy may have.
+    proxy: Option<(Proxy, Access)>,
 }
 
 impl Connector {
@@ -69,6 +74,7 @@ impl Connector {
         }
         Ok(Self {
             program: "ssh".into(),
+            proxy: proxy(&url, remote),
             url,
             redacted: remote.redacted(),
             credentials: remote.credentials.clone(),
@@ -77,8 +83,18 @@ impl Connector {
         })
     }
 
+    /// Connects through the proxy, if there is one.
+    fn tunnel(&self) -> Result<Option<Tunnel>, FetchError> {
+        let Some((proxy, access)) = &self.proxy else { return Ok(None) };
+        let tunnel = proxy.connect(server(&self.url), *access, self.timeout).and_then(Tunnel::to);
+        tunnel.map(Some).map_err(|error| FetchError::Unreachable {
+            url: self.redacted.clone(),
+            reason: format!("the proxy failed: {error}"),
+        })
+    }
+
     /// The command of ssh. Writes the key and the known hosts to `directory`.
-    fn command(&self, directory: &Path) -> io::Result<Command> {
+    fn command(&self, directory: &Path, tunnel: Option<&Tunnel>) -> io::Result<Command> {
         let mut ssh = Command::new(&self.program);
         if self.access == Access::Network {
             // Excludes Kerberos tickets, hardware keys and the machine's configuration, which could
@@ -105,7 +121,14 @@ impl Connector {
             option("GlobalKnownHostsFile=/dev/null".to_owned());
             option("StrictHostKeyChecking=yes".to_owned());
         }
-        if let Some(port) = self.url.port {
+        if tunnel.is_some() {
+            option("HostName=127.0.0.1".to_owned());
+            option(match server(&self.url) {
+                (host, PORT) => format!("HostKeyAlias={host}"),
+                (host, port) => format!("HostKeyAlias=[{host}]:{port}"),
+            });
+        }
+        if let Some(port) = tunnel.map(|it| it.port).or(self.url.port) {
             ssh.args(["-p", &port.to_string()]);
         }
         let host = self.url.host().unwrap_or_default();
@@ -115,6 +138,20 @@ impl Connector {
         ssh.env("GIT_PROTOCOL", "version=2").env_remove("SSH_ASKPASS");
         Ok(ssh)
     }
+}
+
+fn server(url: &gix::Url) -> (&str, u16) {
+    (url.host().unwrap_or_default(), url.port.unwrap_or(PORT))
+}
+
+/// The proxy of the remote, or that of `ALL_PROXY`. Without a key in a Secret, the configuration of
+/// the hub's user decides instead of the variable.
+fn proxy(url: &gix::Url, remote: &Remote) -> Option<(Proxy, Access)> {
+    if let Some(proxy) = &remote.proxy {
+        return Some((proxy.clone(), remote.access));
+    }
+    remote.credentials.identity.as_ref()?;
+    Some((Proxy::socks_from_environment(server(url))?, Access::Machine))
 }
 
 /// Whether a private key needs a passphrase. PEM marks it as `ENCRYPTED`, and OpenSSH's format
@@ -160,8 +197,9 @@ impl Connect for Connector {
         };
         let directory = tempfile::tempdir().map_err(unreachable)?;
         let errors = fs::File::create(directory.path().join(ERRORS)).map_err(unreachable)?;
+        let tunnel = self.tunnel()?;
         let mut child = self
-            .command(directory.path())
+            .command(directory.path(), tunnel.as_ref())
             .and_then(|mut it| {
                 it.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(errors).spawn()
             })
@@ -176,6 +214,7 @@ impl Connect for Connector {
             redacted: self.redacted.clone(),
             fault: fault.clone(),
             directory,
+            _tunnel: tunnel,
         };
         let output = Output { stdout, session };
         let path = self.url.path.clone();
@@ -221,6 +260,7 @@ struct Session {
     redacted: String,
     fault: Fault,
     directory: TempDir,
+    _tunnel: Option<Tunnel>,
 }
 
 impl Session {
@@ -262,7 +302,9 @@ fn cause(url: &str, errors: &str) -> FetchError {
         .lines()
         .map(|it| it.trim().trim_start_matches("remote: "))
         .filter(|it| !it.is_empty());
-    let lines: Vec<&str> = lines.filter(|it| !it.starts_with(['@', '*'])).collect();
+    // The name of the temporary file would make the message new at each attempt.
+    let is_noise = |it: &str| it.starts_with(['@', '*']) || it.contains("/known_hosts");
+    let lines: Vec<&str> = lines.filter(|it| !is_noise(it) && *it != "remove with:").collect();
     let (url, reason) = (url.to_owned(), lines.join("; "));
     let lower = reason.to_lowercase();
     let has = |texts: &[&str]| texts.iter().any(|it| lower.contains(it));
@@ -486,7 +528,7 @@ mod tests {
             let remote =
                 Remote { credentials: key(), access, ..Remote::new("ssh://example.com/x") };
             let connector = Connector::new(remote.parsed().unwrap(), &remote).unwrap();
-            let command = connector.command(tempfile::tempdir().unwrap().path()).unwrap();
+            let command = connector.command(tempfile::tempdir().unwrap().path(), None).unwrap();
             command.get_args().map(|it| it.to_string_lossy().into_owned()).collect::<Vec<_>>()
         };
         let arguments = command(Access::Network);

@@ -4,11 +4,11 @@
 use std::num::NonZeroU32;
 use std::sync::atomic::AtomicBool;
 
+use gix::progress;
 use gix::protocol::handshake::Ref;
 use gix::remote::fetch::{Shallow, Tags};
 use gix::remote::{Direction, ref_map};
 use gix::url::Scheme;
-use gix::{ObjectId, progress};
 use gix_transport::client::blocking_io::Transport;
 
 use super::{Fault, Origin, Source};
@@ -120,11 +120,12 @@ impl Origin for Wire {
 }
 
 fn named(reference: &Ref) -> Option<RemoteReference> {
-    let (name, commit): (_, ObjectId) = match reference {
-        Ref::Peeled { full_ref_name, object, .. }
-        | Ref::Direct { full_ref_name, object }
-        | Ref::Symbolic { full_ref_name, object, .. } => (full_ref_name, *object),
+    let (name, commit, tag) = match reference {
+        Ref::Peeled { full_ref_name, object, tag } => (full_ref_name, *object, Some(*tag)),
+        Ref::Direct { full_ref_name, object } | Ref::Symbolic { full_ref_name, object, .. } => {
+            (full_ref_name, *object, None)
+        }
         Ref::Unborn { .. } => return None,
     };
-    Some(RemoteReference { name: name.to_string(), commit })
+    Some(RemoteReference { name: name.to_string(), commit, tag })
 }

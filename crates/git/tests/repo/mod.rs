@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 pub mod http;
+pub mod proxy;
 pub mod render;
 
 use std::fs;

@@ -14,9 +14,9 @@ use crate::state::cache::{Cache, Changed, Object};
 /// The annotation of an OCI artifact that names the commit that it was built from.
 const ORIGIN_REVISION: &str = "org.opencontainers.image.revision";
 
-/// A source with its current artifact.
-#[derive(Clone, Debug)]
-pub(crate) struct Snapshot {
+/// The files of a source at its current artifact. Nothing is read until a method needs it.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct SourceFiles {
     pub key: ObjectKey,
     url: String,
     pub artifact: Artifact,
@@ -36,13 +36,14 @@ pub(crate) enum Unavailable {
     Unreadable(String),
 }
 
-impl Snapshot {
+impl SourceFiles {
     pub fn of(cache: &Cache, key: &ObjectKey) -> Result<Self, Unavailable> {
         let missing = || format!("{} {}/{} does not exist", key.kind, key.namespace, key.name);
-        Self::read(key, &cache.value(key).ok_or_else(|| Unavailable::NoSource(missing()))?)
+        let source = cache.value(key).filter(|_| !cache.is_left_to_clusters(key));
+        Self::read(key, &source.ok_or_else(|| Unavailable::NoSource(missing()))?)
     }
 
-    fn read(key: &ObjectKey, source: &Value) -> Result<Self, Unavailable> {
+    pub fn read(key: &ObjectKey, source: &Value) -> Result<Self, Unavailable> {
         let (spec, status) = (&source["spec"], &source["status"]);
         let waits = |message: &str| Unavailable::NoArtifact(message.to_owned());
         let artifact = serde_json::from_value(status["artifact"].clone());
@@ -79,6 +80,12 @@ impl Snapshot {
             || format!("the hub has no copy of {revision} until the source is fetched again");
         let root = root.ok_or_else(|| Unavailable::NoArtifact(lost()))?;
         root.at(path).map_err(|it| Unavailable::Unreadable(chain(&it)))
+    }
+
+    /// All files of the artifact as a `.tar.gz`. Equal files give equal bytes. Blocks.
+    pub fn archive(&self, git: &Git) -> Result<Vec<u8>, Unavailable> {
+        let files = self.tree(git, "")?.list(self.ignore.as_deref());
+        Ok(kogge_fetch::archive::write(&files.map_err(|it| Unavailable::Unreadable(chain(&it)))?))
     }
 
     /// Describes the commit of a GitRepository's artifact. Blocks.
@@ -123,7 +130,7 @@ mod tests {
     fn check(verify: &Value, done: &Value, is_usable: bool) {
         let status = json!({"artifact": {"revision": "v1"}, "sourceVerificationMode": done});
         let source = json!({"spec": {"verify": verify}, "status": status});
-        let found = Snapshot::read(&ObjectKey::new("", "GitRepository", "a", "b"), &source);
+        let found = SourceFiles::read(&ObjectKey::new("", "GitRepository", "a", "b"), &source);
         assert_eq!(found.is_ok(), is_usable, "{found:?}");
     }
 

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_client::{ObjectKey, object};
 use kogge_plan::{Plan, Remark, Revision};
-use serde_json::json;
 
 use super::{PlanError, reader::Reader, sandbox::Sandbox, scope::is_definition};
 use crate::{
@@ -50,13 +49,13 @@ impl<'a> GitSync<'a> {
         let sources = SourceController::new(hub.clone(), self.git.clone());
         for (key, kustomizations) in self.sources(revision, plan)? {
             let shared = self.git.detach(&key);
-            match sources.fetch_revision(&key, &revision.name).await {
-                Ok(Some(label)) => {
-                    // With `patch`, the caller could make the hub itself build this revision.
-                    if !self.reader.may("patch", &key) {
+            // With `patch`, the caller could make the hub itself build this revision.
+            let is_trusted = self.reader.may("patch", &key);
+            match sources.fetch_revision(&key, &revision.name, is_trusted).await {
+                Ok(Some((label, status))) => {
+                    if !is_trusted {
                         self.controller.restrict_builds();
                     }
-                    let status = json!({"artifact": {"revision": label, "digest": null}});
                     sandbox.run(hub.patch_status(source::API_VERSION, &key, &status)).await?;
                     plan.revisions.push(Remark::new(&key, label));
                     self.queue.extend(kustomizations);

@@ -1,18 +1,18 @@
-//! Computes the status of a GitRepository from the result of a fetch. Pure.
+//! Computes the status of a source from the result of a fetch, with Flux's conditions. Pure.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, find_condition,
-    flux::{Artifact, GitRepository, GitRepositorySpec, GitObserved, SourceStatus},
+    Condition, ConditionStatus, ObjectMeta, find_condition,
+    flux::{Artifact, SourceStatus, VerificationMode},
     parse_duration, set_condition,
 };
-use kogge_client::chain;
-use kogge_git::{FetchError, Revision};
-use serde_json::json;
 
-use super::unsupported::Unsupported;
+use super::{
+    failure::{FETCH_FAILED, Failure, INCLUDE_UNAVAILABLE, SOURCE_VERIFIED, STORAGE_FAILED},
+    unsupported::Unsupported,
+};
 use crate::tenancy;
 
 /// The shortest interval between two requests to a remote.
@@ -20,189 +20,255 @@ const MIN_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest wait after a failure.
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
-const UNSUPPORTED: &str = "Unsupported";
+const READY: &str = "Ready";
+const OUTDATED: &str = "ArtifactOutdated";
+const RECONCILING: &str = "Reconciling";
+const STALLED: &str = "Stalled";
+const SUCCEEDED: &str = "Succeeded";
 
-/// Conditions that a success removes.
-const FAILURES: [&str; 3] = ["FetchFailed", "Reconciling", "Stalled"];
+/// The conditions that describe only the last fetch.
+const TRANSIENT: [&str; 6] =
+    [FETCH_FAILED, INCLUDE_UNAVAILABLE, STORAGE_FAILED, OUTDATED, RECONCILING, STALLED];
 
 /// The annotation that requests a reconcile now, as `flux reconcile` sets it.
 pub(crate) const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 
-/// Why nothing was fetched. The reason is one of Flux's.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Failure {
-    pub reason: &'static str,
-    pub message: String,
-}
-
-impl Failure {
-    /// Whether only a change of the GitRepository helps.
-    fn needs_a_change(&self) -> bool {
-        [UNSUPPORTED, "URLInvalid"].contains(&self.reason)
-    }
-}
-
 /// The result of a fetch.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Fetched {
-    pub revision: Revision,
-    /// Git's id of the commit's tree: `sha1:<hex>`. Empty if the tree is too large to be read.
-    pub digest: String,
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Fetched<Settings> {
+    /// It has no time yet.
+    pub artifact: Artifact,
+    pub settings: Settings,
+    /// The checks of signatures that have passed, with their message.
+    pub verified: Option<(VerificationMode, String)>,
+    /// Whether the local copy lacked the earlier artifact.
+    pub was_lost: bool,
     /// Set if the GitRepository uses the hub's files or SSH keys, and loses this right when an
     /// administrator switches its namespace to the rights of a tenant.
     pub warning: Option<String>,
 }
 
-#[derive(Debug, Default, PartialEq)]
-pub(super) struct Plan {
-    /// `None` if the status did not change.
-    pub status: Option<SourceStatus<GitObserved>>,
-    /// An event: whether it is a warning, its reason and its message.
-    pub event: Option<(bool, &'static str, String)>,
+pub(super) struct Observed<'a, Settings> {
+    pub metadata: &'a ObjectMeta,
+    pub status: &'a SourceStatus<Settings>,
+    pub unsupported: Unsupported,
+    pub fetched: &'a Result<Fetched<Settings>, Failure>,
+    pub now: Timestamp,
 }
 
-pub(super) fn decide(
-    before: &GitRepository,
-    fetched: &Result<Fetched, Failure>,
-    now: Timestamp,
-) -> Plan {
-    let mut status = before.status.clone();
-    let generation = before.metadata.generation;
+/// Whether it is a warning, its reason and its message.
+type Event = (bool, &'static str, String);
+
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Plan<Settings> {
+    /// `None` if the status did not change.
+    pub status: Option<SourceStatus<Settings>>,
+    pub event: Option<Event>,
+}
+
+pub(super) fn decide<S: Clone + PartialEq>(observed: &Observed<'_, S>) -> Plan<S> {
+    let (generation, now) = (observed.metadata.generation, observed.now);
+    let mut status = observed.status.clone();
     status.observed_generation = generation;
-    let requested = before.metadata.annotations.get(REQUESTED_AT);
+    let requested = observed.metadata.annotations.get(REQUESTED_AT);
     status.last_handled_reconcile_at = requested.cloned().or(status.last_handled_reconcile_at);
-    let mut event = None;
-    let failed = |it: &Failure, kind: &str, is_true: bool| {
-        Condition::new(kind, is_true, it.reason, it.message.as_str()).observed(generation)
+    let (conditions, event) = match observed.fetched {
+        Ok(fetched) => succeed(&mut status, fetched, now),
+        Err(failure) => fail(&mut status, failure),
     };
-    match fetched {
-        Ok(Fetched { revision, digest, warning }) => {
-            let message = format!("stored artifact for revision '{}'", revision.label);
-            if status.artifact.as_ref().is_none_or(|it| it.revision != revision.label) {
-                status.artifact = Some(Artifact {
-                    revision: revision.label.clone(),
-                    last_update_time: Some(now),
-                    ..Artifact::default()
-                });
-                event = Some((false, "NewArtifact", message.clone()));
-            }
-            if let Some(artifact) = &mut status.artifact {
-                artifact.digest.clone_from(digest);
-            }
-            status.conditions.retain(|it| !FAILURES.contains(&it.kind.as_str()));
-            tenancy::report(&mut status.conditions, warning.as_deref(), generation, now);
-            for kind in ["Ready", "ArtifactInStorage"] {
-                let it = Condition::new(kind, true, "Succeeded", message.as_str());
-                set_condition(&mut status.conditions, it.observed(generation), now);
-            }
-        }
-        Err(failure) => {
-            let known = find_condition(&before.status.conditions, "Ready");
-            if known.is_none_or(|it| it.message != failure.message) {
-                event = Some((true, failure.reason, failure.message.clone()));
-            }
-            set_condition(&mut status.conditions, failed(failure, "Ready", false), now);
-            set_condition(&mut status.conditions, failed(failure, "FetchFailed", true), now);
-            let [kind, other] = if failure.needs_a_change() {
-                ["Stalled", "Reconciling"]
-            } else {
-                ["Reconciling", "Stalled"]
-            };
-            set_condition(&mut status.conditions, failed(failure, kind, true), now);
-            status.conditions.retain(|it| it.kind != other);
+    // `SourceVerified` stays after a failure if it is true, since the artifact stays too.
+    let is_stale = |it: &Condition| {
+        let is_verdict = it.kind == SOURCE_VERIFIED && (observed.fetched.is_ok() || !it.is_true());
+        is_verdict || TRANSIENT.contains(&it.kind.as_str())
+    };
+    status.conditions.retain(|it| !is_stale(it) || find_condition(&conditions, &it.kind).is_some());
+    for it in conditions {
+        set_condition(&mut status.conditions, it.observed(generation), now);
+    }
+    if let Ok(fetched) = observed.fetched {
+        tenancy::report(&mut status.conditions, fetched.warning.as_deref(), generation, now);
+    }
+    observed.unsupported.report(&mut status.conditions, generation, now);
+    Plan { status: Some(status).filter(|it| it != observed.status), event }
+}
+
+fn succeed<S: Clone>(
+    status: &mut SourceStatus<S>,
+    fetched: &Fetched<S>,
+    now: Timestamp,
+) -> (Vec<Condition>, Option<Event>) {
+    let Artifact { revision, digest, .. } = &fetched.artifact;
+    let known =
+        status.artifact.take().filter(|it| it.revision == *revision && it.digest == *digest);
+    let message = format!("stored artifact for revision '{revision}'");
+    let had_failed = find_condition(&status.conditions, READY)
+        .is_some_and(|it| it.status == ConditionStatus::False);
+    let event = match known {
+        None => Some((false, "NewArtifact", message.clone())),
+        Some(_) => had_failed.then(|| (false, SUCCEEDED, message.clone())),
+    };
+    // A new time starts the Kustomizations that wait for a lost copy.
+    let since = known.filter(|_| !fetched.was_lost).and_then(|it| it.last_update_time);
+    let last_update_time = since.or(Some(now));
+    status.artifact = Some(Artifact { last_update_time, ..fetched.artifact.clone() });
+    status.observed = fetched.settings.clone();
+    status.source_verification_mode = fetched.verified.as_ref().map(|it| it.0);
+    let holds = |kind, message: &str| Condition::new(kind, true, SUCCEEDED, message);
+    let mut conditions = vec![holds(READY, &message), holds("ArtifactInStorage", &message)];
+    conditions.extend(fetched.verified.iter().map(|it| holds(SOURCE_VERIFIED, &it.1)));
+    (conditions, event)
+}
+
+fn fail<S>(status: &mut SourceStatus<S>, failure: &Failure) -> (Vec<Condition>, Option<Event>) {
+    let Failure { condition, reason, message, revision, .. } = failure;
+    let is_unverified = *condition == SOURCE_VERIFIED;
+    let failed = |kind, holds: bool| Condition::new(kind, holds, reason, message);
+    let mut conditions = vec![failed(READY, false), failed(condition, !is_unverified)];
+    conditions.push(if failure.is_stalled() {
+        failed(STALLED, true)
+    } else {
+        Condition::new(RECONCILING, true, "ProgressingWithRetry", message)
+    });
+    if let Some((artifact, revision)) = status.artifact.as_ref().zip(revision.as_ref()) {
+        if !is_unverified {
+            conditions.extend(outdated(artifact, revision, failure.has_new_includes));
+        } else if artifact.revision == *revision {
+            // The key of the artifact in use is no longer trusted.
+            status.source_verification_mode = None;
         }
     }
-    unsupported(&before.spec).report(&mut status.conditions, generation, now);
-    Plan { status: Some(status).filter(|it| *it != before.status), event }
+    let is_new = find_condition(&status.conditions, READY).is_none_or(|it| it.message != *message);
+    (conditions, is_new.then(|| (true, *reason, message.clone())))
+}
+
+/// The condition of an artifact that `revision` could not replace.
+fn outdated(artifact: &Artifact, revision: &str, has_new_includes: bool) -> Option<Condition> {
+    let (reason, message) = if artifact.revision != revision {
+        ("NewRevision", format!("new upstream revision '{revision}'"))
+    } else if has_new_includes {
+        ("IncludeChange", "an included source has changed".to_owned())
+    } else {
+        return None;
+    };
+    Some(Condition::new(OUTDATED, true, reason, message))
+}
+
+/// The status during a slow fetch. `None` unless the spec is new.
+pub(super) fn progressing<S: Clone>(
+    metadata: &ObjectMeta,
+    status: &SourceStatus<S>,
+    now: Timestamp,
+) -> Option<SourceStatus<S>> {
+    let generation = metadata.generation;
+    let mut status = (status.observed_generation < generation).then(|| status.clone())?;
+    status.conditions.retain(|it| it.kind != STALLED);
+    for (kind, holds) in [(READY, ConditionStatus::Unknown), (RECONCILING, ConditionStatus::True)] {
+        let it = Condition::new(kind, holds, "Progressing", "fetching the source");
+        set_condition(&mut status.conditions, it.observed(generation), now);
+    }
+    Some(status)
 }
 
 /// The time until the next fetch.
-pub(super) fn time_until_fetch(spec: &GitRepositorySpec, failed: bool) -> Duration {
-    let interval =
-        parse_duration(&spec.interval).unwrap_or(Duration::from_mins(1)).max(MIN_INTERVAL);
+pub(super) fn time_until_fetch(interval: &str, failed: bool) -> Duration {
+    let interval = parse_duration(interval).unwrap_or(Duration::from_mins(1)).max(MIN_INTERVAL);
     if failed { interval.min(MAX_RETRY_INTERVAL) } else { interval }
-}
-
-fn unsupported(spec: &GitRepositorySpec) -> Unsupported {
-    Unsupported::of("GitRepository", &json!(spec))
-}
-
-/// Returns the reason why nothing may be fetched, if the GitRepository has unsupported fields.
-pub(super) fn refusal(spec: &GitRepositorySpec) -> Option<Failure> {
-    let message = unsupported(spec).refusal()?;
-    Some(Failure { reason: UNSUPPORTED, message })
-}
-
-pub(super) fn failure(error: &FetchError) -> Failure {
-    let reason = match error {
-        FetchError::AuthRefused { .. }
-        | FetchError::HostKey { .. }
-        | FetchError::BadCredentials { .. } => "AuthenticationFailed",
-        FetchError::BadUrl { .. } => "URLInvalid",
-        FetchError::Store { .. } => "StorageOperationFailed",
-        _ => "GitOperationFailed",
-    };
-    Failure { reason, message: chain(error) }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
-    fn fetched() -> Fetched {
-        let revision = Revision { commit: "c0ffee".into(), label: "main@sha1:c0ffee".into() };
-        Fetched { revision, digest: "sha1:7ea".into(), warning: None }
+    type Outcome = Result<Fetched<()>, Failure>;
+
+    fn fetched(revision: &str, digest: &str) -> Fetched<()> {
+        let artifact =
+            Artifact { revision: revision.into(), digest: digest.into(), ..Artifact::default() };
+        Fetched { artifact, ..Fetched::default() }
     }
 
-    #[test]
-    fn fetch_settles_in_one_round_with_one_event() {
-        let now = Timestamp::UNIX_EPOCH;
-        let mut it = GitRepository::default();
-        let plan = decide(&it, &Ok(fetched()), now);
-        assert!(plan.event.is_some());
-        it.status = plan.status.unwrap();
-        let artifact = it.status.artifact.as_ref().unwrap();
-        assert_eq!((artifact.digest.as_str(), artifact.last_update_time), ("sha1:7ea", Some(now)));
-        assert_eq!(decide(&it, &Ok(fetched()), now), Plan::default());
+    fn failure(condition: &'static str, reason: &'static str) -> Failure {
+        Failure::new(condition, reason, "it failed".into())
     }
+
+    fn plan(status: &SourceStatus<()>, fetched: &Outcome, second: i64) -> Plan<()> {
+        let unsupported = Unsupported::of("GitRepository", &json!({}));
+        let (metadata, now) = (&ObjectMeta::default(), Timestamp::from_second(second).unwrap());
+        decide(&Observed { metadata, status, unsupported, fetched, now })
+    }
+
+    /// Checks the conditions and the event after a fetch, and that a second such fetch changes
+    /// nothing.
+    #[track_caller]
+    fn check(status: &mut SourceStatus<()>, fetched: &Outcome, want: &str, event: &str) {
+        let first = plan(status, fetched, 1);
+        *status = first.status.unwrap();
+        let shown = |it: &Condition| format!("{}{}", if it.is_true() { "" } else { "!" }, it.kind);
+        assert_eq!(status.conditions.iter().map(shown).collect::<Vec<_>>().join(" "), want);
+        assert_eq!(first.event.map_or("", |it| it.1), event);
+        assert_eq!(plan(status, fetched, 2), Plan::default());
+    }
+
+    const STORED: &str = "Ready ArtifactInStorage";
 
     #[test]
     fn failure_keeps_the_artifact_and_success_clears_the_failure() {
-        let now = Timestamp::UNIX_EPOCH;
-        let mut it = GitRepository::default();
-        it.status = decide(&it, &Ok(fetched()), now).status.unwrap();
-        let gone = Failure { reason: "GitOperationFailed", message: "gone".into() };
-        it.status = decide(&it, &Err(gone.clone()), now).status.unwrap();
-        assert_eq!(it.status.artifact.as_ref().unwrap().revision, "main@sha1:c0ffee");
-        assert!(!find_condition(&it.status.conditions, "Ready").unwrap().is_true());
-        assert_eq!(decide(&it, &Err(gone), now), Plan::default());
-        it.status = decide(&it, &Ok(fetched()), now).status.unwrap();
-        assert!(find_condition(&it.status.conditions, "FetchFailed").is_none());
+        let mut it = SourceStatus::default();
+        check(&mut it, &Ok(fetched("v1", "a")), STORED, "NewArtifact");
+        let gone = Err(failure(FETCH_FAILED, "Gone"));
+        check(&mut it, &gone, "!Ready ArtifactInStorage FetchFailed Reconciling", "Gone");
+        assert_eq!(it.artifact.as_ref().unwrap().revision, "v1");
+        let refused = Err(Failure::unsupported("no".into()));
+        check(&mut it, &refused, "!Ready ArtifactInStorage FetchFailed Stalled", "Unsupported");
+        check(&mut it, &Ok(fetched("v1", "a")), STORED, "Succeeded");
+    }
+
+    #[test]
+    fn new_include_makes_a_new_artifact_or_outdates_the_old_one() {
+        let mut it = SourceStatus::default();
+        check(&mut it, &Ok(fetched("v1", "a")), STORED, "NewArtifact");
+        let failed = Failure { has_new_includes: true, ..failure(STORAGE_FAILED, "Copy").at("v1") };
+        let want = "!Ready ArtifactInStorage StorageOperationFailed Reconciling ArtifactOutdated";
+        check(&mut it, &Err(failed), want, "Copy");
+        check(&mut it, &Ok(fetched("v1", "b")), STORED, "NewArtifact");
+    }
+
+    #[test]
+    fn artifact_stays_verified_until_its_own_signature_fails() {
+        let mut it = SourceStatus::default();
+        let verified = Some((VerificationMode::Head, String::new()));
+        let good = Ok(Fetched { verified, ..fetched("v1", "a") });
+        check(&mut it, &good, "Ready ArtifactInStorage SourceVerified", "NewArtifact");
+        let bad = |revision| Err(failure(SOURCE_VERIFIED, "Bad").at(revision));
+        check(&mut it, &bad("v2"), "!Ready ArtifactInStorage !SourceVerified Reconciling", "Bad");
+        assert_eq!(it.source_verification_mode, Some(VerificationMode::Head));
+        assert_eq!(plan(&it, &bad("v1"), 3).status.unwrap().source_verification_mode, None);
+        check(&mut it, &Ok(fetched("v1", "a")), STORED, "Succeeded");
+    }
+
+    #[test]
+    fn restored_copy_gets_a_new_time_without_an_event() {
+        let status = plan(&SourceStatus::default(), &Ok(fetched("v1", "a")), 1).status.unwrap();
+        let restored = plan(&status, &Ok(Fetched { was_lost: true, ..fetched("v1", "a") }), 5);
+        let time = restored.status.unwrap().artifact.unwrap().last_update_time.unwrap();
+        assert_eq!((time.as_second(), restored.event), (5, None));
+    }
+
+    #[test]
+    fn only_the_fetch_of_a_new_spec_reports_progress() {
+        let mut status = SourceStatus::<()>::default();
+        let metadata = ObjectMeta { generation: 1, ..ObjectMeta::default() };
+        let during = progressing(&metadata, &status, Timestamp::UNIX_EPOCH).unwrap();
+        assert!(find_condition(&during.conditions, RECONCILING).unwrap().is_true());
+        status.observed_generation = 1;
+        assert_eq!(progressing(&metadata, &status, Timestamp::UNIX_EPOCH), None);
     }
 
     #[test]
     fn sub_minute_intervals_are_kept() {
-        let every = |it: &str| GitRepositorySpec { interval: it.into(), ..Default::default() };
-        assert_eq!(time_until_fetch(&every("1s"), false), Duration::from_secs(1));
-        assert_eq!(time_until_fetch(&every("10m"), true), MAX_RETRY_INTERVAL);
-    }
-
-    #[test]
-    fn unsupported_fields_are_named() {
-        let mut it = GitRepository::default();
-        it.spec.provider = Some("azure".into());
-        it.spec.recurse_submodules = true;
-        let refused = refusal(&it.spec).unwrap();
-        let message =
-            "spec.recurseSubmodules is not supported yet; nothing is fetched while it is set";
-        assert_eq!((refused.reason, refused.message.as_str()), ("Unsupported", message));
-        it.status = decide(&it, &Err(refused), Timestamp::UNIX_EPOCH).status.unwrap();
-        for kind in ["Unsupported", "Stalled"] {
-            assert!(find_condition(&it.status.conditions, kind).is_some_and(Condition::is_true));
-        }
-        it.spec = GitRepositorySpec { provider: Some("generic".into()), ..Default::default() };
-        it.status = decide(&it, &Ok(fetched()), Timestamp::UNIX_EPOCH).status.unwrap();
-        let kinds: Vec<&str> = it.status.conditions.iter().map(|it| it.kind.as_str()).collect();
-        assert_eq!(kinds, ["Ready", "ArtifactInStorage"]);
+        assert_eq!(time_until_fetch("1s", false), Duration::from_secs(1));
+        assert_eq!(time_until_fetch("10m", true), MAX_RETRY_INTERVAL);
     }
 }

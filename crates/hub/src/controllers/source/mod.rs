@@ -1,23 +1,33 @@
-//! Fetches each GitRepository at its interval. Its status names the revision.
+//! Fetches each GitRepository and OCIRepository at its interval. Its status names the revision and
+//! the tree, which `engine/sources` reads.
 //!
-//! Reading order: [`decide`] holds the rules, this file fetches and writes around it.
+//! Reading order: [`decide`] holds the rules of the status, and this file writes around it. `git`
+//! and `oci` fetch. `inputs` reads the objects that a source refers to.
 
 mod decide;
+mod failure;
+mod git;
+mod includes;
+mod inputs;
+mod oci;
 mod revision;
 mod unsupported;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use kogge_api::{
-    flux::{GitRepository, GitRepositorySpec},
-    parse_duration,
-};
-use kogge_client::{Error, ObjectKey};
-use kogge_git::{Credentials, Reference, Remote, Repository, Revision};
-use serde_json::json;
+use kogge_api::{Object, flux::SourceStatus, parse_duration};
+use kogge_client::{Error, ObjectKey, object};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
 
-use self::decide::{Failure, Fetched, decide, failure, refusal, time_until_fetch};
 pub(crate) use self::{decide::REQUESTED_AT, unsupported::Unsupported};
+use self::{
+    decide::{Fetched, Observed, decide, progressing, time_until_fetch},
+    failure::Failure,
+    git::GitFetch,
+    inputs::{Inputs, References},
+    oci::OciFetch,
+};
 use crate::{
     engine::{
         context::Shared,
@@ -25,92 +35,126 @@ use crate::{
         git::Git,
         runner::{Controller, Requeue},
     },
-    state::{cache::Changed, kinds::secret_data},
+    state::cache::Changed,
     tenancy,
 };
 
 pub(crate) const GROUP: &str = "source.toolkit.fluxcd.io";
 pub(crate) const API_VERSION: &str = "source.toolkit.fluxcd.io/v1";
 
+const GIT: &str = "GitRepository";
+const OCI: &str = "OCIRepository";
+
+/// A fetch that takes longer reports its progress. A faster one writes its status only once.
+const SLOW: Duration = Duration::from_secs(1);
+
+type Source<F> = Object<<F as Fetch>::Spec, SourceStatus<<F as Fetch>::Settings>>;
+
+/// One fetch of a kind of source.
+trait Fetch: Send + Sized + 'static {
+    type Spec: DeserializeOwned + Default + Send + Sync;
+    /// The settings with which an artifact was made.
+    type Settings: Serialize + DeserializeOwned + Clone + Default + PartialEq + Send + Sync;
+
+    /// Reads all that the fetch needs from the hub.
+    fn prepare(inputs: &Inputs<'_>, it: &Source<Self>) -> Result<Self, Failure>;
+
+    /// Blocks.
+    fn run(self, git: &Git) -> Result<Fetched<Self::Settings>, Failure>;
+}
+
 pub(crate) struct SourceController {
     hub: Shared,
     git: Git,
+    references: References,
 }
 
 impl SourceController {
     pub fn new(hub: Shared, git: Git) -> Self {
-        Self { hub, git }
+        Self { hub, git, references: References::default() }
     }
 
-    fn remote(&self, key: &ObjectKey, spec: &GitRepositorySpec) -> Result<Remote, Failure> {
-        if let Some(failure) = refusal(spec) {
-            return Err(failure);
-        }
-        let mut remote = Remote::new(spec.url.clone());
-        remote.access = self.hub.tenants.access(&key.namespace);
-        remote.credentials = self.credentials(key, spec)?;
-        if let Some(timeout) = spec.timeout.as_deref().and_then(parse_duration) {
-            remote.timeout = timeout.max(Duration::from_secs(1));
-        }
-        Ok(remote)
-    }
-
-    async fn fetch(&self, key: &ObjectKey, it: &GitRepository) -> Result<Fetched, Failure> {
-        let (remote, reference) = (self.remote(key, &it.spec)?, reference(&it.spec));
-        let (git, key, known) = (self.git.clone(), key.clone(), it.status.artifact.clone());
-        let fetched = tokio::task::spawn_blocking(move || {
-            let repository = git.repository(&key, &remote.url)?;
-            let revision = repository.fetch(&remote, &reference)?;
-            let known = known.filter(|it| it.revision == revision.label && !it.digest.is_empty());
-            let digest = known.map_or_else(|| digest(&repository, &revision), |it| it.digest);
-            Ok((revision, digest))
-        });
-        match fetched.await {
-            Ok(Ok((revision, digest))) => {
-                let warning = self.hub.tenants.source_warning(it);
-                Ok(Fetched { revision, digest, warning })
-            }
-            Ok(Err(error)) => Err(failure(&error)),
-            Err(error) => Err(Failure { reason: "GitOperationFailed", message: error.to_string() }),
-        }
-    }
-
-    /// Reads the Secret in the GitRepository's namespace, with the keys that Flux documents.
-    fn credentials(
+    fn prepare<F: Fetch>(
         &self,
         key: &ObjectKey,
-        spec: &GitRepositorySpec,
-    ) -> Result<Credentials, Failure> {
-        let Some(reference) = &spec.secret_ref else { return Ok(Credentials::default()) };
-        let secret = ObjectKey::new("", "Secret", &key.namespace, &reference.name);
-        let Some(secret) = self.hub.cache.value(&secret) else {
-            let message = format!("Secret {}/{} does not exist", key.namespace, reference.name);
-            return Err(Failure { reason: "AuthenticationFailed", message });
+        object: &Value,
+        it: &Source<F>,
+    ) -> Result<F, Failure> {
+        if let Some(message) = Unsupported::of(&key.kind, &object["spec"]).refusal() {
+            return Err(Failure::unsupported(message));
+        }
+        F::prepare(&Inputs::new(&self.hub, &self.references, key), it)
+    }
+
+    async fn reconcile_as<F: Fetch>(
+        &self,
+        key: &ObjectKey,
+        object: &Value,
+    ) -> Result<Requeue, Error> {
+        let Ok(it) = serde_json::from_value::<Source<F>>(object.clone()) else { return Ok(None) };
+        let fetched = match self.prepare::<F>(key, object, &it) {
+            Ok(fetch) => self.run(key, &it, fetch).await,
+            Err(failure) => Err(failure),
         };
-        let fields = secret["data"].as_object().into_iter().flatten();
-        let data: BTreeMap<String, Vec<u8>> = fields
-            .filter_map(|(name, _)| Some((name.clone(), secret_data(&secret, name)?)))
-            .collect();
-        Credentials::from_secret(&data).map_err(|it| failure(&it))
+        let unsupported = Unsupported::of(&key.kind, &object["spec"]);
+        let (metadata, status, now) = (&it.metadata, &it.status, (self.hub.now)());
+        let plan = decide(&Observed { metadata, status, unsupported, fetched: &fetched, now });
+        if let Some(status) = plan.status {
+            self.write_status(key, json!(status)).await?;
+        }
+        if let Some((warning, reason, message)) = plan.event {
+            let artifact = fetched.as_ref().map(|it| it.artifact.clone()).unwrap_or_default();
+            let event = Event::about(object, warning, reason, message);
+            self.hub
+                .events
+                .record(event.with_revision(&artifact.revision).with("digest", &artifact.digest));
+        }
+        Ok(Some(time_until_fetch(object::text(object, "/spec/interval"), fetched.is_err())))
+    }
+
+    async fn run<F: Fetch>(
+        &self,
+        key: &ObjectKey,
+        it: &Source<F>,
+        fetch: F,
+    ) -> Result<Fetched<F::Settings>, Failure> {
+        let git = self.git.clone();
+        let mut running = tokio::task::spawn_blocking(move || fetch.run(&git));
+        let ended = if let Ok(ended) = tokio::time::timeout(SLOW, &mut running).await {
+            ended
+        } else {
+            if let Some(status) = progressing(&it.metadata, &it.status, (self.hub.now)()) {
+                // The result of the fetch is written next, and reports a lasting error.
+                let _ = self.write_status(key, json!(status)).await;
+            }
+            running.await
+        };
+        ended.unwrap_or_else(|error| Err(Failure::fetch("Failed", error.to_string())))
+    }
+
+    async fn write_status(&self, key: &ObjectKey, mut status: Value) -> Result<(), Error> {
+        let stored = self.hub.cache.value(key).unwrap_or_default();
+        remove_others(&mut status, &stored["status"]);
+        if let Some(written) = self.hub.patch_status(API_VERSION, key, &status).await? {
+            // The next fetch compares its result with the status in the cache.
+            self.hub.revisions.reached(&written).await;
+        }
+        Ok(())
     }
 }
 
-fn digest(repository: &Repository, revision: &Revision) -> String {
-    let Ok(tree) = repository.tree(&revision.commit, "") else { return String::new() };
-    // The part after a plus sign covers the targets of symlinks, which are in the tree already.
-    let hash = tree.hash();
-    format!("sha1:{}", hash.split('+').next().unwrap_or_default())
+/// Makes `patch` remove the fields of `old` that it lacks, at any depth.
+fn remove_others(patch: &mut Value, old: &Value) {
+    if let (Some(fields), Some(old)) = (patch.as_object_mut(), old.as_object()) {
+        for (name, old) in old {
+            remove_others(fields.entry(name).or_insert(Value::Null), old);
+        }
+    }
 }
 
-fn reference(spec: &GitRepositorySpec) -> Reference {
-    let given = spec.reference.clone().unwrap_or_default();
-    Reference {
-        branch: given.branch,
-        tag: given.tag,
-        semver: given.semver,
-        name: given.name,
-        commit: given.commit,
-    }
+/// The limit of a request, for `spec.timeout`. The default is Flux's.
+fn timeout(given: Option<&str>) -> Duration {
+    given.and_then(parse_duration).unwrap_or(Duration::from_mins(1)).max(Duration::from_secs(1))
 }
 
 impl Controller for SourceController {
@@ -118,45 +162,33 @@ impl Controller for SourceController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        if key.group == GROUP && key.kind == "GitRepository" {
-            return if change.changes_more_than_status() { vec![key.clone()] } else { Vec::new() };
-        }
-        let is_trust_list = tenancy::is_trust_list(key);
-        if !is_trust_list && (!key.group.is_empty() || key.kind != "Secret") {
-            return Vec::new();
-        }
-        let all = self.hub.cache.all(GROUP, "GitRepository").into_iter();
-        if is_trust_list {
+        if tenancy::is_trust_list(key) {
+            let all = [GIT, OCI].into_iter().flat_map(|kind| self.hub.cache.all(GROUP, kind));
             return all.map(|(key, _)| key).collect();
         }
-        let in_namespace = all.filter(|(it, _)| it.namespace == key.namespace);
-        let uses_secret = |it: &crate::state::cache::Object| {
-            it.value()
-                .pointer("/spec/secretRef/name")
-                .is_some_and(|name| *name == key.name.as_str())
-        };
-        in_namespace.filter(|(_, it)| uses_secret(it)).map(|(key, _)| key).collect()
+        let mut keys = self.references.affected_by(change);
+        let is_source = key.group == GROUP && [GIT, OCI].contains(&key.kind.as_str());
+        if is_source && change.changes_more_than_status() {
+            keys.push(key.clone());
+        }
+        keys
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        self.references.forget(key);
+        if self.hub.cache.is_left_to_clusters(key) {
+            return Ok(None);
+        }
         let Some(object) = self.hub.cache.value(key) else {
             self.git.forget(key);
             return Ok(None);
         };
-        let Ok(repository) = serde_json::from_value::<GitRepository>(object.clone()) else {
-            return Ok(None);
-        };
-        if repository.spec.suspend || repository.metadata.deletion_timestamp.is_some() {
+        if object["spec"]["suspend"] == true || object::is_deleting(&object) {
             return Ok(None);
         }
-        let fetched = self.fetch(key, &repository).await;
-        let plan = decide(&repository, &fetched, (self.hub.now)());
-        if let Some(status) = plan.status {
-            self.hub.replace_status(API_VERSION, key, &json!(status)).await?;
+        match key.kind.as_str() {
+            GIT => self.reconcile_as::<GitFetch>(key, &object).await,
+            _ => self.reconcile_as::<OciFetch>(key, &object).await,
         }
-        if let Some((warning, reason, message)) = plan.event {
-            self.hub.events.record(Event::about(&object, warning, reason, message));
-        }
-        Ok(Some(time_until_fetch(&repository.spec, fetched.is_err())))
     }
 }

@@ -1,31 +1,62 @@
 //! Fetches another revision than that of a GitRepository's spec, for a plan.
 
-use kogge_api::flux::GitRepository;
-use kogge_client::{ObjectKey, chain};
-use kogge_git::{FetchError, Reference};
+use kogge_api::flux::{GitObserved, GitRepository};
+use kogge_client::ObjectKey;
+use kogge_git::{Access, Credentials, FetchError, Reference};
+use serde_json::{Value, json};
 
-use super::SourceController;
+use super::{GIT, SourceController, decide::Fetched, failure::Failure, git::GitFetch};
+use crate::engine::git::Git;
 
 impl SourceController {
-    /// Fetches a branch, a tag, a full reference or a commit, and returns its label. `None` if the
-    /// repository or the revision does not exist.
+    /// Fetches a branch, a tag, a full reference or a commit. Returns its label, and the fields of
+    /// the status that make it the artifact. `None` if the repository or the revision does not exist.
+    ///
+    /// The revision names its own submodules. Unless `is_trusted`, they are fetched without
+    /// credentials and with the limits of a tenant.
     pub async fn fetch_revision(
         &self,
         key: &ObjectKey,
         name: &str,
-    ) -> Result<Option<String>, String> {
-        let stored = self.hub.cache.value(key).map(serde_json::from_value::<GitRepository>);
-        let Some(Ok(stored)) = stored else { return Ok(None) };
-        let remote = self.remote(key, &stored.spec).map_err(|it| it.message)?;
+        is_trusted: bool,
+    ) -> Result<Option<(String, Value)>, String> {
+        let Some(object) = self.hub.cache.value(key).filter(|_| key.kind == GIT) else {
+            return Ok(None);
+        };
+        let Ok(it) = serde_json::from_value::<GitRepository>(object.clone()) else {
+            return Ok(None);
+        };
+        let mut fetch = self.prepare::<GitFetch>(key, &object, &it).map_err(|it| it.message)?;
+        if let Some(remote) = fetch.submodules.as_mut().filter(|_| !is_trusted) {
+            (remote.credentials, remote.access) = (Credentials::default(), Access::Network);
+        }
         let (git, key, references) = (self.git.clone(), key.clone(), references(name));
-        let fetched = tokio::task::spawn_blocking(move || {
-            let repository = git.repository(&key, &remote.url)?;
-            let mut tries = references.iter().map(|it| repository.fetch(&remote, it));
-            tries.find(|it| !matches!(it, Err(FetchError::ReferenceMissing { .. }))).transpose()
-        });
-        let found = fetched.await.map_err(|it| it.to_string())?.map_err(|it| chain(&it))?;
-        Ok(found.map(|it| it.label))
+        let fetched = tokio::task::spawn_blocking(move || first(&git, &key, fetch, references));
+        let fetched = fetched.await.map_err(|it| it.to_string())?.map_err(|it| it.message)?;
+        Ok(fetched.map(|Fetched { artifact, verified, .. }| {
+            let mode = verified.map(|it| it.0);
+            let status = json!({"artifact": artifact, "sourceVerificationMode": mode});
+            (artifact.revision, status)
+        }))
     }
+}
+
+/// Fetches the first of the references that exists.
+fn first(
+    git: &Git,
+    key: &ObjectKey,
+    mut fetch: GitFetch,
+    references: Vec<Reference>,
+) -> Result<Option<Fetched<GitObserved>>, Failure> {
+    let repository = git.repository(key, &fetch.remote.url)?;
+    for reference in references {
+        fetch.reference = reference;
+        match repository.fetch(&fetch.remote, &fetch.reference) {
+            Err(FetchError::ReferenceMissing { .. }) => {}
+            found => return fetch.finish(git, &repository, &found?).map(Some),
+        }
+    }
+    Ok(None)
 }
 
 /// The possible meanings of a name. A branch comes before a tag.

@@ -5,14 +5,19 @@ use jiff::Timestamp;
 use kogge_api::{Condition, set_condition, upstream};
 use serde_json::{Value, json};
 
+use super::{GIT, OCI};
+
 const KIND: &str = "Unsupported";
 
 /// Fields of a GitRepository that may be ignored: credentials come from the Secret all the same.
 const HARMLESS: [&str; 2] = ["spec.provider", "spec.serviceAccountName"];
 
+/// A field of a HelmRepository that has no effect in Flux either.
+const IGNORED_BY_FLUX: &str = "spec.accessFrom";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Unsupported {
-    /// `applied` or `fetched`
+    /// `applied`, `fetched` or `released`
     done: &'static str,
     /// Ignoring these would give another result than the user requested, so nothing is done.
     pub blocking: Vec<String>,
@@ -21,18 +26,40 @@ pub(crate) struct Unsupported {
 }
 
 impl Unsupported {
-    /// `kind` is GitRepository or Kustomization.
+    /// `kind` is one of Flux's kinds.
     pub fn of(kind: &str, spec: &Value) -> Self {
         let applies = kind == "Kustomization";
-        let is_harmless = |it: &String| !applies && HARMLESS.contains(&it.as_str());
+        let is_harmless =
+            |it: &String| it == IGNORED_BY_FLUX || kind == GIT && HARMLESS.contains(&it.as_str());
         let fields = upstream::unsupported(kind, &json!({ "spec": spec })).into_iter();
         let used = fields.filter(|it| *it != "spec.provider" || spec["provider"] != "generic");
         let (ignored, mut blocking): (Vec<String>, Vec<String>) =
             used.map(str::to_owned).partition(is_harmless);
-        if applies && spec["sourceRef"]["kind"] != "GitRepository" {
+        if applies && [GIT, OCI].iter().all(|it| spec["sourceRef"]["kind"] != *it) {
             blocking.push("spec.sourceRef.kind".to_owned());
         }
+        if kind == "HelmChart" && spec["sourceRef"]["kind"] == "Bucket" {
+            blocking.push("spec.sourceRef.kind".to_owned());
+        }
+        if kind == "HelmRelease" {
+            return Self::of_release(spec, blocking);
+        }
         Self { done: if applies { "applied" } else { "fetched" }, blocking, ignored }
+    }
+
+    /// `used` are the unsupported fields. Of some others, only a part of the values is supported.
+    fn of_release(spec: &Value, used: Vec<String>) -> Self {
+        let is_harmless = |it: &String| it == "spec.rollback.recreate";
+        let (mut ignored, mut blocking): (Vec<_>, Vec<_>) = used.into_iter().partition(is_harmless);
+        let with = |field: &str, value: Value| {
+            let found = field.split('.').fold(spec, |at, name| &at[name]);
+            (*found == value).then(|| format!("spec.{field}: {value}"))
+        };
+        blocking.extend(with("chart.spec.sourceRef.kind", "Bucket".into()));
+        blocking.extend(with("chartRef.kind", "ExternalArtifact".into()));
+        ignored.extend(with("waitStrategy.name", "legacy".into()));
+        ignored.extend(with("persistentClient", false.into()));
+        Self { done: "released", blocking, ignored }
     }
 
     /// Returns the reason why nothing is done, if a field blocks it.
@@ -87,17 +114,16 @@ mod tests {
             check("Kustomization", &kustomization(field, &value), want);
         };
         let blocks = "not supported yet; nothing is applied while it is set";
-        let variables = json!({"substitute": {"a": "b"}});
-        check("postBuild", variables, &[&format!("spec.postBuild is {blocks}")]);
-        check("postBuild", json!({}), &[]);
+        check("postBuild", json!({"substitute": {"a": "b"}}), &[]);
+        check("decryption", json!({"provider": "sops", "secretRef": {"name": "keys"}}), &[]);
         check(
             "decryption",
-            json!({"provider": "sops"}),
-            &[&format!("spec.decryption is {blocks}")],
+            json!({"provider": "sops", "serviceAccountName": "kms"}),
+            &[&format!("spec.decryption.serviceAccountName is {blocks}")],
         );
         check("serviceAccountName", json!("dev"), &[]);
         let ready = json!([{"name": "a"}, {"name": "b", "readyExpr": "true"}]);
-        check("dependsOn", ready, &[&format!("spec.dependsOn[].readyExpr is {blocks}")]);
+        check("dependsOn", ready, &[]);
         check(
             "sourceRef",
             json!({"kind": "Bucket"}),
@@ -109,13 +135,17 @@ mod tests {
     #[test]
     fn fields_of_a_git_repository_without_effect_are_named() {
         check("GitRepository", &json!({"provider": "generic", "url": "https://a"}), &[]);
+        check("GitRepository", &json!({"provider": "azure"}), &["spec.provider has no effect yet"]);
+    }
+
+    #[test]
+    fn signatures_and_cloud_providers_block_an_oci_repository() {
+        check("OCIRepository", &json!({"provider": "generic", "serviceAccountName": "a"}), &[]);
         check(
-            "GitRepository",
-            &json!({"provider": "azure", "verify": {"mode": "HEAD"}, "include": [{"fromPath": "a"}]}),
+            "OCIRepository",
+            &json!({"provider": "aws", "verify": {"provider": "cosign"}}),
             &[
-                "spec.include, spec.verify are not supported yet; nothing is fetched while they \
-                 are set",
-                "spec.provider has no effect yet",
+                "spec.provider, spec.verify are not supported yet; nothing is fetched while they are set",
             ],
         );
     }

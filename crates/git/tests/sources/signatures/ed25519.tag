@@ -1,0 +1,13 @@
+object eeac29f1406f2b2bfa90f0acba42afd213467b22
+type commit
+tag v1.0.0
+tagger Author <author@example.com> 1798223270 +0000
+
+v1.0.0
+-----BEGIN PGP SIGNATURE-----
+
+iHUEABYIAB0WIQTCm5BDVRin7Xz1Doh8BjU+d/tn7QUCaVW5AAAKCRB8BjU+d/tn
+7VdqAP9lZfzBragCVz1nXswYNOoXCt7FwV1UB2/ugoZ7WZsQKQD+NQ2R+QA2DLPv
+rLoB1lR5UYfPKy2y92/CnVeQDG5iPAs=
+=1of3
+-----END PGP SIGNATURE-----

@@ -1,0 +1,78 @@
+//! The reasons why a fetch made no artifact, in the words of Flux's conditions.
+
+use kogge_client::chain;
+use kogge_git::{ComposeError, FetchError};
+
+pub(super) const FETCH_FAILED: &str = "FetchFailed";
+pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
+pub(super) const STORAGE_FAILED: &str = "StorageOperationFailed";
+pub(super) const SOURCE_VERIFIED: &str = "SourceVerified";
+
+pub(super) const URL_INVALID: &str = "URLInvalid";
+pub(super) const INVALID_MODE: &str = "InvalidVerificationMode";
+const UNSUPPORTED: &str = "Unsupported";
+const AUTHENTICATION_FAILED: &str = "AuthenticationFailed";
+const GIT_FAILED: &str = "GitOperationFailed";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Failure {
+    /// The condition that reports it, beside `Ready`.
+    pub condition: &'static str,
+    pub reason: &'static str,
+    pub message: String,
+    /// The revision that was found before the failure.
+    pub revision: Option<String>,
+    /// Whether an included source has another artifact than before.
+    pub has_new_includes: bool,
+}
+
+impl Failure {
+    pub fn new(condition: &'static str, reason: &'static str, message: String) -> Self {
+        Self { condition, reason, message, revision: None, has_new_includes: false }
+    }
+
+    pub fn fetch(reason: &'static str, message: String) -> Self {
+        Self::new(FETCH_FAILED, reason, message)
+    }
+
+    pub fn unsupported(message: String) -> Self {
+        Self::fetch(UNSUPPORTED, message)
+    }
+
+    pub fn authentication(message: String) -> Self {
+        Self::fetch(AUTHENTICATION_FAILED, message)
+    }
+
+    pub fn at(self, revision: &str) -> Self {
+        Self { revision: Some(revision.to_owned()), ..self }
+    }
+
+    /// Whether only a change of the spec helps.
+    pub fn is_stalled(&self) -> bool {
+        [UNSUPPORTED, URL_INVALID, INVALID_MODE].contains(&self.reason)
+    }
+}
+
+impl From<FetchError> for Failure {
+    fn from(error: FetchError) -> Self {
+        let reason = match error {
+            FetchError::AuthRefused { .. }
+            | FetchError::HostKey { .. }
+            | FetchError::BadCredentials { .. } => AUTHENTICATION_FAILED,
+            FetchError::BadUrl { .. } => URL_INVALID,
+            FetchError::Store { .. } => STORAGE_FAILED,
+            _ => GIT_FAILED,
+        };
+        Self::fetch(reason, chain(&error))
+    }
+}
+
+impl From<ComposeError> for Failure {
+    fn from(error: ComposeError) -> Self {
+        match error {
+            ComposeError::Store(error) => error.into(),
+            ComposeError::Include { .. } => Self::new(STORAGE_FAILED, "CopyFailure", chain(&error)),
+            _ => Self::fetch(GIT_FAILED, chain(&error)),
+        }
+    }
+}

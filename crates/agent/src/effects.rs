@@ -16,7 +16,7 @@ pub(crate) use self::removal::remove;
 use crate::{
     FIELD_MANAGER, MANAGED_LABEL, PRESERVED_ANNOTATION,
     link::{Mode, Work},
-    secrets::without_values,
+    secrets::{without_values, without_values_of},
     tracked_object::{Live, Meta},
 };
 
@@ -98,7 +98,8 @@ pub(crate) async fn apply(
                 Fault::Aborted => FailureKind::Aborted,
                 _ => FailureKind::Other,
             };
-            let message = without_values(&work.key, error.chain());
+            let manifest = serde_json::from_slice(&work.manifest).unwrap_or_default();
+            let message = without_values_of(&manifest, without_values(&work.key, error.chain()));
             EffectResult::Failed { hash, message, fault }
         }
     }
@@ -278,7 +279,7 @@ async fn decorate(
     match client.apply(resource, &object, options).await {
         Ok(_) => Ok(EffectResult::Ensured { hash }),
         Err(error) if error.is_conflict() => {
-            let message = without_values(&ObjectKey::of(desired), error.chain());
+            let message = without_values_of(desired, error.chain());
             Ok(EffectResult::Conflict { hash, message })
         }
         Err(error) => Err(error),

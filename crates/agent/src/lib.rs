@@ -36,7 +36,7 @@ pub use gossip::{Announcement, GossipTap, announcement};
 pub use inventory::{Kind, NAME as INVENTORY, kinds as inventory_kinds, owner};
 pub use leave::unmark;
 pub use run::run;
-pub use secrets::without_values;
+pub use secrets::{without_values, without_values_of};
 
 /// The field manager of all objects that kogge applies, wherever the agent runs.
 ///

@@ -3,7 +3,9 @@
 //! An API server or a webhook may quote the object that it rejects. The message appears in
 //! conditions and Events on the hub, which more people may read than Secrets.
 
+use kogge_api::flux::has_secrets;
 use kogge_client::ObjectKey;
+use serde_json::Value;
 
 /// The end of a shortened message.
 const LEFT_OUT: &str = " (the full message is left out: it may quote the Secret)";
@@ -15,13 +17,23 @@ const OWN_CAUSES: [&str; 3] = [
     "this cluster serves no kind ",
 ];
 
-/// The fields of a Secret.
-const FIELDS: [&str; 5] = ["data", "stringData", "type", "metadata", "immutable"];
+/// The fields of a Secret, and of most other objects.
+const FIELDS: [&str; 6] = ["spec", "data", "stringData", "type", "metadata", "immutable"];
 
 /// Shortens a message about a Secret to its reason and the names of fields. Other messages, and
 /// those that are already short, stay as they are.
 pub fn without_values(key: &ObjectKey, message: String) -> String {
-    if !key.group.is_empty() || key.kind != "Secret" || is_own(key, &message) {
+    if key.group.is_empty() && key.kind == "Secret" { shorten(key, message) } else { message }
+}
+
+/// Like [`without_values`], and also for an object into which a Kustomization has put a secret.
+pub fn without_values_of(object: &Value, message: String) -> String {
+    let key = ObjectKey::of(object);
+    if has_secrets(object) { shorten(&key, message) } else { without_values(&key, message) }
+}
+
+fn shorten(key: &ObjectKey, message: String) -> String {
+    if is_own(key, &message) {
         return message;
     }
     let (start, cause) = split(&message);

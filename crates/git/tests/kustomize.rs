@@ -8,7 +8,6 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::process::Command;
-use std::sync::Arc;
 use std::thread;
 
 use insta::assert_snapshot;
@@ -129,7 +128,7 @@ fn errors_in_a_kustomization_name_the_file() {
     assert_snapshot!(fail("resources: [\n"), @"k/kustomization.yaml:1: unclosed bracket '['");
     assert_snapshot!(fail("resources: [nothing.yaml]\n"), @"k/kustomization.yaml: nothing.yaml is not in the repository");
     assert_snapshot!(fail("resources: [bad.yaml]\n"), @"k/bad.yaml:2: unclosed bracket '['");
-    assert_snapshot!(fail("resources: [sops.yaml]\n"), @"k/sops.yaml: it is encrypted with SOPS, which is not supported yet");
+    assert_snapshot!(fail("resources: [sops.yaml]\n"), @"k/sops.yaml: Secret s is encrypted with SOPS. Set spec.decryption, or annotate the object with kustomize.toolkit.fluxcd.io/decrypt: disabled to apply it as it is");
     assert_snapshot!(fail("resources: [../../secret.yaml]\n"), @"k/kustomization.yaml: ../../secret.yaml lies outside of the repository");
     assert_snapshot!(fail("configMapGenerator: [{name: x, files: [stolen=/etc/passwd]}]\n"), @"k/kustomization.yaml: /etc/passwd lies outside of the repository");
     assert_snapshot!(fail("resources: [a.yaml, a.yaml]\n"), @"k/kustomization.yaml: kustomize: accumulating resources: accumulation err='merging resources from 'a.yaml': may not add resource with an already registered id: Secret.v1.[noGrp]/a.[noNs]': must build at directory: 'k/a.yaml': file is not directory");
@@ -404,7 +403,8 @@ fn remote_files_and_files_of_other_directories_can_be_combined() {
     let get = || renderer.render(&fixture.tree("app"), &Options::default()).unwrap();
     let first = get();
     assert_eq!(names(&first), "ConfigMap remote\nNamespace n");
-    assert!(!Arc::ptr_eq(&first, &get()), "another host may answer differently each time");
+    assert_eq!(first, get());
+    assert_eq!(renderer.builds(), 2, "another host may answer differently each time");
 }
 
 #[test]
@@ -445,7 +445,8 @@ fn a_kustomization_is_built_again_only_if_its_files_change() {
     let before = get();
     fixture.write("README.md", "y");
     fixture.commit();
-    assert!(Arc::ptr_eq(&before, &get()));
+    assert_eq!(before, get());
+    assert_eq!(renderer.builds(), 1);
     fixture.write("base/a.yaml", &object("Secret", "b"));
     fixture.commit();
     assert_eq!(get()[0].value["metadata"]["name"], "b");

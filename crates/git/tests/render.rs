@@ -6,7 +6,6 @@ mod repo;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::sync::Arc;
 
 use insta::assert_snapshot;
 use kogge_git::{Options, Renderer};
@@ -121,7 +120,7 @@ fn errors_name_the_file_and_the_line() {
     assert_snapshot!(fail("deploy/values.yaml", "replicas: 3\n"), @"deploy/values.yaml:1: document 1: apiVersion is missing; if this is not a Kubernetes object, add the file to .sourceignore");
     assert_snapshot!(fail("deploy/web/Chart.yaml", "apiVersion: v2\nname: web\n"), @"deploy/web/Chart.yaml:1: it belongs to a Helm chart, and charts are not supported; add its directory to .sourceignore, and commit the output of helm template");
     assert_snapshot!(fail("deploy/a.yaml", "version https://git-lfs.github.com/spec/v1\noid sha256:0\n"), @"deploy/a.yaml: its content is in Git LFS, which is not supported");
-    assert_snapshot!(fail("deploy/a.yaml", &format!("{good}sops: {{mac: x}}\n")), @"deploy/a.yaml:1: it is encrypted with SOPS, which is not supported yet");
+    assert_snapshot!(fail("deploy/a.yaml", &format!("{good}sops: {{mac: x}}\n")), @"deploy/a.yaml:1: ConfigMap a is encrypted with SOPS. Set spec.decryption, or annotate the object with kustomize.toolkit.fluxcd.io/decrypt: disabled to apply it as it is");
     let fixture = single("deploy/a.yaml", &good);
     fs::write(fixture.origin().join("deploy/a.yaml"), b"a: 1\nb: \xff\n").unwrap();
     assert_snapshot!(refused(&fixture, "deploy", &Options::default()), @"deploy/a.yaml:2: it is not UTF-8");
@@ -178,18 +177,6 @@ fn symlinks_in_a_directory_are_ignored_unless_broken() {
 }
 
 #[test]
-fn unsupported_fields_are_an_error() {
-    let fixture = single("a.yaml", &object("ConfigMap", "a"));
-    let options =
-        Options { post_build: Some(json!({"substitute": {"a": "b"}})), ..Options::default() };
-    assert_snapshot!(refused(&fixture, "", &options), @"spec.postBuild is not supported yet");
-    let options = Options { decryption: Some(json!({"provider": "sops"})), ..Options::default() };
-    assert_snapshot!(refused(&fixture, "", &options), @"spec.decryption is not supported yet");
-    let options = Options { post_build: Some(json!({})), ..Options::default() };
-    assert_eq!(rendered(&fixture, "", &options).len(), 1);
-}
-
-#[test]
 fn common_metadata_is_added_to_objects_but_not_to_templates() {
     let fixture = single(
         "a.yaml",
@@ -220,13 +207,18 @@ fn only_changed_directories_are_rendered_again() {
     let options = Options::default();
     let get =
         |path: &str, options: &Options| renderer.render(&fixture.tree(path), options).unwrap();
-    let (a, b) = (get("a", &options), get("b", &options));
+    let is_built = |path: &str, options: &Options| {
+        let before = renderer.builds();
+        get(path, options);
+        renderer.builds() > before
+    };
+    assert!(is_built("a", &options) && is_built("b", &options));
     fixture.write("b/b.yaml", &object("Secret", "c"));
     fixture.commit();
-    assert!(Arc::ptr_eq(&a, &get("a", &options)));
-    assert!(!Arc::ptr_eq(&b, &get("b", &options)));
+    assert!(!is_built("a", &options));
+    assert!(is_built("b", &options));
     let other = Options { target_namespace: Some("n".to_owned()), ..Options::default() };
-    assert!(!Arc::ptr_eq(&a, &get("a", &other)));
+    assert!(is_built("a", &other));
     fixture.write(".sourceignore", "a.yaml\n");
     fixture.commit();
     assert_eq!(get("a", &options).len(), 0, "a pattern above a directory counts");
@@ -240,8 +232,9 @@ fn the_cache_is_bounded() {
     ]);
     let renderer = Renderer::new(1);
     let get = |path: &str| renderer.render(&fixture.tree(path), &Options::default()).unwrap();
-    let a = get("a");
-    assert!(Arc::ptr_eq(&a, &get("a")), "the last one is always cached");
+    assert_eq!(get("a"), get("a"));
+    assert_eq!(renderer.builds(), 1, "the last one is always cached");
     get("b");
-    assert!(!Arc::ptr_eq(&a, &get("a")));
+    get("a");
+    assert_eq!(renderer.builds(), 3);
 }

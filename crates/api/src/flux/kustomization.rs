@@ -6,15 +6,29 @@ use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
+use super::kustomization_fields as fields;
 use crate::Condition;
 use crate::meta::{LocalReference, Object, is_zero};
 use crate::row::{Column, Row};
 use crate::schema::{
-    Schema, anything, boolean, conditions, duration, integer, list, local_reference, map, object,
-    one_of, root, text,
+    Schema, anything, boolean, conditions, duration, integer, list, map, object, one_of, root, text,
 };
 
 pub type Kustomization = Object<KustomizationSpec, KustomizationStatus>;
+
+/// Labels of an object from Git: the Kustomization that owns it, as in Flux.
+pub const OWNER_NAME: &str = "kustomize.toolkit.fluxcd.io/name";
+pub const OWNER_NAMESPACE: &str = "kustomize.toolkit.fluxcd.io/namespace";
+/// Marks an object that is not a Secret but has decrypted values or variables of a Secret. Errors
+/// and plans leave out its values.
+pub const HAS_SECRETS: &str = "kogge.dev/has-secrets";
+/// With the value `false` on a Kustomization, a variable that is not set is empty and no error.
+pub const STRICT_SUBSTITUTE: &str = "kogge.dev/strict-substitute";
+
+/// Whether an object has the annotation [`HAS_SECRETS`].
+pub fn has_secrets(object: &Value) -> bool {
+    object["metadata"]["annotations"][HAS_SECRETS] == "true"
+}
 
 /// Fields with an effect have a type. The others are kept unchanged, so that their use can be
 /// reported.
@@ -47,7 +61,7 @@ pub struct KustomizationSpec {
     pub service_account_name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<String>,
-    /// `postBuild`, `patches`, `images`, `decryption`, ...
+    /// `postBuild`, `patches`, `images`, `decryption`, ... See [`KustomizationSpec::field`].
     #[serde(flatten)]
     pub rest: BTreeMap<String, Value>,
 }
@@ -81,6 +95,9 @@ pub struct KustomizationStatus {
     pub conditions: Vec<Condition>,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub last_applied_revision: String,
+    /// The revision from which an OCI artifact was made.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub last_applied_origin_revision: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub last_attempted_revision: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -178,7 +195,7 @@ fn spec() -> Schema {
             ("kubeConfig", anything("Credentials of another cluster to apply to.")),
             ("dependsOn", depends_on()),
             ("healthChecks", list("Objects that must be healthy.", anything("An object."))),
-            ("healthCheckExprs", list("Rules for health, in CEL.", anything("A rule."))),
+            ("healthCheckExprs", fields::health_check_exprs()),
         ])
         .required(&["interval", "prune", "sourceRef"])
 }
@@ -205,20 +222,10 @@ fn source() -> Schema {
             ("ignoreMissingComponents", boolean("Ignore components that do not exist.")),
             ("patches", list("Kustomize patches.", anything("A patch."))),
             ("images", list("Kustomize images.", anything("An image."))),
-            ("postBuild", anything("Variables to substitute.")),
-            ("buildMetadata", list("Annotations about the build.", text("Name."))),
-            ("ignore", list("Changes on the cluster to ignore.", anything("A rule."))),
-            (
-                "decryption",
-                object(
-                    "Decryption of secrets.",
-                    [
-                        ("provider", text("Provider. Only sops.")),
-                        ("secretRef", local_reference("Secret with the keys.")),
-                        ("serviceAccountName", text("ServiceAccount that gets the keys.")),
-                    ],
-                ),
-            ),
+            ("postBuild", fields::post_build()),
+            ("buildMetadata", fields::build_metadata()),
+            ("ignore", fields::ignore_rules()),
+            ("decryption", fields::decryption()),
         ],
     )
 }

@@ -9,12 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gix::ObjectId;
 use kogge_model::yaml;
+use kogge_sops::Format;
 use serde_json::Value;
 
+use super::error::OUTSIDE;
 use super::mentions::{self, Kind, Mention, is_same};
 use super::plain::{invalid, refuse_pointer, text};
 use super::remote::{Place, may_be_remote, place_of};
-use super::{BuildError, KUSTOMIZATIONS, scalars, secrets};
+use super::{BuildError, Decryption, KUSTOMIZATIONS, scalars};
 use crate::error::TreeError;
 use crate::path::{join, lies_in, resolve, split};
 use crate::remote::Access;
@@ -54,6 +56,8 @@ pub(super) struct BuildFiles {
     pub keeps_origins: bool,
     /// The files by their paths from the root.
     files: BTreeMap<String, Content>,
+    /// The files that may be encrypted, by their paths in the repository.
+    formats: BTreeMap<String, Format>,
     /// Directories with kustomizations that have yet to be read, and the file that refers to each.
     to_visit: Vec<(String, String)>,
     pub reach: Reach,
@@ -75,6 +79,14 @@ enum Content {
     Written(String),
 }
 
+/// The files to write for kustomize.
+#[derive(Default)]
+pub(super) struct Contents<'a> {
+    pub files: Vec<(&'a str, Vec<u8>)>,
+    /// The uses of the files that were decrypted.
+    pub decrypted: Vec<Kind>,
+}
+
 impl BuildFiles {
     pub(super) fn of(source: Source, top: Top) -> Result<Self, BuildError> {
         let directory = split(&top.file).0.to_owned();
@@ -84,6 +96,7 @@ impl BuildFiles {
             shown: top.shown,
             keeps_origins: top.keeps_origins,
             files: BTreeMap::new(),
+            formats: BTreeMap::new(),
             to_visit: Vec::new(),
             reach: top.reach,
             access: top.access,
@@ -163,11 +176,14 @@ impl BuildFiles {
         }
         let directory = split(file).0;
         let Some(at) = resolve(directory, path) else {
-            return refuse("lies outside of the repository");
+            return refuse(OUTSIDE);
         };
         match self.source.find(&at)? {
             Node::File { id, path: real } => {
                 self.extend_reach(&real);
+                if let Some(format) = mention.format {
+                    self.formats.entry(at.clone()).or_insert(format);
+                }
                 let content = Content::Stored(id, Some(kind));
                 if lies_in(&at, directory) {
                     self.files.entry(at).or_insert(content);
@@ -228,18 +244,25 @@ impl BuildFiles {
         files.collect()
     }
 
-    /// The files to write for kustomize, with their contents.
-    pub(super) fn contents(&self) -> Result<Vec<(&str, Vec<u8>)>, BuildError> {
-        let (mut files, mut size) = (Vec::new(), 0);
+    /// Reads and decrypts the files.
+    pub(super) fn contents(&self, decryption: &Decryption) -> Result<Contents<'_>, BuildError> {
+        let (mut contents, mut size) = (Contents::default(), 0);
         for (path, content) in &self.files {
-            let is_needed = !matches!(content, Content::Stored(_, None));
-            let content = match content {
-                Content::Stored(id, Some(Kind::Env)) => {
-                    without_environment(&self.source.read(original_path(path), *id)?)
-                }
-                Content::Stored(id, _) => self.source.read(original_path(path), *id)?,
-                Content::Written(text) => text.clone().into_bytes(),
+            let (file, is_needed) =
+                (original_path(path), !matches!(content, Content::Stored(_, None)));
+            let (mut content, kind) = match content {
+                Content::Stored(id, kind) => (self.source.read(file, *id)?, *kind),
+                Content::Written(text) => (text.clone().into_bytes(), None),
             };
+            if let Some(format) = self.formats.get(file)
+                && let Some(decrypted) = decryption.file(file, &content, *format)?
+            {
+                content = decrypted;
+                contents.decrypted.push(kind.unwrap_or(Kind::Yaml));
+            }
+            if kind == Some(Kind::Env) {
+                content = without_environment(&content);
+            }
             if size + content.len() > MAX_SIZE {
                 if !is_needed {
                     continue;
@@ -248,24 +271,17 @@ impl BuildFiles {
                 return Err(TreeError::TooLarge { path: self.directory.clone(), limit }.into());
             }
             if is_needed {
-                refuse_pointer(original_path(path), &content)?;
+                refuse_pointer(file, &content)?;
             }
             size += content.len();
-            files.push((path.as_str(), content));
+            contents.files.push((path.as_str(), content));
         }
-        Ok(files)
+        Ok(contents)
     }
 
     /// Whether kustomize may need connections. The configuration of a plugin may have URLs too.
     pub(super) fn needs_network(&self) -> bool {
         self.reach == Reach::Network || self.has_plugins
-    }
-
-    /// Whether an error of kustomize may contain a secret.
-    pub(super) fn may_hold_secrets(&self) -> bool {
-        self.contents().map_or(true, |files| {
-            files.iter().any(|(_, it)| secrets::may_hold(&String::from_utf8_lossy(it)))
-        })
     }
 
     /// The error of the first file with invalid YAML. It replaces kustomize's error, which has
@@ -290,6 +306,17 @@ pub(super) fn read(source: &Source, file: &str, id: ObjectId) -> Result<Value, B
 /// The path in the repository of a file that was copied to another directory.
 pub(super) fn original_path(path: &str) -> &str {
     path.rsplit_once(&format!("{ELSEWHERE}/")).map_or(path, |(_, original)| original)
+}
+
+/// Replaces the path of a copy by the path of its original. Both start at `directory`.
+pub(super) fn original_from(directory: &str, path: &str) -> String {
+    if !path.contains(ELSEWHERE) {
+        return path.to_owned();
+    }
+    let from: Vec<&str> = directory.split('/').filter(|it| !it.is_empty()).collect();
+    let to: Vec<&str> = original_path(path).split('/').collect();
+    let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
+    "../".repeat(from.len() - shared) + &to[shared..].join("/")
 }
 
 /// Adds `=` to lines of an env file without one. kustomize would otherwise read their values from

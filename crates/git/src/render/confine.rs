@@ -19,6 +19,8 @@ pub(super) struct Confinement<'a> {
     pub place: &'a Path,
     /// Whether it may open connections.
     pub network: bool,
+    /// A TCP port that it may connect to even without `network`.
+    pub port: Option<u16>,
     /// Whether it may read the SSH keys and the SSH configuration of the hub's user.
     pub keys: bool,
 }
@@ -90,7 +92,7 @@ pub(super) fn survives(calls: Calls) -> bool {
     match calls {
         Calls::Landlock => {
             let place = Path::new("/");
-            linux::restrict(place, &Confinement { place, network: false, keys: false });
+            linux::restrict(place, &Confinement { place, network: false, port: None, keys: false });
             true
         }
         Calls::User => linux::survives_change_of_user(),
@@ -106,7 +108,7 @@ mod linux {
     use std::sync::Once;
 
     use landlock::{
-        ABI, Access, AccessFs, AccessNet, RestrictionStatus, Ruleset, RulesetAttr,
+        ABI, Access, AccessFs, AccessNet, NetPort, RestrictionStatus, Ruleset, RulesetAttr,
         RulesetCreatedAttr, RulesetError, RulesetStatus, Scope, path_beneath_rules,
     };
 
@@ -171,6 +173,7 @@ mod linux {
         };
         let home = std::env::home_dir().filter(|_| confinement.keys);
         let keys = home.map(|it| [it.join(".ssh"), "/etc/ssh".into()]);
+        let port = confinement.port.map(|it| NetPort::new(it, AccessNet::ConnectTcp));
         Ruleset::default()
             .handle_access(all)?
             .handle_access(ports)?
@@ -182,6 +185,7 @@ mod linux {
             .add_rules(path_beneath_rules(keys.iter().flatten(), read))?
             .add_rules(path_beneath_rules(["/dev/null"], read | AccessFs::WriteFile))?
             .add_rules(path_beneath_rules([confinement.place], all & !AccessFs::Execute))?
+            .add_rules(port.map(Ok::<_, RulesetError>))?
             .restrict_self()
     }
 
@@ -267,7 +271,7 @@ mod linux {
         };
         let name = real.file_name().unwrap_or_default().to_string_lossy().into_owned();
         real.file_name() != program.file_name()
-            && !["kustomize", "kubectl"].iter().any(|it| name.contains(it))
+            && !["kustomize", "kubectl", "helm"].iter().any(|it| name.contains(it))
     }
 
     /// Reports once that kustomize is not confined.

@@ -1,7 +1,13 @@
 //! The errors of rendering. They are the messages of a Kustomization's Ready condition.
 
-use super::place;
+use kogge_api::flux::InvalidField;
+
+use super::{decryption, place};
 use crate::error::TreeError;
+use crate::tree;
+
+/// The end of the reason for a path that leaves the root.
+pub(super) const OUTSIDE: &str = "lies outside of the repository";
 
 /// Nothing was rendered. Every message names the file, field or program that the user has to
 /// change.
@@ -15,9 +21,15 @@ pub enum BuildError {
     Kustomize { file: String, reason: String },
     #[error("{file} needs kustomize or kubectl on this machine, and neither is installed")]
     NoKustomize { file: String },
-    /// The Kustomization has a field that kogge does not support yet.
-    #[error("{field} is not supported yet")]
-    Unsupported { field: &'static str },
+    /// An object needs keys. `object` has its file and its name.
+    #[error(
+        "{object} is encrypted with SOPS. Set spec.decryption, or annotate the object with {}: \
+         disabled to apply it as it is",
+        decryption::MARK
+    )]
+    Encrypted { object: String },
+    #[error(transparent)]
+    Field(#[from] InvalidField),
     #[error(transparent)]
     Tree(#[from] TreeError),
     /// A problem of this machine, such as a full disk.
@@ -26,6 +38,15 @@ pub enum BuildError {
 }
 
 impl BuildError {
+    /// Whether a path or a symlink leads out of the repository.
+    pub fn leaves_root(&self) -> bool {
+        match self {
+            Self::Invalid { reason, .. } => reason.ends_with(OUTSIDE),
+            Self::Tree(TreeError::Symlink { reason, .. }) => *reason == tree::OUTSIDE,
+            _ => false,
+        }
+    }
+
     pub(crate) fn invalid(file: &str, line: usize, reason: impl Into<String>) -> Self {
         Self::Invalid { file: file.to_owned(), line, reason: reason.into() }
     }

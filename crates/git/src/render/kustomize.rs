@@ -2,26 +2,33 @@
 
 use std::ffi::OsString;
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use tempfile::TempDir;
 
-use super::build_files::{BuildFiles, original_path};
+use super::build_files::{BuildFiles, Reach, original_from, original_path};
 use super::confine::{CONFINED, Confinement};
+use super::mentions::Kind;
 use super::process::{self, Stopped};
-use super::{BuildError, Options, RenderedObject, origin, scalars, secrets};
+use super::{BuildError, Built, Options, RenderedObject, origin, scalars, secrets};
 use crate::path::{join, normal};
 use crate::remote::Access;
 
 /// The subdirectory with the repository's files.
 const REPOSITORY: &str = "repository";
+/// A file system in memory, on Linux.
+const MEMORY: &str = "/dev/shm";
 
-pub(super) fn build(
-    files: &BuildFiles,
-    options: &Options,
-) -> Result<Vec<RenderedObject>, BuildError> {
-    let place = tempfile::tempdir()?;
-    for (file, content) in files.contents()? {
+pub(super) fn build(files: &BuildFiles, options: &Options) -> Result<Built, BuildError> {
+    let contents = files.contents(&options.decryption)?;
+    let has_decrypted = !contents.decrypted.is_empty();
+    // Remote bases are cloned into the directory, and may not fit into memory.
+    let place = private_directory(has_decrypted && files.reach < Reach::Network)?;
+    let mut has_secrets = has_decrypted;
+    for (file, content) in contents.files {
+        has_secrets = has_secrets || secrets::may_hold(&String::from_utf8_lossy(&content));
         let path = place.path().join(REPOSITORY).join(file);
         if let Some(directory) = path.parent() {
             fs::create_dir_all(directory)?;
@@ -29,7 +36,7 @@ pub(super) fn build(
         fs::write(path, content)?;
     }
     let directory = join(REPOSITORY, &files.directory);
-    let run = Run { place: place.path(), files, options };
+    let run = Run { place: place.path(), files, options, has_secrets };
     let values = run.build(&place.path().join(&directory)).map_err(|error| match error {
         BuildError::Kustomize { .. } => files.malformed().unwrap_or(error),
         error => error,
@@ -38,12 +45,24 @@ pub(super) fn build(
         let file = origin::of(&value).and_then(|it| normal(&join(&directory, &it)));
         let file = file.as_deref().and_then(|it| it.strip_prefix(REPOSITORY)?.strip_prefix('/'));
         let file = file.map_or_else(|| files.shown.clone(), |it| original_path(it).to_owned());
-        if !files.keeps_origins {
+        if files.keeps_origins {
+            origin::map_path(&mut value, |it| original_from(&files.directory, it));
+        } else {
             origin::remove(&mut value);
         }
         RenderedObject { value, file, line: 0 }
     };
-    Ok(values.into_iter().map(object).collect())
+    let objects = values.into_iter().map(object).collect();
+    Ok(Built { objects, has_secret_patches: contents.decrypted.contains(&Kind::Yaml) })
+}
+
+/// Creates a directory that no other user can read. It is removed when the result is dropped.
+fn private_directory(prefers_memory: bool) -> io::Result<TempDir> {
+    let mut builder = tempfile::Builder::new();
+    #[cfg(unix)]
+    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+    let in_memory = prefers_memory.then(|| builder.tempdir_in(MEMORY).ok()).flatten();
+    in_memory.map_or_else(|| builder.tempdir(), Ok)
 }
 
 /// The variables that configure a proxy.
@@ -55,6 +74,8 @@ struct Run<'a> {
     place: &'a Path,
     files: &'a BuildFiles,
     options: &'a Options,
+    /// An error of kustomize may contain a secret.
+    has_secrets: bool,
 }
 
 impl Run<'_> {
@@ -64,7 +85,10 @@ impl Run<'_> {
             program.file_name().is_some_and(|it| it.to_string_lossy().starts_with("kubectl"));
         let command = if is_kubectl { "kustomize" } else { "build" };
         let output = self.run(&program, vec![command.into(), directory.into()])?;
-        let refused = |error| self.refused(format!("could not read its output: {error}"));
+        let refused = |error| {
+            let reason = if self.has_secrets { String::new() } else { format!(": {error}") };
+            self.refused(format!("could not read its output{reason}"))
+        };
         let documents = scalars::objects(&output).map_err(refused)?;
         Ok(documents.into_iter().map(|it| it.value).collect())
     }
@@ -107,7 +131,7 @@ impl Run<'_> {
         let timeout = self.options.timeout;
         let network = self.files.needs_network();
         let keys = network && self.options.access == Access::Machine;
-        let confinement = Confinement { place: self.place, network, keys };
+        let confinement = Confinement { place: self.place, network, port: None, keys };
         let ended = process::run(program, arguments, self.environment(), &confinement, timeout);
         let printed = ended.map_err(|stopped| {
             self.refused(match stopped {
@@ -128,8 +152,7 @@ impl Run<'_> {
             return Err(self.refused(format!("it needs more than {limit} GiB of memory")));
         }
         let error = self.readable(&printed.errors);
-        let is_secret = self.files.may_hold_secrets();
-        let error = if is_secret { secrets::explain(&error) } else { error };
+        let error = if self.has_secrets { secrets::explain(&error) } else { error };
         // The exit codes of a shell for a program that it cannot execute or find.
         let is_missing = matches!(printed.status.code(), Some(126 | 127));
         let cause = if is_missing && printed.is_confined { CONFINED } else { "" };

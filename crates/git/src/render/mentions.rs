@@ -3,6 +3,7 @@
 //! Go ignores the case of field names, so kustomize accepts `Resources` for `resources`. This
 //! module must do the same. Otherwise kustomize could read a path that was never checked.
 
+use kogge_sops::Format;
 use serde_json::Value;
 
 use super::BuildError;
@@ -27,6 +28,8 @@ pub(super) struct Mention<'a> {
     pub kind: Kind,
     /// It belongs to a generator of Secrets. A secret in the wrong field may look like a path.
     pub is_secret: bool,
+    /// The file may be encrypted in this format.
+    pub format: Option<Format>,
 }
 
 impl Mention<'_> {
@@ -65,6 +68,9 @@ pub(super) fn visit(kustomization: &mut Value, visit: &mut Visit<'_>) -> Result<
         }
     }
     for field in WITH_PATH {
+        let visit = &mut |it: Mention<'_>| {
+            visit(Mention { format: (field == "patches").then(|| Format::of_name(it.path)), ..it })
+        };
         for it in items(kustomization, field).flat_map(|it| named(it, "path")) {
             replace(it, Kind::Yaml, visit)?;
         }
@@ -73,7 +79,9 @@ pub(super) fn visit(kustomization: &mut Value, visit: &mut Visit<'_>) -> Result<
         replace(it, Kind::Data, visit)?;
     }
     for (generator, is_secret) in GENERATORS {
-        let visit = &mut |it: Mention<'_>| visit(Mention { is_secret, ..it });
+        let visit = &mut |it: Mention<'_>| {
+            visit(Mention { is_secret, format: is_secret.then(|| secret_format(it)), ..it })
+        };
         for it in items(kustomization, generator) {
             for env in named(it, "env") {
                 replace(env, Kind::Env, visit)?;
@@ -89,10 +97,18 @@ pub(super) fn visit(kustomization: &mut Value, visit: &mut Visit<'_>) -> Result<
     Ok(())
 }
 
+/// The format of a `secretGenerator`'s file. The key of an item of `files` goes before its path.
+fn secret_format(file: Mention<'_>) -> Format {
+    match file.format.unwrap_or_else(|| Format::of_name(file.path)) {
+        Format::Binary if file.kind == Kind::Env => Format::Dotenv,
+        format => format,
+    }
+}
+
 fn replace(value: &mut Value, kind: Kind, visit: &mut Visit<'_>) -> Result<(), BuildError> {
     // The text may be an inline patch or an inline configuration instead of a path.
     let path = value.as_str().filter(|it| !it.is_empty() && !it.contains(['\n', '{']));
-    let mention = path.map(|path| Mention { path, kind, is_secret: false });
+    let mention = path.map(|path| Mention { path, kind, is_secret: false, format: None });
     if let Some(other) = mention.map(visit).transpose()?.flatten() {
         *value = other.into();
     }
@@ -104,7 +120,8 @@ fn replace_file(value: &mut Value, visit: &mut Visit<'_>) -> Result<(), BuildErr
     let Some((key, path)) = value.as_str().and_then(|it| it.split_once('=')) else {
         return replace(value, Kind::Data, visit);
     };
-    if let Some(other) = visit(Mention { path, kind: Kind::Data, is_secret: false })? {
+    let format = Some(Format::of_name(key));
+    if let Some(other) = visit(Mention { path, kind: Kind::Data, is_secret: false, format })? {
         *value = format!("{key}={other}").into();
     }
     Ok(())

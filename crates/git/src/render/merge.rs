@@ -7,7 +7,7 @@
 use serde_json::{Map, Value, json};
 
 use super::mentions::is_same;
-use super::{BuildError, Options, origin};
+use super::{BuildError, Options};
 
 /// The fields that a Kustomization can change.
 const MERGED: [&str; 7] =
@@ -19,7 +19,7 @@ pub(super) fn into(
     file: &str,
     components: &[String],
     options: &Options,
-) -> Result<Value, BuildError> {
+) -> Result<Map<String, Value>, BuildError> {
     let Value::Object(fields) = kustomization else {
         return Err(BuildError::invalid(file, 0, "it is not a mapping"));
     };
@@ -39,10 +39,10 @@ pub(super) fn into(
     for image in &options.images {
         set_image(&mut fields, image);
     }
-    if !origin::is_requested(&fields) {
-        append(&mut fields, "buildMetadata", [json!(origin::BUILD_METADATA)]);
+    if !options.build_metadata.is_empty() {
+        fields.insert("buildMetadata".to_owned(), json!(options.build_metadata));
     }
-    Ok(Value::Object(fields))
+    Ok(fields)
 }
 
 /// Corrects the case of field names: kustomize reads `Images` as `images`, see [`super::mentions`].
@@ -54,7 +54,11 @@ fn with_plain_names(fields: Map<String, Value>) -> Map<String, Value> {
     fields.into_iter().map(|(key, value)| (name(key), value)).collect()
 }
 
-fn append(fields: &mut Map<String, Value>, field: &str, added: impl IntoIterator<Item = Value>) {
+pub(super) fn append(
+    fields: &mut Map<String, Value>,
+    field: &str,
+    added: impl IntoIterator<Item = Value>,
+) {
     let mut added = added.into_iter().peekable();
     if added.peek().is_none() {
         return;
@@ -97,10 +101,8 @@ mod tests {
 
     #[track_caller]
     fn check(kustomization: Value, options: &Options, expected: Value) {
-        let mut expected = expected;
-        expected["buildMetadata"] = json!([origin::BUILD_METADATA]);
         let merged = into(kustomization, "k", &options.components, options).unwrap();
-        assert_eq!(merged, expected);
+        assert_eq!(Value::Object(merged), expected);
     }
 
     #[test]

@@ -6,13 +6,16 @@
 //!
 //! Reading order: `plan`, `plain` with `scalars`, `merge`, `build_files` with `mentions` and
 //! `remote`, `kustomize` with `process`, `queue`, `confine`, `filter` and `secrets`, then
-//! `namespace`.
+//! `namespace`. `finish` follows every build, with `decryption` and `variables`. `spec` reads the
+//! options from a Kustomization.
 
 mod build_files;
 mod confine;
+mod decryption;
 mod error;
 #[cfg(target_os = "linux")]
 mod filter;
+mod finish;
 mod kustomize;
 mod memo;
 mod mentions;
@@ -23,20 +26,27 @@ mod origin;
 mod plain;
 mod plan;
 mod process;
+mod program;
 mod queue;
 mod remote;
 mod scalars;
 mod secrets;
+mod spec;
+mod variables;
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 pub use confine::try_system_calls;
+pub use decryption::Decryption;
 pub use error::BuildError;
 pub use memo::Renderer;
 pub use options::Options;
 use plan::Plan;
+pub use program::{Confined, Start};
+pub use spec::{Lookup, add_keys};
+pub use variables::Variables;
 
 use crate::tree::Tree;
 
@@ -57,46 +67,25 @@ pub struct RenderedObject {
 /// Renders `tree` without a cache. An empty result is a success, which a caller that prunes objects
 /// must consider.
 pub fn render(tree: &Tree, options: &Options) -> Result<Vec<RenderedObject>, BuildError> {
-    run(Plan::of(tree, options)?, options)
+    finish::finish(build(Plan::of(tree, options)?, options)?, options)
 }
 
-fn run(plan: Plan, options: &Options) -> Result<Vec<RenderedObject>, BuildError> {
-    let mut objects = match plan {
-        Plan::Build(files) => kustomize::build(&files, options)?,
+/// The objects of a build, before they are decrypted and get variables and metadata.
+struct Built {
+    objects: Vec<RenderedObject>,
+    /// A patch was encrypted, so any object may contain a secret.
+    has_secret_patches: bool,
+}
+
+fn build(plan: Plan, options: &Options) -> Result<Built, BuildError> {
+    match plan {
+        Plan::Build(files) => kustomize::build(&files, options),
         Plan::Plain(mut objects) => {
             if let Some(namespace) = options.target_namespace.as_ref().filter(|it| !it.is_empty()) {
                 namespace::set(&mut objects, namespace);
             }
-            objects
+            Ok(Built { objects, has_secret_patches: false })
         }
-    };
-    for object in &mut objects {
-        refuse_encrypted(object)?;
-        add_metadata(&mut object.value, "labels", &options.labels);
-        add_metadata(&mut object.value, "annotations", &options.annotations);
-    }
-    refuse_duplicates(&objects)?;
-    Ok(objects)
-}
-
-fn refuse_encrypted(object: &RenderedObject) -> Result<(), BuildError> {
-    if object.value.get("sops").is_some_and(Value::is_object) {
-        let reason = "it is encrypted with SOPS, which is not supported yet";
-        return Err(BuildError::invalid(&object.file, object.line, reason));
-    }
-    Ok(())
-}
-
-fn add_metadata(value: &mut Value, field: &str, added: &BTreeMap<String, String>) {
-    if added.is_empty() {
-        return;
-    }
-    let map = &mut value["metadata"][field];
-    if !map.is_object() {
-        *map = Value::Object(Map::new());
-    }
-    for (key, text) in added {
-        map[key.as_str()] = text.as_str().into();
     }
 }
 
@@ -105,17 +94,20 @@ fn refuse_duplicates(objects: &[RenderedObject]) -> Result<(), BuildError> {
     let mut seen = BTreeMap::new();
     for object in objects {
         if let Some(first) = seen.insert(identity(&object.value), object) {
-            let [group, kind, namespace, name] = identity(&object.value);
-            let kind = if group.is_empty() { kind } else { format!("{kind}.{group}") };
-            let name = if namespace.is_empty() { name } else { format!("{namespace}/{name}") };
-            return Err(BuildError::Invalid {
-                file: object.file.clone(),
-                line: object.line,
-                reason: format!("{kind} {name} is also in {}", place(&first.file, first.line)),
-            });
+            let (name, first) = (describe(&object.value), place(&first.file, first.line));
+            let reason = format!("{name} is also in {first}");
+            return Err(BuildError::invalid(&object.file, object.line, reason));
         }
     }
     Ok(())
+}
+
+/// Names an object in errors: `Deployment.apps shop/web`.
+fn describe(value: &Value) -> String {
+    let [group, kind, namespace, name] = identity(value);
+    let kind = if group.is_empty() { kind } else { format!("{kind}.{group}") };
+    let name = if namespace.is_empty() { name } else { format!("{namespace}/{name}") };
+    format!("{kind} {name}")
 }
 
 /// Group, kind, namespace, name.

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use kogge_sops::Keys;
 use serde_json::{Value, json};
 
-use super::BuildError;
+use super::{Decryption, Variables};
 use crate::remote::Access;
 
 /// The default time limit of kustomize.
@@ -28,8 +29,12 @@ pub struct Options {
     pub components: Vec<String>,
     /// Skips components that do not exist.
     pub ignore_missing_components: bool,
-    pub post_build: Option<Value>,
-    pub decryption: Option<Value>,
+    pub build_metadata: Vec<String>,
+    /// `postBuild`. With `None`, expressions stay as they are.
+    pub variables: Option<Variables>,
+    pub decryption: Decryption,
+    /// Annotates objects that are not Secrets but contain secrets: `flux::HAS_SECRETS`.
+    pub marks_secrets: bool,
     /// `spec.ignore` of the GitRepository.
     pub ignore: Option<String>,
     /// The program for builds. The default is `kustomize` or else `kubectl` from PATH.
@@ -52,8 +57,10 @@ impl Default for Options {
             patches: Vec::new(),
             components: Vec::new(),
             ignore_missing_components: false,
-            post_build: None,
-            decryption: None,
+            build_metadata: Vec::new(),
+            variables: None,
+            decryption: Decryption::Refuse,
+            marks_secrets: false,
             ignore: None,
             kustomize: None,
             timeout: TIMEOUT,
@@ -63,39 +70,23 @@ impl Default for Options {
 }
 
 impl Options {
-    pub(super) fn refuse_unsupported(&self) -> Result<(), BuildError> {
-        let given = |it: &Option<Value>| {
-            it.as_ref().is_some_and(|value| *value != json!(null) && *value != json!({}))
-        };
-        match (given(&self.post_build), given(&self.decryption)) {
-            (true, _) => Err(BuildError::Unsupported { field: "spec.postBuild" }),
-            (_, true) => Err(BuildError::Unsupported { field: "spec.decryption" }),
-            _ => Ok(()),
-        }
-    }
-
     /// Whether an option is set that only kustomize supports.
     pub(super) fn needs_kustomize(&self) -> bool {
         let named = |name: &Option<String>| name.as_ref().is_some_and(|it| !it.is_empty());
         named(&self.name_prefix)
             || named(&self.name_suffix)
+            || !self.build_metadata.is_empty()
             || !(self.images.is_empty() && self.patches.is_empty() && self.components.is_empty())
     }
 
-    /// Identifies the options that affect the result, for the cache.
+    /// Identifies the options that affect a build, for the cache. A build with decrypted files is
+    /// shared only by holders of the same keys.
     pub(super) fn key(&self) -> String {
-        let Self {
-            target_namespace,
-            name_prefix,
-            name_suffix,
-            labels,
-            annotations,
-            images,
-            patches,
-            ..
-        } = self;
-        let names = json!([target_namespace, name_prefix, name_suffix, labels, annotations]);
+        let names = json!([self.target_namespace, self.name_prefix, self.name_suffix]);
         let components = json!([self.components, self.ignore_missing_components]);
-        json!([names, images, patches, components, self.ignore, self.kustomize]).to_string()
+        let fields = json!([names, self.images, self.patches, components, self.build_metadata]);
+        let keys = self.decryption.keys().map(Keys::recipients);
+        json!([fields, keys, self.ignore, self.kustomize, self.access == Access::Machine])
+            .to_string()
     }
 }

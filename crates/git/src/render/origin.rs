@@ -27,6 +27,18 @@ pub(super) fn of(value: &Value) -> Option<String> {
     text("path").or_else(|| text("configuredIn"))
 }
 
+/// Changes the path in the annotation.
+pub(super) fn map_path(value: &mut Value, change: impl Fn(&str) -> String) {
+    let annotation =
+        value.pointer_mut("/metadata/annotations").and_then(|it| it.get_mut(ANNOTATION));
+    let Some(Value::String(text)) = annotation else { return };
+    let line = |line: &str| match line.strip_prefix("path: ") {
+        Some(path) => format!("path: {}", change(path)),
+        None => line.to_owned(),
+    };
+    *text = text.split_inclusive('\n').map(line).collect();
+}
+
 /// Removes the annotation.
 pub(super) fn remove(value: &mut Value) {
     let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) else { return };

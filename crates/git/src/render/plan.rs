@@ -7,6 +7,7 @@ use gix::ObjectId;
 use serde_json::{Value, json};
 
 use super::build_files::{self, BuildFiles, Reach, Top};
+use super::error::OUTSIDE;
 use super::{BuildError, KUSTOMIZATIONS, Options, RenderedObject, merge, origin, plain};
 use crate::error::TreeError;
 use crate::path::{join, resolve};
@@ -24,7 +25,6 @@ pub(super) enum Plan {
 
 impl Plan {
     pub(super) fn of(tree: &Tree, options: &Options) -> Result<Self, BuildError> {
-        options.refuse_unsupported()?;
         let source = Source::of(tree, options.ignore.as_deref());
         let (components, reach) = components(&source, tree.path(), options)?;
         let top = kustomization_in(&source, tree.path())?;
@@ -41,8 +41,12 @@ impl Plan {
             let kustomization = found.kustomization(tree.path(), &objects);
             (join(tree.path(), KUSTOMIZATIONS[0]), shown.to_owned(), kustomization)
         };
-        let keeps_origins = kustomization.as_object().is_some_and(origin::is_requested);
-        let kustomization = merge::into(kustomization, &file, &components, options)?;
+        let mut fields = merge::into(kustomization, &file, &components, options)?;
+        let keeps_origins = origin::is_requested(&fields);
+        if !keeps_origins {
+            merge::append(&mut fields, "buildMetadata", [json!(origin::BUILD_METADATA)]);
+        }
+        let kustomization = Value::Object(fields);
         let access = options.access;
         let top = Top { file, shown, kustomization, keeps_origins, reach, access };
         Ok(Self::Build(Box::new(BuildFiles::of(source, top)?)))
@@ -80,8 +84,7 @@ fn components(
     for path in &options.components {
         let refuse =
             |reason: &str| BuildError::invalid("spec.components", 0, format!("{path} {reason}"));
-        let at =
-            resolve(directory, path).ok_or_else(|| refuse("lies outside of the repository"))?;
+        let at = resolve(directory, path).ok_or_else(|| refuse(OUTSIDE))?;
         match source.find(&at)? {
             Node::Directory { .. } => found.push(path.clone()),
             Node::Missing if options.ignore_missing_components => reach = Reach::Repository,

@@ -56,12 +56,8 @@ pub(super) fn run(
     if program.is_absolute() {
         program.metadata().map_err(Stopped::NotStarted)?;
     }
-    let mut command = limited(program, timeout);
-    command.args(arguments).env_clear().envs(environment);
-    command.env("GOMEMLIMIT", GO_MEMORY.to_string());
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    #[cfg(unix)]
-    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    let mut command = command(program, environment, timeout);
+    command.args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped());
     let _permit = queue::acquire();
     let started = confine::spawn(command, program, confinement).map_err(Stopped::NotStarted)?;
     let Started { mut child, is_confined } = started;
@@ -75,7 +71,21 @@ pub(super) fn run(
     Ok(Printed { status, output, errors, is_confined })
 }
 
-/// The command that starts `program` with limits. The caller appends the arguments.
+/// The command that starts `program` in a process group of its own, with limits and with only this
+/// environment. The caller appends the arguments.
+pub(super) fn command(
+    program: &Path,
+    environment: Vec<(&'static str, OsString)>,
+    timeout: Duration,
+) -> Command {
+    let mut command = limited(program, timeout);
+    command.env_clear().envs(environment).env("GOMEMLIMIT", GO_MEMORY.to_string());
+    command.stdin(Stdio::null());
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    command
+}
+
 fn limited(program: &Path, timeout: Duration) -> Command {
     if !Path::new(SHELL).exists() {
         return Command::new(program);
@@ -83,7 +93,7 @@ fn limited(program: &Path, timeout: Duration) -> Command {
     let processors = thread::available_parallelism().map_or(1, usize::from) as u64;
     // Limits the CPU time of a process that left the group and therefore survives the end of the
     // group.
-    let seconds = (timeout.as_secs() + 1) * processors;
+    let seconds = timeout.as_secs().saturating_add(1).saturating_mul(processors);
     // The units are KiB and blocks of 512 bytes. A limit that is already lower stays.
     let limits = [("c", 0), ("d", MEMORY >> 10), ("f", FILE >> 9), ("t", seconds)];
     let limits = limits.map(|(name, limit)| format!("ulimit -{name} {limit} 2>/dev/null; "));
@@ -135,7 +145,7 @@ fn ended(child: &mut Child) -> Option<ExitStatus> {
 }
 
 /// Ends a program and all processes in its group.
-fn end(child: &mut Child) {
+pub(super) fn end(child: &mut Child) {
     #[cfg(unix)]
     if let Some(group) = i32::try_from(child.id()).ok().and_then(rustix::process::Pid::from_raw) {
         let _ = rustix::process::kill_process_group(group, rustix::process::Signal::KILL);

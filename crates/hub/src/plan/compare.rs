@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_agent::link::{Outcome, Work};
-use kogge_api::work::TargetCluster;
+use kogge_api::{flux::has_secrets, work::TargetCluster};
 use kogge_client::ObjectKey;
 use kogge_plan::{Action, Change, Field, Move, Plan};
 use serde::Deserialize as _;
@@ -73,7 +73,8 @@ fn on_hub(key: &ObjectKey, old: Option<Value>, new: Option<Value>) -> Option<Cha
 
 fn fields(key: &ObjectKey, old: &Value, new: &Value) -> Vec<Field> {
     let mut fields = kogge_plan::compare(old, new);
-    fields.iter_mut().filter(|it| is_secret(key, &it.path)).for_each(Field::hide);
+    let hides_all = has_secrets(old) || has_secrets(new);
+    fields.iter_mut().filter(|it| hides_all || is_secret(key, &it.path)).for_each(Field::hide);
     fields
 }
 

@@ -1,48 +1,29 @@
 //! Reads a Kustomization's spec: the options for the renderer, and fields that kogge does not
 //! support.
 
-use std::collections::BTreeMap;
-
 use kogge_api::flux::{Kustomization, KustomizationSpec};
-use kogge_git::Options;
-use serde_json::{Value, json};
+use kogge_client::ObjectKey;
+use kogge_git::{BuildError, Options};
+use serde_json::json;
 
-use super::{OWNER_NAME, OWNER_NAMESPACE};
-use crate::controllers::source::Unsupported;
+use crate::{controllers::source::Unsupported, state::cache::Cache};
 
 pub(super) fn unsupported(spec: &KustomizationSpec) -> Unsupported {
     Unsupported::of("Kustomization", &json!(spec))
 }
 
-/// The options for the renderer. Every object gets the labels of its owner.
-pub(super) fn render_options(it: &Kustomization, ignore: Option<String>) -> Options {
-    let spec = &it.spec;
-    let text = |field: &str| spec.rest.get(field).and_then(Value::as_str).map(str::to_owned);
-    let list =
-        |field: &str| spec.rest.get(field).and_then(Value::as_array).cloned().unwrap_or_default();
-    let map = |field: &str| -> BTreeMap<String, String> {
-        let found = spec.rest.get("commonMetadata").and_then(|it| it.get(field)).cloned();
-        found.and_then(|it| serde_json::from_value(it).ok()).unwrap_or_default()
-    };
-    let mut labels = map("labels");
-    labels.insert(OWNER_NAME.to_owned(), it.metadata.name.clone());
-    labels.insert(OWNER_NAMESPACE.to_owned(), it.metadata.namespace.clone());
-    Options {
-        target_namespace: spec.target_namespace.clone(),
-        name_prefix: text("namePrefix"),
-        name_suffix: text("nameSuffix"),
-        labels,
-        annotations: map("annotations"),
-        images: list("images"),
-        patches: list("patches"),
-        components: list("components")
-            .iter()
-            .filter_map(|it| it.as_str().map(str::to_owned))
-            .collect(),
-        ignore_missing_components: spec.rest.get("ignoreMissingComponents") == Some(&true.into()),
-        post_build: spec.rest.get("postBuild").cloned(),
-        decryption: spec.rest.get("decryption").cloned(),
-        ignore,
-        ..Options::default()
-    }
+/// The ConfigMaps and Secrets with the variables and the keys of a Kustomization.
+pub(super) fn inputs(it: &Kustomization) -> Vec<ObjectKey> {
+    let key = |kind: &str, name: &str| ObjectKey::new("", kind, &it.metadata.namespace, name);
+    let variables = it.spec.post_build().ok().flatten().unwrap_or_default().substitute_from;
+    let keys = it.spec.decryption().ok().flatten().and_then(|it| it.secret_ref);
+    let variables = variables.iter().map(|it| key(&it.kind, &it.name));
+    variables.chain(keys.map(|it| key("Secret", &it.name))).collect()
+}
+
+/// The options for the renderer, with the variables and keys of the Kustomization's namespace.
+pub(super) fn render_options(it: &Kustomization, cache: &Cache) -> Result<Options, BuildError> {
+    let namespace = &it.metadata.namespace;
+    let lookup = |kind: &str, name: &str| cache.value(&ObjectKey::new("", kind, namespace, name));
+    Ok(Options { marks_secrets: true, ..Options::of(it, &lookup)? })
 }

@@ -1,0 +1,71 @@
+//! The steps after the build, in Flux's order: decryption, variables, common metadata.
+//!
+//! Their results are not cached. Kustomizations that differ only in these steps share one build.
+
+use std::collections::BTreeMap;
+
+use kogge_api::flux::HAS_SECRETS;
+use serde_json::{Map, Value};
+
+use super::variables::Substitution;
+use super::{BuildError, Built, Options, RenderedObject, describe, place, refuse_duplicates};
+
+pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObject>, BuildError> {
+    let Built { mut objects, has_secret_patches } = built;
+    let mut substitution = options.variables.as_ref().map(Substitution::new);
+    for RenderedObject { value, file, line } in &mut objects {
+        // The name in the file, since the final one may contain a secret.
+        let name = describe(value);
+        let invalid = |reason| BuildError::invalid(file, *line, format!("{name}: {reason}"));
+        let mut has_secrets = options.decryption.object(value).map_err(invalid)?;
+        if options.decryption.refuses(value) {
+            return Err(BuildError::Encrypted {
+                object: format!("{}: {name}", place(file, *line)),
+            });
+        }
+        has_secrets |= has_secret_patches;
+        if let Some(substitution) = &mut substitution {
+            has_secrets |= substitution.apply(value, has_secrets).map_err(invalid)?;
+        }
+        check_identity(value).map_err(invalid)?;
+        add_metadata(value, "labels", &options.labels);
+        add_metadata(value, "annotations", &options.annotations);
+        let is_secret = value["kind"] == "Secret" && value["apiVersion"] == "v1";
+        if has_secrets && options.marks_secrets && !is_secret {
+            let mark = BTreeMap::from([(HAS_SECRETS.to_owned(), "true".to_owned())]);
+            add_metadata(value, "annotations", &mark);
+        }
+    }
+    refuse_duplicates(&objects)?;
+    Ok(objects)
+}
+
+/// A variable can make a name empty, or a number.
+fn check_identity(value: &Value) -> Result<(), String> {
+    let metadata = &value["metadata"];
+    let required = [
+        ("apiVersion", &value["apiVersion"]),
+        ("kind", &value["kind"]),
+        ("metadata.name", &metadata["name"]),
+    ];
+    if let Some((field, _)) = required.iter().find(|it| it.1.as_str().is_none_or(str::is_empty)) {
+        return Err(format!("{field} is empty or not text"));
+    }
+    match metadata["namespace"] {
+        Value::Null | Value::String(_) => Ok(()),
+        _ => Err("metadata.namespace is not text".to_owned()),
+    }
+}
+
+fn add_metadata(value: &mut Value, field: &str, added: &BTreeMap<String, String>) {
+    if added.is_empty() {
+        return;
+    }
+    let map = &mut value["metadata"][field];
+    if !map.is_object() {
+        *map = Value::Object(Map::new());
+    }
+    for (key, text) in added {
+        map[key.as_str()] = text.as_str().into();
+    }
+}

@@ -1,0 +1,126 @@
+//! Reads the options of a rendering from a Kustomization. The hub and `kogge render` share this.
+
+use std::collections::BTreeMap;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_api::flux::{
+    InvalidField, Kustomization, OWNER_NAME, OWNER_NAMESPACE, STRICT_SUBSTITUTE, SubstituteStrategy,
+};
+use kogge_sops::Keys;
+use serde_json::Value;
+
+use super::{BuildError, Decryption, Options, Variables};
+
+/// The end of the names of a Secret's entries that hold age keys.
+const AGE_KEYS: &str = ".agekey";
+
+/// Returns the ConfigMap or Secret with this kind and name, in the Kustomization's namespace.
+pub type Lookup<'a> = dyn Fn(&str, &str) -> Option<Value> + 'a;
+
+impl Options {
+    /// The options of a Kustomization. If it has a name, every object gets the labels of its owner.
+    pub fn of(it: &Kustomization, lookup: &Lookup<'_>) -> Result<Self, BuildError> {
+        let spec = &it.spec;
+        let mut common: BTreeMap<String, BTreeMap<String, String>> =
+            spec.field("commonMetadata")?;
+        let mut labels = common.remove("labels").unwrap_or_default();
+        if !it.metadata.name.is_empty() {
+            labels.insert(OWNER_NAME.to_owned(), it.metadata.name.clone());
+            labels.insert(OWNER_NAMESPACE.to_owned(), it.metadata.namespace.clone());
+        }
+        Ok(Self {
+            target_namespace: spec.target_namespace.clone(),
+            name_prefix: spec.field("namePrefix")?,
+            name_suffix: spec.field("nameSuffix")?,
+            labels,
+            annotations: common.remove("annotations").unwrap_or_default(),
+            images: spec.field("images")?,
+            patches: spec.field("patches")?,
+            components: spec.field("components")?,
+            ignore_missing_components: spec.field("ignoreMissingComponents")?,
+            build_metadata: spec.field("buildMetadata")?,
+            variables: variables(it, lookup)?,
+            decryption: decryption(it, lookup)?,
+            ..Self::default()
+        })
+    }
+}
+
+/// Returns `None` if nothing is substituted.
+fn variables(it: &Kustomization, lookup: &Lookup<'_>) -> Result<Option<Variables>, BuildError> {
+    let Some(post_build) = it.spec.post_build()? else { return Ok(None) };
+    let refuse = |reason| BuildError::invalid("spec.postBuild", 0, reason);
+    let mut variables = Variables::default();
+    variables.is_strict =
+        it.metadata.annotations.get(STRICT_SUBSTITUTE).is_none_or(|it| it != "false");
+    let mut set = |name: &str, text: &str, is_secret, place: &str| {
+        let rule = "use letters, digits and underscores, and no digit at the start";
+        let reason =
+            || refuse(format!("{name:?} in {place} is not the name of a variable; {rule}"));
+        variables.set(name, text, is_secret).then_some(()).ok_or_else(reason)
+    };
+    for from in &post_build.substitute_from {
+        let place = format!("{} {}", from.kind, from.name);
+        if !["ConfigMap", "Secret"].contains(&from.kind.as_str()) {
+            return Err(refuse(format!("{place} is neither a ConfigMap nor a Secret")));
+        }
+        let object = lookup(&from.kind, &from.name).or(from.optional.then_some(Value::Null));
+        let object = object.ok_or_else(|| refuse(format!("{place} does not exist")))?;
+        for (name, text) in entries(&object) {
+            let text = text.ok_or_else(|| refuse(format!("{name} in {place} is not text")))?;
+            set(name, &text, from.kind == "Secret", &place)?;
+        }
+    }
+    for (name, text) in &post_build.substitute {
+        set(name, text, false, "substitute")?;
+    }
+    let always = post_build.substitute_strategy == SubstituteStrategy::Always;
+    Ok(Some(variables).filter(|it| always || !it.is_empty()))
+}
+
+fn decryption(it: &Kustomization, lookup: &Lookup<'_>) -> Result<Decryption, BuildError> {
+    let Some(decryption) = it.spec.decryption()? else { return Ok(Decryption::Refuse) };
+    if decryption.provider != "sops" {
+        let reason = "the provider must be sops".to_owned();
+        return Err(InvalidField { field: "decryption", reason }.into());
+    }
+    let mut keys = Keys::default();
+    if let Some(name) = decryption.secret_ref.map(|it| it.name) {
+        let refuse = |reason| BuildError::invalid("spec.decryption", 0, reason);
+        let secret = lookup("Secret", &name);
+        let secret = secret.ok_or_else(|| refuse(format!("Secret {name} does not exist")))?;
+        add_keys(&mut keys, &secret).map_err(|it| refuse(format!("Secret {name}: {it}")))?;
+    }
+    Ok(Decryption::With(keys))
+}
+
+/// Adds the age keys of a Secret. Entries for other key services are left out. A file that needs
+/// one gets an error that names the service.
+pub fn add_keys(keys: &mut Keys, secret: &Value) -> Result<(), String> {
+    for (name, text) in entries(secret) {
+        let text = text.unwrap_or_default();
+        if name.ends_with(AGE_KEYS) {
+            keys.add(&text).map_err(|error| format!("{name}: {error}"))?;
+        } else if text.contains("AGE-SECRET-KEY-") && keys_are_misnamed(secret) {
+            return Err(format!("{name} has an age key, so its name must end with {AGE_KEYS}"));
+        }
+    }
+    Ok(())
+}
+
+fn keys_are_misnamed(secret: &Value) -> bool {
+    !entries(secret).keys().any(|it| it.ends_with(AGE_KEYS))
+}
+
+/// The data of a ConfigMap or a Secret. A value is `None` if it is not text in UTF-8.
+fn entries(object: &Value) -> BTreeMap<&str, Option<String>> {
+    let field = |name: &str, is_encoded: bool| {
+        object[name].as_object().into_iter().flatten().map(move |(key, value)| {
+            let decode = |it| String::from_utf8(STANDARD.decode(it).ok()?).ok();
+            let text =
+                |it: &str| if is_encoded { decode(it.replace('\n', "")) } else { Some(it.into()) };
+            (key.as_str(), value.as_str().and_then(text))
+        })
+    };
+    field("data", object["kind"] == "Secret").chain(field("stringData", false)).collect()
+}

@@ -1,0 +1,153 @@
+//! The metadata of a file: its encrypted data key, and the rule that selects encrypted values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_goyaml::{Item, Node};
+use regex::bytes::{Regex, RegexBuilder};
+
+use crate::{Error, Format, Keys, age, shamir};
+
+pub(crate) const KEY: &str = "sops";
+/// A share names its point in one byte.
+const MAX_GROUPS: usize = 255;
+/// The number of recipients that an error lists.
+const MAX_LISTED: usize = 5;
+
+/// The key services that are not supported, by their fields.
+const SERVICES: [(&str, &str); 6] = [
+    ("pgp", "PGP"),
+    ("kms", "AWS KMS"),
+    ("gcp_kms", "GCP KMS"),
+    ("azure_kv", "Azure Key Vault"),
+    ("hc_vault", "Vault"),
+    ("hckms", "Huawei Cloud KMS"),
+];
+
+/// The values by their paths, in the form that SOPS uses in dotenv and INI files:
+/// `age__list_0__map_recipient`.
+pub(crate) struct Metadata(BTreeMap<String, String>);
+
+/// Selects the encrypted values by the keys in their paths.
+pub(crate) enum Rule {
+    /// Values are encrypted if a key matches.
+    Only(Regex),
+    /// Values are encrypted unless a key matches.
+    Except(Regex),
+    /// Comments select the values. kustomize drops comments, so the form of a value decides.
+    ByForm,
+}
+
+impl Metadata {
+    /// Removes the metadata from a document.
+    pub fn take(document: &mut Vec<Item>, format: Format) -> Result<Self, Error> {
+        let mut fields = BTreeMap::new();
+        document.retain(|item| {
+            let Some((key, node)) = item.entry() else { return true };
+            let path = match format {
+                Format::Dotenv => key.strip_prefix("sops_"),
+                _ => (key == KEY).then_some(""),
+            };
+            path.map(|it| flatten(it, node, &mut fields)).is_none()
+        });
+        if fields.is_empty() { Err(Error::NoMetadata) } else { Ok(Self(fields)) }
+    }
+
+    pub fn rule(&self) -> Result<Rule, Error> {
+        let given = |field| self.0.get(field).filter(|it| !it.is_empty());
+        let compile = |field, pattern: &str| {
+            let regex = RegexBuilder::new(pattern).unicode(false).build();
+            regex.map_err(|_| Error::BadMetadata(field))
+        };
+        let regex = |field| given(field).map(|it| compile(field, it));
+        let suffix = |field| given(field).map(|it| compile(field, &(regex::escape(it) + "$")));
+        if given("encrypted_comment_regex").or(given("unencrypted_comment_regex")).is_some() {
+            return Ok(Rule::ByForm);
+        }
+        if let Some(only) = regex("encrypted_regex").or_else(|| suffix("encrypted_suffix")) {
+            return only.map(Rule::Only);
+        }
+        let except = regex("unencrypted_regex").or_else(|| suffix("unencrypted_suffix"));
+        except.unwrap_or_else(|| compile("unencrypted_suffix", "_unencrypted$")).map(Rule::Except)
+    }
+
+    /// Decrypts the data key. Each group needs one key that fits, and `shamir_threshold` groups
+    /// are enough.
+    pub fn data_key(&self, keys: &Keys) -> Result<Vec<u8>, Error> {
+        let groups = self.groups();
+        let open = |group: &String| {
+            self.age(group).find_map(|(recipient, sealed)| keys.open(recipient, &sealed))
+        };
+        let mut shares: Vec<Vec<u8>> = groups.iter().filter_map(open).collect();
+        let threshold = self.0.get("shamir_threshold").and_then(|it| it.parse().ok());
+        let needed = threshold.filter(|it| (2..groups.len()).contains(it)).unwrap_or(groups.len());
+        if shares.len() < needed {
+            let opened = format!("the keys open {} of {needed} needed key groups; ", shares.len());
+            let opened = if groups.len() > 1 { opened } else { String::new() };
+            return Err(Error::NoKeyFits(opened + &self.describe_recipients(&groups)));
+        }
+        let key = if groups.len() == 1 { shares.pop() } else { shamir::combine(&shares) };
+        key.ok_or(Error::BadMetadata("key_groups"))
+    }
+
+    /// The prefixes of the fields of each key group. There is at least one.
+    fn groups(&self) -> Vec<String> {
+        let prefixes = (0..MAX_GROUPS).map(|it| format!("key_groups__list_{it}__map_"));
+        let groups: Vec<String> = prefixes.take_while(|it| self.has_prefix(it)).collect();
+        if groups.is_empty() { vec![String::new()] } else { groups }
+    }
+
+    fn has_prefix(&self, prefix: &str) -> bool {
+        self.0.range(prefix.to_owned()..).next().is_some_and(|(key, _)| key.starts_with(prefix))
+    }
+
+    /// The age recipients of a group, each with its encrypted key.
+    fn age<'a>(&'a self, group: &'a str) -> impl Iterator<Item = (&'a str, String)> {
+        (0_usize..).map_while(move |index| {
+            let field = |name| self.0.get(&format!("{group}age__list_{index}__map_{name}"));
+            // INI files escape line breaks.
+            Some((field("recipient")?.as_str(), field("enc")?.replace("\\n", "\n")))
+        })
+    }
+
+    fn describe_recipients(&self, groups: &[String]) -> String {
+        let all = groups.iter().flat_map(|it| self.age(it)).map(|(recipient, _)| recipient.trim());
+        let (recipients, others): (BTreeSet<&str>, _) = all.partition(|it| age::is_supported(it));
+        let is_used = |field| groups.iter().any(|it| self.has_prefix(&format!("{it}{field}__")));
+        let used = SERVICES.iter().filter(|(field, _)| is_used(*field)).map(|(_, name)| *name);
+        let other_keys =
+            (!others.is_empty()).then_some("an SSH, plugin or post-quantum key of age");
+        let services = used.chain(other_keys).collect::<Vec<_>>().join(" and ");
+        let recipients = recipients.into_iter().take(MAX_LISTED).collect::<Vec<_>>().join(", ");
+        match (recipients.is_empty(), services.is_empty()) {
+            (true, true) => "it has no recipient".to_owned(),
+            (false, true) => format!("it is encrypted for {recipients}"),
+            (true, false) => format!(
+                "it is encrypted with {services}, which is not supported; add an age recipient \
+                 with sops updatekeys"
+            ),
+            (false, false) => {
+                format!("it is encrypted for {recipients}, and with {services} (not supported)")
+            }
+        }
+    }
+}
+
+fn flatten(path: &str, node: &Node, fields: &mut BTreeMap<String, String>) {
+    match node {
+        Node::Map(items) => {
+            let separator = if path.is_empty() { "" } else { "__map_" };
+            for (key, node) in items.iter().filter_map(Item::entry) {
+                flatten(&format!("{path}{separator}{key}"), node, fields);
+            }
+        }
+        Node::List(items) => {
+            for (index, (_, node)) in items.iter().filter_map(Item::entry).enumerate() {
+                flatten(&format!("{path}__list_{index}"), node, fields);
+            }
+        }
+        Node::Text(it) => drop(fields.insert(path.to_owned(), it.clone())),
+        Node::Integer(it) => drop(fields.insert(path.to_owned(), it.to_string())),
+        // No other value affects the decryption.
+        _ => {}
+    }
+}

@@ -41,7 +41,7 @@ impl CommitStatus {
 }
 
 impl GitHost {
-    /// Whether an event sets a status. Of the three hosts, only Gitea shows pending revisions.
+    /// Whether an event sets a status. As in Flux, only Gitea gets the state `pending`.
     pub(super) fn accepts(self, event: &Event) -> bool {
         let names_commit = event.annotations.contains_key("commit");
         let has_revision = event.is_commit_status && event.metadata.contains_key("revision");

@@ -29,7 +29,8 @@ pub(crate) fn to_stored(object: &Value, api_version: &str) -> Bytes {
         }
     }
     out.push(b'}');
-    out.into()
+    // The store would also keep the spare capacity of the buffer.
+    Bytes::copy_from_slice(&out)
 }
 
 fn write_object(out: &mut Vec<u8>, object: Option<&Map<String, Value>>, keep: fn(&str) -> bool) {

@@ -166,6 +166,17 @@ async fn dry_run_stores_nothing() {
 }
 
 #[tokio::test]
+async fn dry_run_of_a_change_keeps_the_resource_version() {
+    let server = TestServer::start().await;
+    let made = server.post(MAPS, &map("x")).await.body;
+    server.post(MAPS, &map("y")).await;
+    let patch = json!({"data": {"a": "c"}});
+    let changed = server.merge(&format!("{MAPS}/x?dryRun=All"), &patch).await.body;
+    assert_eq!(changed["data"]["a"], "c");
+    assert_eq!(changed["metadata"]["resourceVersion"], made["metadata"]["resourceVersion"]);
+}
+
+#[tokio::test]
 async fn pages_show_one_revision_and_all_objects() {
     let server = TestServer::start().await;
     for index in 0..7 {

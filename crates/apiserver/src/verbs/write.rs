@@ -113,7 +113,9 @@ pub(super) async fn replace(
     let bytes = stored_bytes(call, object);
     let expect = Expect::At(live.entry.modified);
     let op = Op { key: live.entry.key.clone(), expect, change: Change::Put(bytes.clone()) };
-    let revision = commit(call, vec![op]).await.map_err(refusal)?;
+    let written = commit(call, vec![op]).await.map_err(refusal)?;
+    // Tools that show a difference compare the version too.
+    let revision = if call.options.dry_run { live.entry.modified } else { written };
     Ok(Stored { bytes, revision })
 }
 

@@ -71,6 +71,6 @@ mod tests {
             kept.iter().chain(&ignored).map(|it| ((*it).into(), vec![])).collect();
         files.insert(FILE.into(), rules.into());
         apply(&mut files).unwrap();
-        assert_eq!(Vec::from_iter(files.keys()), kept);
+        assert_eq!(files.keys().collect::<Vec<_>>(), kept);
     }
 }

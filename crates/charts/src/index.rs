@@ -178,8 +178,7 @@ generated: now
     #[test]
     fn json_on_one_long_line_is_read() {
         let entry = |it| json!({"version": format!("1.0.{it}"), "urls": ["ü€🚢"], "description": "€".repeat(it)});
-        let index =
-            json!({"apiVersion": "v1", "entries": {"web": Vec::from_iter((0..300).map(entry))}});
+        let index = json!({"apiVersion": "v1", "entries": {"web": (0..300).map(entry).collect::<Vec<_>>()}});
         let found = read(&index.to_string(), "web").unwrap();
         assert!(found.len() == 300 && found.iter().all(|it| it.ends_with(" ü€🚢")));
     }

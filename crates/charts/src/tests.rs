@@ -142,7 +142,7 @@ fn chart_of_a_source_gets_the_dependencies_that_it_lacks() {
     let request = Request { commit, ..request("./charts/app", &["prod.yaml"]) };
     let built = package(&request, &all).unwrap();
     assert_eq!(built.version, "0.1.0+0123456789ab.7");
-    let paths = Vec::from_iter(unpack(&built).files.into_keys()).join(" ");
+    let paths = unpack(&built).files.into_keys().collect::<Vec<_>>().join(" ");
     let charts = "charts/common-2.1.0.tgz charts/v/Chart.yaml charts/web-1.0.0.tgz";
     assert_eq!(paths, format!("Chart.yaml {charts} values.yaml"));
     assert_eq!(package(&request, &all).unwrap(), built, "a lost archive can be built again");

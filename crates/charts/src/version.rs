@@ -7,8 +7,8 @@ use crate::error::{Error, Result};
 /// The most versions that an error lists.
 const LISTED: usize = 3;
 
-/// Selects the candidate whose version is spelled as `wanted`, else the highest in that range. Of
-/// equal versions, the last one counts.
+/// Selects the candidate whose version is spelled as `wanted`, else the highest in that range. The
+/// last of several equal versions counts.
 pub(crate) fn select<'a, T>(
     chart: &str,
     candidates: &'a [T],

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     engine::{
         runner::{Controller, Requeue},
-        sources::{Snapshot, Unavailable, artifact_changed},
+        sources::{SourceFiles, Unavailable, artifact_changed},
     },
     state::cache::Changed,
 };
@@ -158,7 +158,7 @@ impl Charts {
             Unavailable::NoSource(message) => Failure::new(NO_SOURCE, message),
             other => Failure::new(NO_ARTIFACT, format!("{}: {other}", named(source))),
         };
-        let snapshot = Snapshot::of(&self.hub.cache, source).map_err(unavailable)?;
+        let snapshot = SourceFiles::of(&self.hub.cache, source).map_err(unavailable)?;
         let root = snapshot.tree(&self.git, "").map_err(unavailable)?;
         let revision = snapshot.artifact.revision;
         let commit = revision.rsplit(':').next().filter(|_| follows_commits).map(str::to_owned);

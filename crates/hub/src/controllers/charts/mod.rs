@@ -24,7 +24,10 @@ use self::{
     storage::Storage,
 };
 use super::source::{API_VERSION, GROUP, Unsupported};
-use crate::engine::{context::Shared, events::Event, git::Git, runner::Requeue};
+use crate::{
+    engine::{context::Shared, events::Event, git::Git, runner::Requeue},
+    state::cache,
+};
 
 const REPOSITORY: &str = "HelmRepository";
 const CHART: &str = "HelmChart";
@@ -67,7 +70,7 @@ impl Charts {
     /// The objects of a kind in a namespace.
     fn all(&self, kind: &str, namespace: &str) -> Vec<Value> {
         let prefix = ObjectKey::new(GROUP, kind, namespace, "");
-        self.hub.cache.with_prefix(&prefix, |_| true).iter().map(|it| it.value()).collect()
+        self.hub.cache.with_prefix(&prefix, |_| true).iter().map(cache::Object::value).collect()
     }
 
     /// Runs a download or a build on a thread that may block.

@@ -57,6 +57,15 @@ fn definition_of_a_built_in_kind_changes_nothing() {
     hub.kubectl(&format!("delete {REPOSITORIES} {git}"));
     hub.reconcile("helmrepo/stable");
     assert!(apply(&hub.kubectl, POLICY).unwrap().contains("the hub runs each HelmRelease itself"));
+    role_edit_only_reads(&hub);
+}
+
+fn role_edit_only_reads(hub: &Hub) {
+    hub.kubectl("create rolebinding edit --clusterrole=edit --user=jane");
+    let may = |verb, kind| hub.kubectl.run(&["auth", "can-i", "--as=jane", verb, kind]).is_ok();
+    assert!(
+        may("list", "helmcharts") && !may("create", "helmreleases") && !may("get", "providers")
+    );
 }
 
 #[test]

@@ -45,7 +45,7 @@ impl Hub {
 
     #[track_caller]
     fn kubectl(&self, line: &str) -> String {
-        self.kubectl.ok(&Vec::from_iter(line.split(' ')))
+        self.kubectl.ok(&line.split(' ').collect::<Vec<_>>())
     }
 
     /// Applies a source. `object` is `Kind/name`, and `spec` has the fields in flow style.

@@ -92,8 +92,8 @@ mod tests {
 
     #[test]
     fn unsupported_fields_in_use_are_listed_once() {
-        let many = json!({"dependsOn": [{"readyExpr": "a"}, {"readyExpr": "b"}]});
-        check("Kustomization", &many, &["spec.dependsOn[].readyExpr"]);
+        let many = json!({"metrics": [{"external": "a"}, {"external": "b"}]});
+        check("FederatedHPA", &many, &["spec.metrics[].external"]);
         let kube_config = json!({"path": "./a", "kubeConfig": {"secretRef": {"name": "x"}}});
         check("Kustomization", &kube_config, &["spec.kubeConfig"]);
         check("GitRepository", &json!({"url": "https://x", "recurseSubmodules": false}), &[]);

@@ -15,7 +15,10 @@ impl Revisions {
 
     /// Returns when all controllers have received an object as it was written.
     pub async fn reached(&self, written: &Value) {
-        let revision = object::resource_version(written).parse().unwrap_or(0);
+        self.reached_revision(object::resource_version(written).parse().unwrap_or(0)).await;
+    }
+
+    pub async fn reached_revision(&self, revision: u64) {
         // The sender lives as long as `self`.
         let _ = self.0.subscribe().wait_for(|it| revision <= *it).await;
     }

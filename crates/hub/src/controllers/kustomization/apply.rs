@@ -3,9 +3,9 @@
 //! Reading order: [`Applier::apply`] dry-runs a set and then applies it, [`Applier::put`] applies
 //! one object. The rules are in `marks`, `memory` and `takeover`.
 
-use std::collections::BTreeSet;
+use std::{borrow::Cow, collections::BTreeSet};
 
-use kogge_agent::without_values;
+use kogge_agent::without_values_of;
 use kogge_api::flux::InventoryEntry;
 use kogge_client::{Apply, Client, DeleteOptions, Error, Fault, ObjectKey, object};
 use kogge_git::RenderedObject;
@@ -22,10 +22,15 @@ use super::{
     resolve::refused,
     takeover::{Takeover, take_over},
 };
+use crate::controllers::rules::{IgnoreRules, Owner, preserving};
 use crate::{engine::context::Shared, reports::Reports, state::cache::Object, tenancy::Identity};
 
 /// The field manager of everything that comes from Git.
 pub(super) const MANAGER: &str = "kogge-kustomization";
+const OWNER: Owner = Owner {
+    labels: &[super::OWNER_NAME, super::OWNER_NAMESPACE],
+    can_remove: |manager| manager == MANAGER || super::takeover::is_by_hand(manager),
+};
 
 /// The name for the dry run of an object that may be created again.
 const TRIAL: &str = "kogge-dry-run";
@@ -46,6 +51,8 @@ pub(super) struct Done {
     pub entries: Vec<InventoryEntry>,
     /// The objects whose health counts.
     pub keys: Vec<ObjectKey>,
+    /// The store's revision of the newest written object.
+    pub written: u64,
     /// Events: whether it is a warning, reason and message.
     pub events: Vec<(bool, &'static str, String)>,
 }
@@ -62,6 +69,7 @@ pub(super) struct Applier<'a> {
     pub client: Client,
     /// `spec.force`
     pub force: bool,
+    pub ignore: IgnoreRules,
     /// The ids of objects that this Kustomization has already applied at this revision.
     pub already_applied: BTreeSet<&'a str>,
 }
@@ -108,7 +116,7 @@ impl Applier<'_> {
         let exists = |it: &ObjectKey| self.hub.cache.get(it).is_some();
         let already_applied = self.already_applied.contains(entry(&item.value).id.as_str());
         let found = self.memory.read(self.me, &item.key, |known| {
-            sync_state(&item.value, live.as_ref(), known, self.me, exists, already_applied)
+            sync_state(item.manifest(), live.as_ref(), known, self.me, exists, already_applied)
         });
         // An object that did not change since it was applied has no new marks, so it is not read.
         let marked =
@@ -130,11 +138,25 @@ impl Applier<'_> {
         if !namespace.is_empty() && !exists && all.iter().any(comes) {
             return Ok(());
         }
-        let Err(error) = self.send(item, &item.value, true).await else { return Ok(()) };
+        let payload = self.payload(item).await;
+        let Err(error) = self.send(item, &payload, true).await else { return Ok(()) };
         if self.may_recreate(item, mode, &error).await {
             return Ok(());
         }
-        Err(refused(&item.place, &item.key, &error))
+        Err(refused(&item.place, &item.value, &error))
+    }
+
+    /// The manifest, with the hub's values of ignored fields.
+    async fn payload<'a>(&self, item: &'a Item) -> Cow<'a, Value> {
+        if item.ignored.is_empty() {
+            return Cow::Borrowed(&item.value);
+        }
+        // A value from the cache could be older, and would revert the last change.
+        let live = self.hub.client.get(&item.resource, &item.key.namespace, &item.key.name).await;
+        match live.ok().or_else(|| self.hub.cache.value(&item.key)) {
+            Some(live) => Cow::Owned(preserving(&item.value, &live, &item.ignored, &OWNER)),
+            None => Cow::Borrowed(&item.value),
+        }
     }
 
     async fn send(&self, item: &Item, value: &Value, dry_run: bool) -> Result<Value, Error> {
@@ -187,7 +209,7 @@ impl Applier<'_> {
             }
             Need::LeaveTo(other) => {
                 if let Some(live) = self.hub.cache.value(key) {
-                    let known = LastApply::new(&item.value, &live, Some(other.clone()));
+                    let known = LastApply::new(item.manifest(), &live, Some(other.clone()));
                     self.memory.record(self.me, key.clone(), known);
                 }
                 let message = format!("{key} stays with {}, which applied it later", named(&other));
@@ -209,21 +231,21 @@ impl Applier<'_> {
         for message in marks::invalid(&item.value) {
             done.events.push((true, "UnknownValue", format!("{key}: {message}")));
         }
-        let mut taken = None;
+        let (payload, mut taken) = (self.payload(item).await, None);
         if !mode.merge {
             taken = self
                 .take_over(item)
                 .await
-                .map_err(|error| refused(&item.place, &item.key, &error))?;
+                .map_err(|error| refused(&item.place, &item.value, &error))?;
         }
-        let live = match self.send(item, &item.value, false).await {
+        let live = match self.send(item, &payload, false).await {
             Ok(live) => live,
             Err(error) => {
                 let recreates = self.may_recreate(item, mode, &error).await;
                 return Err(if recreates {
                     self.delete_to_recreate(item, &error).await
                 } else {
-                    refused(&item.place, &item.key, &error)
+                    refused(&item.place, &item.value, &error)
                 });
             }
         };
@@ -234,15 +256,16 @@ impl Applier<'_> {
                 done.events.push((true, "DriftHealed", message));
             }
         }
+        done.written = done.written.max(object::resource_version(&live).parse().unwrap_or(0));
         self.record_change(item, old.as_ref(), &live);
-        self.memory.record(self.me, key.clone(), LastApply::new(&item.value, &live, None));
+        self.memory.record(self.me, key.clone(), LastApply::new(item.manifest(), &live, None));
         Ok(())
     }
 
     /// Records an apply for the history. Applying the same manifest again only heals drift.
     fn record_change(&self, item: &Item, old: Option<&Object>, live: &Value) {
         let heals_drift = self.memory.read(self.me, &item.key, |known| match known {
-            Some(known) => known.has_manifest(&item.value),
+            Some(known) => known.has_manifest(item.manifest()),
             None => self.already_applied.contains(entry(&item.value).id.as_str()),
         });
         if !heals_drift && let Some(change) = Change::between(old.map(Object::value), live) {
@@ -269,9 +292,9 @@ impl Applier<'_> {
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
         let deleted = self.client.delete(&item.resource, &key.namespace, &key.name, &options).await;
         match deleted {
-            Err(error) if !error.is_not_found() => refused(place, key, &error),
+            Err(error) if !error.is_not_found() => refused(place, &item.value, &error),
             _ => {
-                let why = without_values(key, why.fault.to_string());
+                let why = without_values_of(&item.value, why.fault.to_string());
                 Refused::Recreates(format!("{place} is created again: {why}"))
             }
         }

@@ -15,14 +15,14 @@ use kogge_sync::inventory::Id;
 use super::{
     GROUP, KustomizationController,
     decide::{ARTIFACT_FAILED, Attempt, UNSUPPORTED},
-    dependencies::waits_for,
+    has_applied,
     history::needs_commit,
     inventory::entries,
     prune::Elsewhere,
     source_of,
     spec::{render_options, unsupported},
 };
-use crate::engine::sources::{Snapshot, Unavailable};
+use crate::engine::sources::{SourceFiles, Unavailable};
 
 /// Objects wait this long for a Kustomization that can no longer be built. A permanently broken one
 /// must not keep others from pruning.
@@ -40,16 +40,12 @@ impl KustomizationController {
             return Err(Attempt::failed("", UNSUPPORTED, message));
         }
         let source =
-            Snapshot::of(&self.hub.cache, &source_of(it)).map_err(|error| match error {
+            SourceFiles::of(&self.hub.cache, &source_of(it)).map_err(|error| match error {
                 Unavailable::NoArtifact(message) => Attempt::blocked("", ARTIFACT_FAILED, message),
                 other => Attempt::failed("", ARTIFACT_FAILED, other.to_string()),
             })?;
         let revision = source.artifact.revision.clone();
-        if let Some(message) =
-            waits_for(it, &revision, |namespace, name| self.find(namespace, name))
-        {
-            return Err(Attempt::blocked(&revision, "DependencyNotReady", message));
-        }
+        self.await_dependencies(it, &revision).await?;
         match self.build(it, source).await {
             Ok(rendered) => Ok((revision, rendered)),
             Err((ARTIFACT_FAILED, message)) => {
@@ -64,24 +60,25 @@ impl KustomizationController {
         if !needs_commit(it, revision) {
             return None;
         }
-        let (git, source) = (self.git.clone(), Snapshot::of(&self.hub.cache, &source_of(it)).ok());
+        let (git, source) = (self.git.clone(), SourceFiles::of(&self.hub.cache, &source_of(it)).ok());
         let source = source.filter(|it| it.artifact.revision == revision)?;
         tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
     }
 
-    async fn build(&self, it: &Kustomization, source: Snapshot) -> Result<Rendered, Failure> {
+    async fn build(&self, it: &Kustomization, source: SourceFiles) -> Result<Rendered, Failure> {
         // The source contains the URLs of remote bases, so its namespace must have the access as
         // well.
         let access = self.hub.tenants.shared_access(&it.metadata.namespace, &source.key.namespace);
         let access = if self.git.is_untrusted { Access::Network } else { access };
-        let options = Options { access, ..render_options(it, source.ignore.clone()) };
+        let options = render_options(it, &self.hub.cache).map_err(|it| failure(&it))?;
+        let options = Options { access, ignore: source.ignore.clone(), ..options };
         let (git, path) = (self.git.clone(), it.spec.path.clone());
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {
                 Unavailable::Unreadable(message) => ("BuildFailed", message),
                 other => (ARTIFACT_FAILED, other.to_string()),
             })?;
-            git.renderer.render(&tree, &options).map_err(|it| (reason(&it), chain(&it)))
+            git.renderer.render(&tree, &options).map_err(|it| failure(&it))
         });
         rendered.await.unwrap_or_else(|error| Err(("BuildFailed", error.to_string())))
     }
@@ -131,10 +128,14 @@ impl KustomizationController {
         let applies = !other.spec.suspend
             && unsupported(&other.spec).blocking.is_empty()
             && self.may_use_source(other);
-        let source = Snapshot::of(&self.hub.cache, &key).ok();
+        let source = SourceFiles::of(&self.hub.cache, &key).ok();
         let Some(source) = source.filter(|_| applies && key == source_of(it)) else {
             return Contents::Owned;
         };
+        // The inventory equals the render, unless variables have changed since.
+        if has_applied(other, &source.artifact.revision) && super::spec::inputs(other).is_empty() {
+            return Contents::Owned;
+        }
         match self.build(other, source).await {
             Ok(rendered) => Contents::Rendered(rendered),
             Err(_) if broke_recently(other, (self.hub.now)()) => Contents::Unknown,
@@ -178,11 +179,8 @@ fn broke_recently(it: &Kustomization, now: Timestamp) -> bool {
     Condition::is_true(ready) || since < BROKEN_GRACE
 }
 
-fn reason(error: &BuildError) -> &'static str {
-    match error {
-        BuildError::Unsupported { .. } => UNSUPPORTED,
-        _ => "BuildFailed",
-    }
+fn failure(error: &BuildError) -> Failure {
+    ("BuildFailed", chain(error))
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::state::cache::without_status;
 
 const MAX_FIELDS: usize = 5;
+const MAX_LINES: usize = 30;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Change {
@@ -36,6 +37,27 @@ impl Change {
         fields.truncate(MAX_FIELDS);
         (!fields.is_empty()).then_some(Self::Configured(fields))
     }
+}
+
+/// The message of Flux's event about an apply: `Deployment/shop/web configured`. Deletions have an
+/// event of their own.
+pub(super) fn summary(changes: &Changes) -> Option<String> {
+    let line = |(id, change): (&String, &Change)| {
+        let verb = match change {
+            Change::Created => "created",
+            Change::Configured(_) => "configured",
+            Change::Deleted => return None,
+        };
+        let Id { kind, namespace, name, .. } = Id::parse(id)?;
+        let scope = if namespace.is_empty() { kind } else { format!("{kind}/{namespace}") };
+        Some(format!("{scope}/{name} {verb}"))
+    };
+    let mut lines: Vec<String> = changes.iter().filter_map(line).collect();
+    if MAX_LINES < lines.len() {
+        let more = lines.drain(MAX_LINES..).count();
+        lines.push(format!("and {more} more"));
+    }
+    (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
 /// Changes by Kustomization. They outlast an attempt that ends with an error, since the next

@@ -18,13 +18,17 @@ use crate::{controllers::source::REQUESTED_AT, tenancy};
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest wait after a failure, unless `retryInterval` is set.
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(15);
-/// The wait for a change of another object, such as a dependency.
+/// The wait after a failure that may pass in a moment.
 const BLOCKED_RETRY: Duration = Duration::from_secs(1);
+/// As in Flux, the default timeout ends this long before the interval, and is at least this long.
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(30);
 
 pub(super) const HEALTH_CHECK_FAILED: &str = "HealthCheckFailed";
 pub(super) const UNSUPPORTED: &str = "Unsupported";
 pub(super) const ACCESS_DENIED: &str = "AccessDenied";
 pub(super) const ARTIFACT_FAILED: &str = "ArtifactFailed";
+pub(super) const DEPENDENCY_NOT_READY: &str = "DependencyNotReady";
+pub(super) const INVALID_CEL: &str = "InvalidCELExpression";
 pub(super) const PRUNE_FAILED: &str = "PruneFailed";
 
 /// The result of an attempt.
@@ -32,7 +36,11 @@ pub(super) const PRUNE_FAILED: &str = "PruneFailed";
 pub(super) struct Attempt {
     /// Empty if the source has none yet.
     pub revision: String,
+    /// The commit that an OCI artifact was built from, or empty.
+    pub origin_revision: String,
     pub outcome: Outcome,
+    /// The time until the next attempt, if a change of the awaited objects starts one earlier.
+    pub recheck: Option<Duration>,
     /// The objects that the Kustomization owns after the attempt. `None` if they did not change.
     pub inventory: Option<Vec<InventoryEntry>>,
     /// Deletions were approved, and the approval must be removed.
@@ -76,7 +84,9 @@ impl Attempt {
         let revision = revision.to_owned();
         Self {
             revision,
+            origin_revision: String::new(),
             outcome,
+            recheck: None,
             inventory: None,
             used_approval: false,
             prunes_later: false,
@@ -108,14 +118,18 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     }
     if matches!(attempt.outcome, Outcome::Applied { .. }) {
         status.last_applied_revision.clone_from(&attempt.revision);
+        status.last_applied_origin_revision.clone_from(&attempt.origin_revision);
     }
     let (holds, reason, message) = ready(attempt);
     let known = find_condition(&before.status.conditions, "Ready");
-    let has_changed = known.is_none_or(|it| it.reason != reason || it.message != message);
+    // Each commit gets its status, even if it fails like the one before.
+    let has_changed = known.is_none_or(|it| it.reason != reason || it.message != message)
+        || status.last_attempted_revision != before.status.last_attempted_revision
+        || status.last_handled_reconcile_at != before.status.last_handled_reconcile_at;
     // Every new source lacks an artifact at first. It reports a failed fetch itself.
     let awaits_source = matches!(attempt.outcome, Outcome::Blocked { reason: ARTIFACT_FAILED, .. });
-    let event = (has_changed && !awaits_source)
-        .then(|| (holds == ConditionStatus::False, reason, message.clone()));
+    let is_warning = holds == ConditionStatus::False && reason != DEPENDENCY_NOT_READY;
+    let event = (has_changed && !awaits_source).then(|| (is_warning, reason, message.clone()));
     let ready = Condition::new("Ready", holds, reason, message.as_str()).observed(generation);
     set_condition(&mut status.conditions, ready, now);
     for (kind, holds) in other_conditions(&attempt.outcome) {
@@ -161,7 +175,9 @@ fn other_conditions(outcome: &Outcome) -> Vec<(&'static str, Holds)> {
         Outcome::Waiting(_) => {
             vec![("Healthy", Some((Unknown, "Progressing"))), progressing, moves]
         }
-        Outcome::Failed { reason: reason @ (UNSUPPORTED | ACCESS_DENIED), .. } => {
+        Outcome::Failed {
+            reason: reason @ (UNSUPPORTED | ACCESS_DENIED | INVALID_CEL), ..
+        } => {
             vec![("Reconciling", None), ("Stalled", Some((True, *reason)))]
         }
         Outcome::Failed { reason: HEALTH_CHECK_FAILED, .. } => {
@@ -179,7 +195,11 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
     match attempt.outcome {
         Outcome::Applied { .. } if attempt.prunes_later => interval.min(MAX_RETRY_INTERVAL),
         Outcome::Applied { .. } => interval,
-        Outcome::Waiting(_) | Outcome::Blocked { .. } => BLOCKED_RETRY.min(interval),
+        // Each change of a dependency starts an attempt.
+        Outcome::Blocked { reason: DEPENDENCY_NOT_READY, .. } => interval,
+        Outcome::Waiting(_) | Outcome::Blocked { .. } => {
+            attempt.recheck.unwrap_or(BLOCKED_RETRY).min(interval)
+        }
         Outcome::Failed { .. } => {
             retry.unwrap_or(interval.min(MAX_RETRY_INTERVAL)).max(MIN_INTERVAL)
         }
@@ -189,7 +209,8 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
 /// The time that objects may take to become healthy, or to be deleted.
 pub(super) fn timeout(spec: &KustomizationSpec) -> Duration {
     let timeout = spec.timeout.as_deref().and_then(parse_duration);
-    timeout.or_else(|| parse_duration(&spec.interval)).unwrap_or(Duration::from_mins(5))
+    let interval = parse_duration(&spec.interval).unwrap_or_default();
+    timeout.unwrap_or(interval.saturating_sub(TIMEOUT_MARGIN).max(TIMEOUT_MARGIN))
 }
 
 #[cfg(test)]
@@ -232,6 +253,7 @@ mod tests {
         insta::assert_snapshot!(conditions([Applied { checked: true }, failed("BuildFailed")]), @"Ready=False:BuildFailed Healthy=True:Succeeded Reconciling=True:ProgressingWithRetry");
         insta::assert_snapshot!(conditions([failed(HEALTH_CHECK_FAILED)]), @"Ready=False:HealthCheckFailed Healthy=False:HealthCheckFailed Reconciling=True:ProgressingWithRetry");
         insta::assert_snapshot!(conditions([failed("BuildFailed"), failed(UNSUPPORTED)]), @"Ready=False:Unsupported Stalled=True:Unsupported");
+        insta::assert_snapshot!(conditions([failed(INVALID_CEL)]), @"Ready=False:InvalidCELExpression Stalled=True:InvalidCELExpression");
         insta::assert_snapshot!(conditions([failed(ACCESS_DENIED)]), @"Ready=False:AccessDenied Stalled=True:AccessDenied");
         insta::assert_snapshot!(conditions([failed(UNSUPPORTED), Applied { checked: false }]), @"Ready=True:ReconciliationSucceeded");
     }
@@ -247,6 +269,26 @@ mod tests {
         assert!(plan.event.is_some());
         it.status = plan.status.unwrap();
         assert_eq!(decide(&it, &attempt, Timestamp::UNIX_EPOCH), Plan::default());
+    }
+
+    #[test]
+    fn each_revision_gets_an_event_even_with_the_same_failure() {
+        let (mut it, now) = (kustomization(), Timestamp::UNIX_EPOCH);
+        let attempt = |revision| Attempt::of(revision, failed("BuildFailed"));
+        it.status = decide(&it, &attempt("1"), now).status.unwrap();
+        assert_eq!(decide(&it, &attempt("1"), now).event, None);
+        assert_eq!(
+            decide(&it, &attempt("2"), now).event,
+            Some((true, "BuildFailed", "why".into()))
+        );
+    }
+
+    #[test]
+    fn waiting_is_no_busy_loop() {
+        let spec = KustomizationSpec { interval: "10m".into(), ..KustomizationSpec::default() };
+        let blocked = Attempt::blocked("1", DEPENDENCY_NOT_READY, String::new());
+        assert_eq!(requeue_after(&spec, &blocked), Duration::from_mins(10));
+        assert_eq!(timeout(&spec), Duration::from_secs(570));
     }
 
     #[test]

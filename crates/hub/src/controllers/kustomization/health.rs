@@ -6,8 +6,6 @@ use kogge_client::ObjectKey;
 use kogge_sync::health::{self, State};
 use serde_json::Value;
 
-use crate::controllers::source;
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Health {
     /// The Kustomization waits for nothing.
@@ -17,41 +15,29 @@ pub(super) enum Health {
     Failed(String),
 }
 
-/// The objects that have to be healthy: all applied ones, or those in `spec.healthChecks`.
-///
-/// A Kustomization that contains itself does not wait for itself.
-pub(super) fn checked(it: &Kustomization, applied: &[ObjectKey]) -> Vec<ObjectKey> {
-    let all = if it.spec.wait { applied.to_vec() } else { listed(it) };
-    let is_itself = |key: &ObjectKey| {
-        key.group == super::GROUP
-            && key.kind == "Kustomization"
-            && key.namespace == it.metadata.namespace
-            && key.name == it.metadata.name
-    };
-    all.into_iter().filter(|key| !is_itself(key)).collect()
-}
-
 /// `spec.healthChecks`
 pub(super) fn listed(it: &Kustomization) -> Vec<ObjectKey> {
     let listed = it.spec.rest.get("healthChecks").and_then(Value::as_array);
     let read = |check: &Value| {
         let text = |field: &str| check[field].as_str().unwrap_or_default();
-        let group = text("apiVersion").split_once('/').map_or("", |it| it.0);
-        let namespace = check["namespace"].as_str().unwrap_or(&it.metadata.namespace);
+        let group = match text("apiVersion") {
+            // The default of Flux.
+            "" => "apps",
+            version => version.split_once('/').map_or("", |it| it.0),
+        };
+        let namespace = check["namespace"].as_str().filter(|it| !it.is_empty());
+        let namespace = namespace.unwrap_or(&it.metadata.namespace);
         ObjectKey::new(group, text("kind"), namespace, text("name"))
     };
     listed.into_iter().flatten().map(read).collect()
 }
 
 /// The health of all objects as one. An object that failed counts before those in progress.
-pub(super) fn assess(
-    objects: impl IntoIterator<Item = (ObjectKey, Option<Value>)>,
-    now: Timestamp,
-) -> Health {
+pub(super) fn combine(objects: impl IntoIterator<Item = Health>) -> Health {
     let (mut checked, mut progress) = (false, None);
-    for (key, live) in objects {
+    for health in objects {
         checked = true;
-        match of(&key, live.as_ref(), now) {
+        match health {
             Health::Failed(why) => return Health::Failed(why),
             Health::InProgress(why) => progress = progress.or(Some(why)),
             Health::Healthy | Health::NotChecked => {}
@@ -64,15 +50,23 @@ pub(super) fn assess(
     }
 }
 
-fn of(key: &ObjectKey, live: Option<&Value>, now: Timestamp) -> Health {
-    let Some(live) = live else { return Health::InProgress(format!("{key} does not exist")) };
-    let found = health::health(live, now);
+/// The health of an object by the built-in rules.
+pub(super) fn of(key: &ObjectKey, live: Option<&Value>, now: Timestamp) -> Health {
+    match (
+        by_rule(key, live.map(|it| health::health(it, now))),
+        live.and_then(|it| unfinished(key, it)),
+    ) {
+        (Health::Healthy, Some(why)) => Health::InProgress(format!("{key}: {why}")),
+        (found, _) => found,
+    }
+}
+
+/// Converts the result of a rule. `None` stands for a missing object.
+pub(super) fn by_rule(key: &ObjectKey, found: Option<health::Health>) -> Health {
+    let Some(found) = found else { return Health::InProgress(format!("{key} does not exist")) };
     let why = format!("{key}: {}", found.message);
     match found.state {
-        State::Current | State::Pending => match unfinished(key, live) {
-            Some(why) => Health::InProgress(format!("{key}: {why}")),
-            None => Health::Healthy,
-        },
+        State::Current | State::Pending => Health::Healthy,
         State::Failed => Health::Failed(why),
         _ => Health::InProgress(why),
     }
@@ -84,12 +78,16 @@ fn unfinished(key: &ObjectKey, live: &Value) -> Option<&'static str> {
         let all = live.pointer("/status/conditions").and_then(Value::as_array);
         all.into_iter().flatten().any(|it| it["type"] == kind && it["status"] != "False")
     };
-    let is_flux = key.group == super::GROUP || key.group == source::GROUP;
     match (key.group.as_str(), key.kind.as_str()) {
         ("batch", "Job") if live["spec"]["suspend"] != true && !has("Complete") => {
             Some("not complete yet")
         }
-        _ if is_flux && !has("Ready") => Some("not reconciled yet"),
+        // These have no status.
+        (_, "Alert" | "Provider") => None,
+        (_, "HelmRepository") if live["spec"]["type"] == "oci" => None,
+        (group, _) if group.ends_with(".toolkit.fluxcd.io") && !has("Ready") => {
+            Some("not reconciled yet")
+        }
         _ => None,
     }
 }
@@ -99,6 +97,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    fn assess<const N: usize>(objects: [(ObjectKey, Option<Value>); N], now: Timestamp) -> Health {
+        combine(objects.iter().map(|(key, live)| of(key, live.as_ref(), now)))
+    }
 
     #[track_caller]
     fn check(version: &str, kind: &str, spec: &Value, status: &Value, want: &Health) {
@@ -150,18 +152,28 @@ mod tests {
     }
 
     #[test]
-    fn kustomization_does_not_wait_for_itself() {
-        let mut it = Kustomization::default();
-        it.metadata.name = "flux-system".into();
-        it.metadata.namespace = "flux-system".into();
-        let itself =
-            ObjectKey::new(super::super::GROUP, "Kustomization", "flux-system", "flux-system");
-        let child = ObjectKey::new(super::super::GROUP, "Kustomization", "flux-system", "apps");
-        it.spec.wait = true;
-        assert_eq!(checked(&it, &[itself, child.clone()]), [child]);
-        it.spec.wait = false;
-        let listed = |name: &str| json!({"apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization", "name": name});
-        it.spec.rest.insert("healthChecks".into(), json!([listed("flux-system"), listed("apps")]));
-        assert_eq!(checked(&it, &[]).len(), 1);
+    fn objects_of_flux_are_healthy_when_ready_unless_they_have_no_status() {
+        let check = |group: &str, kind, spec: Value, status: Value, want: Health| {
+            let object = json!({"apiVersion": format!("{group}.toolkit.fluxcd.io/v1"),
+                "kind": kind, "spec": spec, "status": status});
+            let found = of(&ObjectKey::of(&object), Some(&object), Timestamp::UNIX_EPOCH);
+            assert_eq!(std::mem::discriminant(&found), std::mem::discriminant(&want), "{found:?}");
+        };
+        let with = |kind, status| json!({"conditions": [{"type": kind, "status": status}]});
+        let waits = || Health::InProgress(String::new());
+        check("helm", "HelmRelease", json!({}), json!({}), waits());
+        check("helm", "HelmRelease", json!({}), with("Ready", "False"), waits());
+        check("helm", "HelmRelease", json!({}), with("Ready", "True"), Health::Healthy);
+        check(
+            "helm",
+            "HelmRelease",
+            json!({}),
+            with("Stalled", "True"),
+            Health::Failed(String::new()),
+        );
+        check("source", "HelmRepository", json!({}), json!({}), waits());
+        check("source", "HelmRepository", json!({"type": "oci"}), json!({}), Health::Healthy);
+        check("notification", "Receiver", json!({}), json!({}), waits());
+        check("notification", "Alert", json!({}), json!({}), Health::Healthy);
     }
 }

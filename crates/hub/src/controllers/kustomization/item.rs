@@ -5,18 +5,33 @@ use kogge_client::{ObjectKey, Resource, object};
 use kogge_git::RenderedObject;
 use serde_json::{Map, Value};
 
+use super::memory::Manifest;
+use crate::controllers::rules::IgnoreRules;
+
 pub(super) struct Item {
     pub key: ObjectKey,
     pub resource: Resource,
     pub value: Value,
+    /// The paths of `spec.ignore` for this object.
+    pub ignored: Vec<String>,
     /// Names the object in messages: `Deployment shop/web (manifests/web.yaml:3)`.
     pub place: String,
 }
 
 impl Item {
-    pub fn new(it: &RenderedObject, resource: Resource) -> Self {
+    pub fn new(it: &RenderedObject, resource: Resource, ignore: &IgnoreRules) -> Self {
         let value = normalized(&it.value, resource.namespaced);
-        Self { key: ObjectKey::of(&value), resource, value, place: place(it) }
+        Self {
+            key: ObjectKey::of(&value),
+            resource,
+            ignored: ignore.paths(&value),
+            value,
+            place: place(it),
+        }
+    }
+
+    pub fn manifest(&self) -> Manifest<'_> {
+        Manifest { value: &self.value, ignored: &self.ignored }
     }
 }
 

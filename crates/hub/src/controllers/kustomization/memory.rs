@@ -9,17 +9,27 @@ use kogge_sync::{canonical, drift};
 use serde_json::Value;
 
 use super::{apply::MANAGER, owner};
-use crate::state::cache::{self, Object};
+use crate::{
+    controllers::rules::ignore,
+    state::cache::{self, Object},
+};
+
+/// An object in Git, with its paths of `spec.ignore`.
+#[derive(Clone, Copy)]
+pub(super) struct Manifest<'a> {
+    pub value: &'a Value,
+    pub ignored: &'a [String],
+}
 
 /// The state of an object right after it was applied, or when another Kustomization was found to
 /// own it.
 pub(super) struct LastApply {
     manifest: String,
     revision: u64,
-    /// A hash of the hub's object, without status and bookkeeping.
+    /// A hash of the hub's object, without status, bookkeeping and ignored fields.
     live: String,
-    /// The `FieldsV1` that Git owns.
-    fields: Value,
+    /// The `FieldsV1` that Git owns, as JSON. The parsed form is twenty times as large.
+    fields: Box<str>,
     /// The Kustomization that took the object over.
     rival: Option<ObjectKey>,
 }
@@ -37,19 +47,27 @@ pub(super) enum SyncState {
     TakenOver(ObjectKey),
 }
 
+impl Manifest<'_> {
+    fn hash(self) -> String {
+        let mut bytes = canonical::bytes(self.value);
+        bytes.extend(self.ignored.iter().flat_map(|it| it.bytes().chain([0])));
+        canonical::hash(&bytes)
+    }
+}
+
 impl LastApply {
-    pub fn new(manifest: &Value, live: &Value, rival: Option<ObjectKey>) -> Self {
+    pub fn new(manifest: Manifest<'_>, live: &Value, rival: Option<ObjectKey>) -> Self {
         Self {
-            manifest: canonical::hash(&canonical::bytes(manifest)),
+            manifest: manifest.hash(),
             revision: object::resource_version(live).parse().unwrap_or(0),
-            live: live_hash(live),
-            fields: fields(live),
+            live: live_hash(live, manifest.ignored),
+            fields: ignore::without_fields(fields(live), live, manifest.ignored).to_string().into(),
             rival,
         }
     }
 
-    pub fn has_manifest(&self, manifest: &Value) -> bool {
-        self.manifest == canonical::hash(&canonical::bytes(manifest))
+    pub fn has_manifest(&self, manifest: Manifest<'_>) -> bool {
+        self.manifest == manifest.hash()
     }
 }
 
@@ -57,7 +75,7 @@ impl LastApply {
 /// `already_applied` is true if the object was applied at this revision before. After a restart
 /// `known` may be missing all the same.
 pub(super) fn sync_state(
-    manifest: &Value,
+    manifest: Manifest<'_>,
     live: Option<&Object>,
     known: Option<&LastApply>,
     me: &ObjectKey,
@@ -67,8 +85,8 @@ pub(super) fn sync_state(
     let known = known.filter(|it| it.has_manifest(manifest));
     let Some(live) = live else {
         // A finished Job that has expired would run again.
-        let expires = manifest["kind"] == "Job"
-            && manifest.pointer("/spec/ttlSecondsAfterFinished").is_some();
+        let expires = manifest.value["kind"] == "Job"
+            && manifest.value.pointer("/spec/ttlSecondsAfterFinished").is_some();
         let has_run = expires && (known.is_some() || already_applied);
         return if has_run { SyncState::AsApplied } else { SyncState::HasToBeApplied };
     };
@@ -79,7 +97,9 @@ pub(super) fn sync_state(
     let live = live.value();
     match owner(&live).filter(|it| it != me && exists(it)) {
         Some(rival) if known.is_some() || already_applied => SyncState::TakenOver(rival),
-        None if known.is_some_and(|it| it.live == live_hash(&live)) => SyncState::AsApplied,
+        None if known.is_some_and(|it| it.live == live_hash(&live, manifest.ignored)) => {
+            SyncState::AsApplied
+        }
         _ => SyncState::HasToBeApplied,
     }
 }
@@ -131,13 +151,14 @@ pub(super) fn drift(
     if owner(&live).is_some_and(|it| it != *me) {
         return None;
     }
-    let taken = drift::fields_taken(&known.fields, &live, MANAGER);
-    (!taken.is_empty()).then(|| drift::describe(&known.fields, &live, MANAGER))
+    let fields: Value = serde_json::from_str(&known.fields).ok()?;
+    let taken = drift::fields_taken(&fields, &live, MANAGER);
+    (!taken.is_empty()).then(|| drift::describe(&fields, &live, MANAGER))
 }
 
-/// Hashes a live object without its status and the API server's bookkeeping.
-fn live_hash(object: &Value) -> String {
-    canonical::hash(&canonical::bytes(&cache::without_status(object.clone())))
+fn live_hash(object: &Value, ignored: &[String]) -> String {
+    let content = ignore::without(cache::without_status(object.clone()), ignored);
+    canonical::hash(&canonical::bytes(&content))
 }
 
 fn fields(live: &Value) -> Value {
@@ -158,6 +179,10 @@ mod tests {
         ObjectKey::new(super::super::GROUP, "Kustomization", "infra", name)
     }
 
+    fn plain(value: &Value) -> Manifest<'_> {
+        Manifest { value, ignored: &[] }
+    }
+
     fn labelled(name: &str, revision: u64, data: &str) -> Value {
         json!({"kind": "Namespace", "data": data, "metadata": {"name": "shop",
             "resourceVersion": revision.to_string(), "labels": {
@@ -174,7 +199,7 @@ mod tests {
     fn check(known: Option<&LastApply>, live: &Value, already_applied: bool, want: &SyncState) {
         let exists = |it: &ObjectKey| it.name != "gone";
         let found = sync_state(
-            &json!({"a": 1}),
+            plain(&json!({"a": 1})),
             Some(&stored(live)),
             known,
             &key("one"),
@@ -187,25 +212,26 @@ mod tests {
     #[test]
     fn object_is_applied_again_when_it_changed_on_the_hub_or_in_git() {
         let applied = labelled("one", 1, "a");
-        let known = LastApply::new(&json!({"a": 1}), &applied, None);
+        let known = LastApply::new(plain(&json!({"a": 1})), &applied, None);
         check(Some(&known), &applied, false, &SyncState::AsApplied);
         check(Some(&known), &labelled("one", 2, "a"), false, &SyncState::AsApplied);
         check(Some(&known), &labelled("one", 2, "b"), false, &SyncState::HasToBeApplied);
-        let older = LastApply::new(&json!({"a": 0}), &applied, None);
+        let older = LastApply::new(plain(&json!({"a": 0})), &applied, None);
         check(Some(&older), &applied, false, &SyncState::HasToBeApplied);
         check(None, &applied, true, &SyncState::HasToBeApplied);
-        let missing = sync_state(&json!({"a": 1}), None, Some(&known), &key("one"), |_| true, true);
+        let missing =
+            sync_state(plain(&json!({"a": 1})), None, Some(&known), &key("one"), |_| true, true);
         assert_eq!(missing, SyncState::HasToBeApplied);
     }
 
     #[test]
     fn last_kustomization_that_applied_an_object_keeps_it() {
-        let known = LastApply::new(&json!({"a": 1}), &labelled("one", 1, "a"), None);
+        let known = LastApply::new(plain(&json!({"a": 1})), &labelled("one", 1, "a"), None);
         let taken = SyncState::TakenOver(key("two"));
         check(Some(&known), &labelled("two", 2, "a"), false, &taken);
         check(None, &labelled("two", 2, "a"), true, &taken);
         check(None, &labelled("two", 2, "a"), false, &SyncState::HasToBeApplied);
-        let older = LastApply::new(&json!({"a": 0}), &labelled("one", 1, "a"), None);
+        let older = LastApply::new(plain(&json!({"a": 0})), &labelled("one", 1, "a"), None);
         check(Some(&older), &labelled("two", 2, "a"), false, &SyncState::HasToBeApplied);
         check(Some(&known), &labelled("gone", 2, "a"), false, &SyncState::HasToBeApplied);
     }
@@ -213,7 +239,7 @@ mod tests {
     #[test]
     fn object_returns_when_its_new_owner_is_deleted() {
         let live = labelled("two", 2, "a");
-        let lost = |rival| LastApply::new(&json!({"a": 1}), &live, Some(key(rival)));
+        let lost = |rival| LastApply::new(plain(&json!({"a": 1})), &live, Some(key(rival)));
         check(Some(&lost("two")), &live, false, &SyncState::AsApplied);
         check(Some(&lost("gone")), &live, false, &SyncState::HasToBeApplied);
     }

@@ -1,9 +1,10 @@
 //! Applies the objects that a path in Git renders to, and keeps them as they are in Git.
 //!
 //! Reading order: this file follows an attempt from source to status. `spec`, `dependencies`,
-//! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `memory` and
-//! `takeover` those of an object. `build` reads Git, `apply` writes to the hub. `changes` and
-//! `history` record the effect of each revision.
+//! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `ignore`, `memory`
+//! and `takeover` those of an object. `build` reads Git, `apply` writes to the hub, and `waiting`
+//! observes the result. `changes` and `history` record the effect of each revision. `triggers` and
+//! `turns` decide when an attempt starts.
 
 mod apply;
 mod build;
@@ -23,14 +24,18 @@ mod resolve;
 mod rights;
 mod spec;
 mod takeover;
+mod triggers;
+mod turns;
+mod waiting;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    mem,
     sync::Mutex,
     time::Duration,
 };
 
-use kogge_api::{Condition, find_condition, flux::Kustomization};
+use kogge_api::flux::Kustomization;
 use kogge_client::{Error, ObjectKey, object};
 use kogge_model::locks;
 use serde_json::{Value, json};
@@ -38,18 +43,16 @@ use tokio::time::Instant;
 
 pub(crate) use self::rehearse::Obstacle;
 use self::{
-    apply::{Applier, Refused},
+    apply::{Applier, Done, Refused},
     changes::PendingChanges,
-    decide::{
-        ACCESS_DENIED, Attempt, HEALTH_CHECK_FAILED, Outcome, PRUNE_FAILED, decide, requeue_after,
-        timeout,
-    },
-    health::{Health, assess, checked},
+    decide::{ACCESS_DENIED, Attempt, INVALID_CEL, Outcome, PRUNE_FAILED, decide, requeue_after},
     history::Details,
     inventory::{entries, grown},
     memory::Memory,
     prune::deletes_objects,
+    triggers::Triggers,
 };
+use super::rules::IgnoreRules;
 use super::source;
 use crate::{
     engine::{
@@ -57,10 +60,10 @@ use crate::{
         events::Event,
         git::Git,
         runner::{Controller, Requeue},
-        sources::artifact_changed,
+        sources::SourceFiles,
     },
     reports::Reports,
-    state::cache::{Changed, Object},
+    state::cache::Changed,
     tenancy::{self, Identity},
 };
 
@@ -82,6 +85,7 @@ pub(crate) struct KustomizationController {
     reports: Reports,
     memory: Memory,
     changes: PendingChanges,
+    triggers: Triggers,
     /// Revisions that wait for their objects to be healthy, and since when.
     waiting: Mutex<BTreeMap<ObjectKey, (String, Instant)>>,
 }
@@ -94,6 +98,7 @@ impl KustomizationController {
             reports,
             memory: Memory::default(),
             changes: PendingChanges::default(),
+            triggers: Triggers::default(),
             waiting: Mutex::default(),
         }
     }
@@ -113,36 +118,44 @@ impl KustomizationController {
         if let Some(message) = self.denied(&identity, it).await? {
             return Ok(Attempt::failed("", ACCESS_DENIED, message));
         }
+        let rules = match waiting::health_rules(it).await {
+            Ok(rules) => rules,
+            Err(message) => return Ok(Attempt::failed("", INVALID_CEL, message)),
+        };
+        let ignored = it.spec.ignore_rules().map_err(|it| it.to_string());
+        let ignore = match ignored.and_then(|it| IgnoreRules::compile(it, "spec.ignore")) {
+            Ok(ignore) => ignore,
+            Err(message) => return Ok(failure("", Refused::Invalid(message))),
+        };
         let (revision, rendered) = match self.render(it).await {
             Ok(found) => found,
             Err(attempt) => return Ok(attempt),
         };
         let is_unchanged = prune::is_unchanged(it, &revision, !self.memory.has(me));
-        let applier = self.applier(me, it, identity, &revision);
-        let done = match applier.apply(&rendered).await {
-            Ok(done) => done,
-            Err((refused, done)) => {
-                self.report(object, done.events);
-                return Ok(Attempt {
-                    inventory: grown(it, &done.entries),
-                    ..failure(&revision, refused)
-                });
-            }
+        let applier = Applier { ignore, ..self.applier(me, it, identity, &revision) };
+        let (refused, mut done) = match applier.apply(&rendered).await {
+            Ok(done) => (None, done),
+            Err((refused, done)) => (Some(refused), done),
         };
-        self.report(object, done.events);
+        self.report(object, &revision, mem::take(&mut done.events));
+        if let Some(refused) = refused {
+            return Ok(partly(it, &done, failure(&revision, refused)));
+        }
         let pruned = self.plan_prune(&applier, it, &done.entries, is_unchanged).await?;
-        self.prune(&applier, &pruned, object).await?;
-        let outcome = match (pruned.forbidden, pruned.held) {
-            (Some(message), _) => Outcome::Failed { reason: PRUNE_FAILED, message },
-            (None, Some(message)) => Outcome::Failed { reason: "PruneHeld", message },
-            (None, None) => self.health(me, it, &revision, &done.keys),
+        if let Err(error) = self.prune(&applier, &pruned, object, &revision).await {
+            return Ok(partly(it, &done, Attempt::failed(&revision, PRUNE_FAILED, error.chain())));
+        }
+        let attempt = match (pruned.forbidden, pruned.held) {
+            (Some(message), _) => Attempt::failed(&revision, PRUNE_FAILED, message),
+            (None, Some(message)) => Attempt::failed(&revision, "PruneHeld", message),
+            (None, None) => self.await_health(me, it, (&revision, &done), rules).await?,
         };
         Ok(Attempt {
             inventory: Some(pruned.keep),
             used_approval: pruned.used_approval,
             prunes_later: pruned.waits_for.is_some(),
             details: Details { held: pruned.held_ids, ..Details::default() },
-            ..Attempt::of(&revision, outcome)
+            ..attempt
         })
     }
 
@@ -153,11 +166,7 @@ impl KustomizationController {
         identity: Identity,
         revision: &str,
     ) -> Applier<'a> {
-        let status = &it.status;
-        let is_applied = status.last_applied_revision == revision
-            && it.metadata.generation <= status.observed_generation
-            && find_condition(&status.conditions, "Ready").is_some_and(Condition::is_true);
-        let already_applied: BTreeSet<&str> = if is_applied {
+        let already_applied: BTreeSet<&str> = if has_applied(it, revision) {
             entries(it).iter().map(|it| it.id.as_str()).collect()
         } else {
             BTreeSet::new()
@@ -171,52 +180,23 @@ impl KustomizationController {
             client: self.hub.tenants.client(&identity),
             identity,
             force: it.spec.force,
+            ignore: IgnoreRules::default(),
             already_applied,
         }
     }
 
-    fn report(&self, object: &Value, events: Vec<(bool, &'static str, String)>) {
+    fn report(&self, object: &Value, revision: &str, events: Vec<(bool, &'static str, String)>) {
         for (warning, reason, message) in events {
-            self.hub.events.record(Event::about(object, warning, reason, message));
+            let event = Event::about(object, warning, reason, message);
+            self.hub.events.record(event.with_revision(revision));
         }
     }
 
-    /// Checks the objects that have to be healthy.
-    fn health(
-        &self,
-        me: &ObjectKey,
-        it: &Kustomization,
-        revision: &str,
-        applied: &[ObjectKey],
-    ) -> Outcome {
-        if self.hub.recovery.is_active() {
-            // Statuses do not change until the recovery ends, and the recovery waits for this
-            // Kustomization.
-            return Outcome::Applied { checked: false };
-        }
-        let objects = checked(it, applied).into_iter().map(|key| {
-            let live = self.hub.cache.value(&key);
-            (key, live)
-        });
-        let found = assess(objects, (self.hub.now)());
-        let mut waiting = locks::lock(&self.waiting);
-        let (failed, message) = match found {
-            Health::NotChecked | Health::Healthy => {
-                waiting.remove(me);
-                return Outcome::Applied { checked: found == Health::Healthy };
-            }
-            Health::Failed(message) => (true, message),
-            Health::InProgress(message) => (false, message),
-        };
-        let begun = || (revision.to_owned(), Instant::now());
-        let since = waiting.entry(me.clone()).or_insert_with(begun);
-        if since.0 != revision {
-            *since = begun();
-        }
-        if failed || timeout(&it.spec) <= since.1.elapsed() {
-            return Outcome::Failed { reason: HEALTH_CHECK_FAILED, message };
-        }
-        Outcome::Waiting(message)
+    /// The commit that an OCI artifact was built from, or `""`.
+    fn origin_revision(&self, it: &Kustomization, revision: &str) -> String {
+        let source = SourceFiles::of(&self.hub.cache, &source_of(it)).ok();
+        let source = source.filter(|it| it.artifact.revision == revision);
+        source.map(|it| it.origin_revision().to_owned()).unwrap_or_default()
     }
 
     /// Writes the status and the event of an attempt.
@@ -235,8 +215,15 @@ impl KustomizationController {
             self.hub.revisions.reached(&written).await;
         }
         self.changes.clear(key);
+        let event = |warning, reason, message| {
+            let event = Event::about(object, warning, reason, message);
+            event.with_revision(&attempt.revision).with("originRevision", &attempt.origin_revision)
+        };
+        if let Some(message) = changes::summary(&attempt.details.changes) {
+            self.hub.events.record(event(false, "Progressing", message));
+        }
         if let Some((warning, reason, message)) = plan.event {
-            self.hub.events.record(Event::about(object, warning, reason, message));
+            self.hub.events.record(event(warning, reason, message).as_commit_status());
         }
         Ok(())
     }
@@ -264,14 +251,11 @@ impl KustomizationController {
         let patched = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch);
         patched.await.map(|_| ())
     }
+}
 
-    fn find_all(&self, wanted: impl Fn(&Kustomization) -> bool) -> Vec<ObjectKey> {
-        let all = self.hub.cache.all(GROUP, "Kustomization").into_iter();
-        let read = |it: &Object| serde_json::from_slice::<Kustomization>(&it.bytes).ok();
-        all.filter(|(_, it)| read(it).is_some_and(|spec| wanted(&spec)))
-            .map(|(key, _)| key)
-            .collect()
-    }
+/// Adds the applied objects to the inventory of an attempt that did not prune.
+fn partly(it: &Kustomization, done: &Done, attempt: Attempt) -> Attempt {
+    Attempt { inventory: grown(it, &done.entries), ..attempt }
 }
 
 fn failure(revision: &str, refused: Refused) -> Attempt {
@@ -296,56 +280,36 @@ fn source_of(it: &Kustomization) -> ObjectKey {
     ObjectKey::new(source::GROUP, &reference.kind, namespace, &reference.name)
 }
 
-fn depends_on(it: &Kustomization, key: &ObjectKey) -> bool {
-    it.spec.depends_on.iter().any(|dependency| {
-        let reference = &dependency.reference;
-        let namespace = reference.namespace.as_deref().unwrap_or(&it.metadata.namespace);
-        reference.name == key.name && namespace == key.namespace
-    })
+/// Whether a Kustomization is ready with this revision and its present spec.
+fn has_applied(it: &Kustomization, revision: &str) -> bool {
+    it.status.last_applied_revision == revision && dependencies::is_ready(it)
 }
 
-/// The Kustomizations that an object belonged to, or belongs to.
-fn owners(change: &Changed) -> Vec<ObjectKey> {
-    // Most objects have no such label. Searching the bytes avoids parsing them.
-    let marked = |it: &&Object| contains(&it.bytes, OWNER_NAME.as_bytes());
-    let objects = [change.object.as_ref(), change.previous.as_ref()];
-    let marked: Vec<&Object> = objects.into_iter().flatten().filter(marked).collect();
-    if marked.is_empty() || !change.changes_more_than_status() {
-        return Vec::new();
-    }
-    let mut keys: Vec<ObjectKey> = marked.into_iter().filter_map(|it| owner(&it.value())).collect();
-    keys.dedup();
-    keys
-}
-
-fn contains(text: &[u8], part: &[u8]) -> bool {
-    text.windows(part.len()).any(|it| it == part)
+fn is_kustomization(key: &ObjectKey) -> bool {
+    key.group == GROUP && key.kind == "Kustomization"
 }
 
 impl Controller for KustomizationController {
     const NAME: &'static str = "kustomization";
 
+    fn index(&self, change: &Changed) -> Vec<ObjectKey> {
+        self.triggers.record(change)
+    }
+
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
-        let key = &change.key;
-        if tenancy::is_trust_list(key) {
-            return self.find_all(|_| true);
+        if !tenancy::is_trust_list(&change.key) {
+            return Vec::new();
         }
-        let mut keys = owners(change);
-        if key.group == source::GROUP && artifact_changed(change) {
-            keys.extend(self.find_all(|it| source_of(it) == *key));
-        }
-        if key.group == GROUP && key.kind == "Kustomization" {
-            keys.extend(self.find_all(|it| depends_on(it, key)));
-            if change.changes_more_than_status() {
-                keys.push(key.clone());
-            }
-        }
-        keys
+        self.hub.cache.keys(|(group, kind)| group == GROUP && kind == "Kustomization")
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        if let Some(wait) = self.triggers.wait(key, &self.git).await {
+            return Ok(Some(wait));
+        }
         let Some(owner) = self.hub.cache.value(key) else {
             locks::lock(&self.waiting).remove(key);
+            self.triggers.await_health(key, &[]);
             self.memory.forget_all(key);
             self.changes.clear(key);
             return Ok(None);
@@ -367,6 +331,7 @@ impl Controller for KustomizationController {
         attempt.details.duration = started.elapsed();
         attempt.details.changes = self.changes.get(key);
         attempt.details.commit = self.commit(&it, &attempt.revision).await;
+        attempt.origin_revision = self.origin_revision(&it, &attempt.revision);
         let owned = attempt.inventory.as_deref().unwrap_or_else(|| entries(&it));
         // The inventory of this attempt is written in any case, or objects would be forgotten.
         let warning = self.warning(&it, owned).await.unwrap_or_else(|error| {

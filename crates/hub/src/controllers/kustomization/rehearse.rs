@@ -1,5 +1,7 @@
 //! Runs a Kustomization in the copy of the hub that computes a plan.
 
+use std::collections::BTreeSet;
+
 use kogge_api::flux::Kustomization;
 use kogge_client::{Error, ObjectKey};
 
@@ -29,6 +31,16 @@ impl KustomizationController {
         };
         let all = self.hub.cache.all(GROUP, "Kustomization");
         all.into_iter().filter_map(|it| with_source(it.0)).collect()
+    }
+
+    /// The Kustomizations that read variables or keys from one of these objects.
+    pub fn readers(&self, objects: &BTreeSet<&ObjectKey>) -> Vec<ObjectKey> {
+        let reads = |key: &ObjectKey| {
+            let it = self.find(&key.namespace, &key.name);
+            it.is_some_and(|it| super::spec::inputs(&it).iter().any(|it| objects.contains(it)))
+        };
+        let all = self.hub.cache.all(GROUP, "Kustomization");
+        all.into_iter().map(|it| it.0).filter(reads).collect()
     }
 
     /// Applies and prunes once. Nothing runs in the copy, so it waits neither for health nor for

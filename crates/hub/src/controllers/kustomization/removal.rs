@@ -61,6 +61,7 @@ impl KustomizationController {
         applier: &Applier<'_>,
         plan: &Pruned,
         object: &Value,
+        revision: &str,
     ) -> Result<(), Error> {
         let mut events = Vec::new();
         for (entry, other) in &plan.hand_over {
@@ -80,7 +81,7 @@ impl KustomizationController {
             );
             events.push((true, "PruneWaits", message));
         }
-        self.report(object, events);
+        self.report(object, revision, events);
         Ok(())
     }
 
@@ -119,7 +120,11 @@ impl KustomizationController {
         let missing = applier.cannot_prune(&plan).await?;
         if self.lost_its_rights(&applier.identity, missing.is_some()) {
             if !plan.delete.is_empty() {
-                self.report(object, vec![(true, PRUNE_FAILED, orphaned(&applier.identity, &plan))]);
+                self.report(
+                    object,
+                    "",
+                    vec![(true, PRUNE_FAILED, orphaned(&applier.identity, &plan))],
+                );
             }
             return Ok(None);
         }
@@ -128,7 +133,7 @@ impl KustomizationController {
                 .await?;
             return Ok(Some(RIGHTS_CHECK));
         }
-        self.prune(&applier, &plan, object).await?;
+        self.prune(&applier, &plan, object, &it.status.last_applied_revision).await?;
         let waits = it.spec.deletion_policy.as_deref() == Some("WaitForTermination");
         let is_waiting = waits && self.is_terminating(it, !plan.delete.is_empty(), object);
         Ok(is_waiting.then_some(DELETION_CHECK))
@@ -185,7 +190,7 @@ impl KustomizationController {
         }
         let message =
             format!("not deleted within {}: {}", format_duration(longest), remaining.join(", "));
-        self.report(object, vec![(true, "TerminationTimeout", message)]);
+        self.report(object, "", vec![(true, "TerminationTimeout", message)]);
         false
     }
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use kogge_agent::without_values;
+use kogge_agent::without_values_of;
 use kogge_client::{Error, Fault, ObjectKey, object};
 use kogge_git::RenderedObject;
 use kogge_sync::order;
+use serde_json::Value;
 
 use super::{
     apply::{Applier, Refused},
@@ -32,15 +33,15 @@ impl Applier<'_> {
         for it in rendered {
             let key = ObjectKey::of(&it.value);
             match self.hub.resource(object::text(&it.value, "/apiVersion"), &key.kind).await {
-                Ok(resource) => items.push(Item::new(it, resource)),
+                Ok(resource) => items.push(Item::new(it, resource, &self.ignore)),
                 Err(error) if matches!(error.fault, Fault::NoSuchKind { .. }) => {
                     if brought.contains(&(key.group.as_str(), key.kind.as_str())) {
                         late.push(it);
                     } else {
-                        return Err(refused(&place(it), &key, &error));
+                        return Err(refused(&place(it), &it.value, &error));
                     }
                 }
-                Err(error) => return Err(refused(&place(it), &key, &error)),
+                Err(error) => return Err(refused(&place(it), &it.value, &error)),
             }
         }
         Ok((items, late))
@@ -59,22 +60,22 @@ impl Applier<'_> {
                 .map_err(|error| Refused::NotYet(format!("{}: {}", place(it), error.fault)))?;
             let version = object::text(&it.value, "/apiVersion");
             version.rsplit_once('/').map_or(version, |it| it.1).clone_into(&mut resource.version);
-            items.push(Item::new(it, resource));
+            items.push(Item::new(it, resource, &self.ignore));
         }
         items.sort_by(|a, b| order::compare(&a.value, &b.value));
         Ok(items)
     }
 }
 
-/// Converts an error of the API server. Its text may quote the object, so for a Secret only the
-/// reason and the fields are kept.
-pub(super) fn refused(place: &str, key: &ObjectKey, error: &Error) -> Refused {
+/// Converts an error of the API server. Its text may quote the object, so for an object with secrets
+/// only the reason and the fields are kept.
+pub(super) fn refused(place: &str, object: &Value, error: &Error) -> Refused {
     let message = match &error.fault {
         Fault::NoSuchKind { api_version, kind } => format!(
             "{place}: the hub does not serve kind {kind} of {api_version}; apply its \
              CustomResourceDefinition first"
         ),
-        fault => format!("{place}: {}", without_values(key, fault.to_string())),
+        fault => format!("{place}: {}", without_values_of(object, fault.to_string())),
     };
     match error.fault {
         Fault::Server(_)

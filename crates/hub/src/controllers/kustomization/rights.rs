@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     engine::context::Context,
-    tenancy::{Action, Identity, missing, switch_kustomization},
+    tenancy::{Action, Identity, missing, no_account, switch_kustomization},
 };
 
 impl KustomizationController {
@@ -126,14 +126,6 @@ impl KustomizationController {
         let is_allowed = |it: &&Live<'_>| !refused.contains(&it.action("patch"));
         live.iter().filter(is_allowed).map(|it| it.entry).collect()
     }
-}
-
-fn no_account(identity: &Identity) -> String {
-    let (namespace, name) = identity.service_account().unwrap_or_default();
-    format!(
-        "ServiceAccount {namespace}/{name} does not exist; to create it, run: kubectl create \
-         serviceaccount {name} -n {namespace}"
-    )
 }
 
 fn foreign_source(it: &Kustomization) -> String {

@@ -75,8 +75,13 @@ pub(super) fn take_over(live: &Value) -> Option<Takeover> {
     Some(Takeover { patch, from })
 }
 
+/// Whether a field manager is a tool that people run.
+pub(super) fn is_by_hand(manager: &str) -> bool {
+    manager.starts_with("kubectl") || manager == "kogge-apply"
+}
+
 fn is_taken_over(owner: &Owner) -> bool {
-    let by_hand = owner.name.starts_with("kubectl") || owner.name == "kogge-apply";
+    let by_hand = is_by_hand(&owner.name);
     let once_updated = ["before-first-apply", MANAGER].contains(&owner.name.as_str());
     owner.subresource.is_empty()
         && (by_hand || once_updated && owner.operation == Operation::Update)

@@ -3,7 +3,6 @@
 mod admitted;
 mod deletions;
 mod frozen;
-mod links;
 mod render;
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
@@ -14,14 +13,16 @@ use kogge_client::{ObjectKey, object};
 use kogge_model::locks;
 use serde_json::Value;
 
-use self::{deletions::Deletions, frozen::Freezer, links::Links};
+use self::{deletions::Deletions, frozen::Freezer};
 use crate::{
     engine::{
         context::Shared,
         runner::{Controller, Requeue},
     },
     reports::{Reports, is_silent},
-    state::{bindings, cache::Changed, kinds::cluster_key, policies::Policies, services},
+    state::{
+        bindings, cache::Changed, kinds::cluster_key, links::Links, policies::Policies, services,
+    },
     works::{
         TemplateClaims,
         claims::{claims_of_deleted, is_data},

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_client::ObjectKey;
 
 #[derive(Default)]
-pub(super) struct Links {
+pub(crate) struct Links {
     targets: BTreeMap<ObjectKey, Vec<ObjectKey>>,
     referrers: BTreeMap<ObjectKey, BTreeSet<ObjectKey>>,
 }

@@ -1,0 +1,38 @@
+//! Finds the directories in which two versions of a source differ.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gix::objs::tree::EntryKind;
+
+use crate::error::TreeError;
+use crate::path::join;
+use crate::tree::Tree;
+
+/// A few Git objects can describe any number of directories.
+const MAX_DIRECTORIES: usize = 20_000;
+
+impl Tree {
+    /// The paths of the directories with a change at any depth, this one included. Removed
+    /// directories are omitted, and so is everything after the first 20,000.
+    pub fn changed_directories(&self, older: &Self) -> Result<BTreeSet<String>, TreeError> {
+        let (files, older_files) = (self.files(), older.files());
+        let mut changed = BTreeSet::new();
+        let mut to_visit = vec![(self.path().to_owned(), self.id(), Some(older.id()))];
+        while let Some((path, id, before)) = to_visit.pop() {
+            if before == Some(id) || MAX_DIRECTORIES <= changed.len() + to_visit.len() {
+                continue;
+            }
+            let before = before.map(|it| older_files.list(it, &path)).transpose()?;
+            let before = before.into_iter().flatten().filter(|it| it.1 == EntryKind::Tree);
+            let before: BTreeMap<_, _> = before.map(|(name, _, id)| (name, id)).collect();
+            for (name, kind, id) in files.list(id, &path)? {
+                let before = before.get(&name).copied();
+                if kind == EntryKind::Tree && before != Some(id) {
+                    to_visit.push((join(&path, &name), id, before));
+                }
+            }
+            changed.insert(path);
+        }
+        Ok(changed)
+    }
+}

@@ -16,7 +16,7 @@ use clusters::{path, sim_nodes_with};
 use common::Kubectl;
 use kogge_testkit::kube::{self, Cluster, Options};
 use pulled::{Hub, agent};
-use scenarios::{plan, quotas, scaling, services, stages};
+use scenarios::{helm, plan, quotas, scaling, services, stages};
 
 const NAMES: [&str; 2] = ["member1", "member2"];
 
@@ -29,6 +29,7 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("quotas", quotas::run),
     ("scaling", scaling::run),
     ("services", services::run),
+    ("helm", helm::run),
 ];
 
 #[test]

@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::confine::{self, Confinement, Started};
 use super::queue;
 
-const SHELL: &str = "/bin/sh";
+pub(super) const SHELL: &str = "/bin/sh";
 /// The memory of one process, in bytes. kustomize needs about 50 times the size of its input.
 pub(super) const MEMORY: u64 = 2 << 30;
 /// The memory in bytes above which Go collects garbage more often.

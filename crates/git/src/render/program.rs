@@ -15,6 +15,15 @@ use super::{
     process,
 };
 
+/// Runs a program until it ends, or until the shell's standard input closes. That happens if the hub
+/// is killed. The shell then removes the program's files, which may have secrets.
+const WHILE_HUB_RUNS: &str = r#"exec 3<&0
+(read -r _ <&3; rm -rf ./*; kill -9 0) &
+"$0" "$@" </dev/null 3<&-
+status=$?
+{ kill $!; wait; } 2>/dev/null
+exit $status"#;
+
 pub struct Start {
     pub program: PathBuf,
     pub arguments: Vec<String>,
@@ -40,8 +49,9 @@ impl Confined {
     /// Blocks for a moment.
     pub fn start(start: Start) -> io::Result<Self> {
         let Start { program, arguments, environment, place, port, errors, timeout } = start;
-        let mut command = process::command(&program, environment, timeout);
-        command.args(arguments).stdout(Stdio::null()).stderr(errors);
+        let mut command = process::command(process::SHELL.as_ref(), environment, timeout);
+        command.args(["-c", WHILE_HUB_RUNS]).arg(&program).args(arguments);
+        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(errors);
         let confinement = Confinement { place: &place, network: port.is_none(), port, keys: false };
         let child = confine::spawn(command, &program, &confinement)?.child;
         Ok(Self { child, has_ended: false })

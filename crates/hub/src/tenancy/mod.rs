@@ -16,7 +16,7 @@ use kogge_client::{ObjectKey, Resource};
 use kogge_git::Access;
 
 pub(crate) use self::{
-    advice::{missing, report, switch_kustomization},
+    advice::{missing, no_account, report, switch_kustomization},
     rights::Tenants,
 };
 use crate::state::reserved::PolicyRights;
@@ -56,8 +56,8 @@ pub(crate) enum Trust {
     No,
     /// It is `kogge-system`.
     Always,
-    /// It had Kustomizations before the hub supported tenants, and no administrator has switched it
-    /// yet.
+    /// It had Kustomizations before the hub supported tenants, or under Flux. No administrator has
+    /// switched it yet.
     UntilSwitched,
 }
 

@@ -8,7 +8,7 @@ use kogge_api::{Condition, find_condition, flux::Kustomization};
 use kogge_client::{Client, Error, Resource, object};
 use serde_json::Value;
 
-use crate::state::{policies, recovery, reserved::Reserved};
+use crate::state::{flux, policies, recovery, reserved::Reserved};
 
 /// The number of objects of a kind that the message names.
 const MAX_NAMED: usize = 3;
@@ -28,10 +28,26 @@ pub(super) async fn unrestored(
     for namespace in client.list(&namespaces, "", "").await? {
         known.set(object::name(&namespace), Some(&namespace));
     }
-    Ok(message(&kustomizations, &policies, &known))
+    Ok(message(&kustomizations, &releases(client).await?, &policies, &known))
 }
 
-fn message(kustomizations: &[Value], policies: &[Value], reserved: &Reserved) -> Option<String> {
+/// The HelmReleases that the hub runs itself.
+async fn releases(client: &Client) -> Result<Vec<Value>, Error> {
+    let resource = client.resource_of_kind(kogge_release::GROUP, "HelmRelease").await?;
+    let definitions = client.resource_of_kind(flux::DEFINITION_GROUP, flux::DEFINITION).await?;
+    match client.get(&definitions, "", &format!("{}.{}", resource.plural, resource.group)).await {
+        Ok(definition) if flux::is_on_clusters(&definition) => Ok(Vec::new()),
+        Err(error) if !error.is_not_found() => Err(error),
+        _ => client.list(&resource, "", "").await,
+    }
+}
+
+fn message(
+    kustomizations: &[Value],
+    releases: &[Value],
+    policies: &[Value],
+    reserved: &Reserved,
+) -> Option<String> {
     let waiting = kustomizations.iter().filter(|it| !is_restored(it));
     let powerless = policies.iter().filter(|it| reserved.has(object::namespace(it)));
     let mut reasons = Vec::new();
@@ -39,6 +55,12 @@ fn message(kustomizations: &[Value], policies: &[Value], reserved: &Reserved) ->
         reasons.push(format!(
             "These Kustomizations are not ready: {names}. \
              For the reasons, run: kubectl get kustomizations -A."
+        ));
+    }
+    if let Some(names) = names(releases.iter().filter(|it| !is_released(it))) {
+        reasons.push(format!(
+            "These HelmReleases are not ready: {names}. \
+             For the reasons, run: kubectl get helmreleases -A."
         ));
     }
     if let Some(names) = names(powerless) {
@@ -66,6 +88,15 @@ fn is_restored(object: &Value) -> bool {
     // A hub that never applied it does not have its objects.
     let is_stopped = it.spec.suspend && !it.status.last_applied_revision.is_empty();
     is_ready || is_stopped || object::is_deleting(object)
+}
+
+/// Like [`is_restored`], for a HelmRelease.
+fn is_released(it: &Value) -> bool {
+    let is_ready = object::condition(it, "Ready").is_some_and(|it| it["status"] == "True")
+        && it["metadata"]["generation"] == it["status"]["observedGeneration"];
+    let is_stopped =
+        it["spec"]["suspend"] == true && !object::items(it, "/status/history").is_empty();
+    is_ready || is_stopped || object::is_deleting(it)
 }
 
 /// The first few names and the number of the others. `None` if there are none.
@@ -102,19 +133,24 @@ mod tests {
     fn recovery_can_end_when_no_right_is_missing() {
         let reserved = Reserved::new(vec!["velero".into()]);
         let mut suspended = kustomization("off", "False", &json!({"suspend": true}));
-        assert!(message(&[suspended.clone()], &[], &reserved).is_some(), "it was never applied");
+        assert!(
+            message(&[suspended.clone()], &[], &[], &reserved).is_some(),
+            "it was never applied"
+        );
         suspended["status"]["lastAppliedRevision"] = "main@sha1:1".into();
         let ready = kustomization("app", "True", &json!({}));
-        assert_eq!(message(&[ready.clone(), suspended], &[policy("shop")], &reserved), None);
+        assert_eq!(message(&[ready.clone(), suspended], &[], &[policy("shop")], &reserved), None);
+        assert_eq!(message(&[], std::slice::from_ref(&ready), &[], &reserved), None);
         let mut changed = ready;
         changed["metadata"]["generation"] = 3.into();
-        assert!(message(&[changed], &[], &reserved).is_some());
+        assert!(message(&[changed.clone()], &[], &[], &reserved).is_some());
+        assert!(message(&[], &[changed], &[], &reserved).unwrap().contains("These HelmReleases"));
     }
 
     #[test]
     fn message_names_a_few_objects_and_counts_the_others() {
         let reserved = Reserved::new(vec!["velero".into()]);
         let waiting = ["a", "b", "c", "d", "e"].map(|it| kustomization(it, "False", &json!({})));
-        insta::assert_snapshot!(message(&waiting, &[policy("velero")], &reserved).unwrap(), @"clusters would delete workloads that the hub lacks. These Kustomizations are not ready: shop/a, shop/b, shop/c and 2 more. For the reasons, run: kubectl get kustomizations -A. These PropagationPolicies place nothing, since their namespaces are reserved: velero/all. To open a namespace, run: kubectl annotate namespace NAME kogge.dev/reserved=false. To end the recovery anyway, run: kogge identity recovered --force");
+        insta::assert_snapshot!(message(&waiting, &[], &[policy("velero")], &reserved).unwrap(), @"clusters would delete workloads that the hub lacks. These Kustomizations are not ready: shop/a, shop/b, shop/c and 2 more. For the reasons, run: kubectl get kustomizations -A. These PropagationPolicies place nothing, since their namespaces are reserved: velero/all. To open a namespace, run: kubectl annotate namespace NAME kogge.dev/reserved=false. To end the recovery anyway, run: kogge identity recovered --force");
     }
 }

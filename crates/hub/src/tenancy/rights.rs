@@ -58,8 +58,11 @@ impl Tenants {
 
     /// The user that a Kustomization acts as.
     pub fn identity(&self, it: &Kustomization) -> Identity {
-        let namespace = &it.metadata.namespace;
-        let given = it.spec.service_account_name.as_deref();
+        self.identity_in(&it.metadata.namespace, it.spec.service_account_name.as_deref())
+    }
+
+    /// The user for an object of a namespace. `given` is its `spec.serviceAccountName`.
+    pub fn identity_in(&self, namespace: &str, given: Option<&str>) -> Identity {
         self.tenancy.identity(self.trust(namespace), namespace, given)
     }
 

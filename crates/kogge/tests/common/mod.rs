@@ -25,6 +25,14 @@ pub fn kogge() -> Command {
     Command::new(env::var_os("KOGGE_BINARY").unwrap_or_else(built))
 }
 
+/// The PATH of a hub that renders and releases: with the tests' own helm and kubectl first.
+pub fn path_with_helm() -> std::ffi::OsString {
+    let tools = [kubectl::helm(), kubectl::path(Version::V1_37)].into_iter().flatten();
+    let first = tools.filter_map(|it| it.parent().map(Path::to_owned));
+    let others = env::var_os("PATH").unwrap_or_default();
+    env::join_paths(first.chain(env::split_paths(&others))).expect("the parts come from a PATH")
+}
+
 /// Starts `kogge up` and waits until the fleet is ready.
 pub fn up(dir: &Path) -> Process {
     up_with(dir, &[], &[])

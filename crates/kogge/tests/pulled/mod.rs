@@ -26,7 +26,7 @@ use kogge_testkit::{Process, process::Leash};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, runtime::Runtime};
 
-use crate::common::{Kubectl, SOON, kogge};
+use crate::common::{Kubectl, SOON, kogge, path_with_helm};
 
 pub const POLICY: &str = r#"{"apiVersion": "policy.karmada.io/v1alpha1",
 "kind": "ClusterPropagationPolicy", "metadata": {"name": "all"},
@@ -189,7 +189,7 @@ impl Hub {
 fn start(dir: &Path, life: &str, port: &str, args: &[String]) -> Process {
     let mut command = kogge();
     command.args(["hub", "--agent-certificate-life", life, "--port", port, "--data-dir"]);
-    command.arg(dir.join("hub-data")).args(args);
+    command.arg(dir.join("hub-data")).args(args).env("PATH", path_with_helm());
     let mut hub = Process::spawn("hub", command, &dir.join("hub.log"), Leash::Watchdog).unwrap();
     hub.wait_log("kogge token create", SOON);
     hub

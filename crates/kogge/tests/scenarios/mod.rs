@@ -2,6 +2,7 @@
 //! `karmada` runs most of them on simulated ones.
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 
+pub mod helm;
 pub mod plan;
 pub mod quotas;
 pub mod scaling;

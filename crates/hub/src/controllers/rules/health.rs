@@ -70,7 +70,7 @@ impl HealthRules {
             };
             Health::new(found.state, format!("on {cluster}: {}", found.message))
         };
-        // Of equal states, the last item wins: the first cluster with a reason of its own.
+        // `max_by_key` returns the last of equal items, which is the first cluster in reverse order.
         let all = seen.copies.iter().rev().map(on_cluster);
         all.max_by_key(|it| (it.state, it.message != NOT_OBSERVED))
     }

@@ -47,7 +47,7 @@ impl Unsupported {
         Self { done: if applies { "applied" } else { "fetched" }, blocking, ignored }
     }
 
-    /// `used` are the unsupported fields. Of some others, only a part of the values is supported.
+    /// `used` are the unsupported fields. Some other fields have unsupported values.
     fn of_release(spec: &Value, used: Vec<String>) -> Self {
         let is_harmless = |it: &String| it == "spec.rollback.recreate";
         let (mut ignored, mut blocking): (Vec<_>, Vec<_>) = used.into_iter().partition(is_harmless);

@@ -1,0 +1,95 @@
+//! The options of Helm's commands in a HelmRelease.
+
+use serde::Deserialize;
+use serde_json::Value;
+
+/// The options of `install`, `upgrade`, `rollback` or `uninstall`. The schema of each allows only a
+/// part of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Action {
+    /// Go duration.
+    pub timeout: String,
+    pub strategy: RetryStrategy,
+    pub remediation: Remediation,
+    pub disable_take_ownership: bool,
+    pub disable_wait: bool,
+    pub disable_wait_for_jobs: bool,
+    pub disable_hooks: bool,
+    #[serde(rename = "disableOpenAPIValidation")]
+    pub disable_open_api_validation: bool,
+    pub disable_schema_validation: bool,
+    pub replace: bool,
+    #[serde(rename = "skipCRDs")]
+    pub skip_crds: bool,
+    /// `Skip`, `Create` or `CreateReplace`.
+    pub crds: String,
+    pub create_namespace: bool,
+    /// A boolean for `install`, and `enabled`, `disabled` or `auto` for the others.
+    pub server_side_apply: Value,
+    pub force: bool,
+    pub preserve_values: bool,
+    pub cleanup_on_fail: bool,
+    /// `Reinstall` or `InPlaceUpdate`.
+    pub chart_name_change_strategy: String,
+    pub keep_history: bool,
+    /// `background`, `foreground` or `orphan`.
+    pub deletion_propagation: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RetryStrategy {
+    /// `RemediateOnFailure` or `RetryOnFailure`.
+    pub name: String,
+    /// Go duration.
+    pub retry_interval: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Remediation {
+    /// A negative number means no limit.
+    pub retries: i64,
+    pub ignore_test_failures: Option<bool>,
+    pub remediate_last_failure: Option<bool>,
+    /// `rollback` or `uninstall`.
+    pub strategy: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Test {
+    pub enable: bool,
+    /// Go duration.
+    pub timeout: String,
+    pub ignore_failures: bool,
+    pub filters: Vec<TestFilter>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct TestFilter {
+    pub name: String,
+    pub exclude: bool,
+}
+
+impl Action {
+    /// Whether objects are applied on the server. `None`: as in the release before.
+    pub fn applies_on_server(&self) -> Option<bool> {
+        match self.server_side_apply.as_str() {
+            Some("enabled") => Some(true),
+            Some("disabled") => Some(false),
+            _ => self.server_side_apply.as_bool(),
+        }
+    }
+}
+
+impl Test {
+    /// Whether the filters select the test hook with this name.
+    pub fn selects(&self, name: &str) -> bool {
+        let mut included = self.filters.iter().filter(|it| !it.exclude).peekable();
+        let is_excluded = self.filters.iter().any(|it| it.exclude && it.name == name);
+        !is_excluded && (included.peek().is_none() || included.any(|it| it.name == name))
+    }
+}

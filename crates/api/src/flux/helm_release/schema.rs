@@ -1,0 +1,335 @@
+//! The schema and the columns of a HelmRelease.
+
+use serde_json::json;
+
+use crate::row::{Column, Row};
+use crate::schema::{
+    Schema, anything, boolean, conditions, duration, integer, list, map, object, one_of, root,
+    text, time,
+};
+
+/// Helm's rule for the name of a release.
+const RELEASE_NAME: &str = "^[a-z0-9]([-.a-z0-9]{0,51}[a-z0-9])?$";
+const NAMESPACE: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
+
+pub(in crate::flux) fn row() -> Row {
+    // Tools that wait for objects would take a HelmRelease without a status for ready.
+    let status = status().default(json!({"observedGeneration": -1}));
+    Row {
+        group: "helm.toolkit.fluxcd.io",
+        version: "v2",
+        kind: "HelmRelease",
+        plural: "helmreleases",
+        singular: "helmrelease",
+        short_names: &["hr"],
+        categories: &["flux"],
+        namespaced: true,
+        has_status: true,
+        read_only: false,
+        schema: root(
+            "Installs a chart with Helm, and keeps the release up to date.",
+            [("spec", spec()), ("status", status)],
+        )
+        .required(&["spec"])
+        .build(),
+        columns: vec![
+            Column::age(),
+            Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
+            Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
+        ],
+    }
+}
+
+fn spec() -> Schema {
+    let charts = ["OCIRepository", "HelmChart", "ExternalArtifact"];
+    let wait = [("name", one_of("Name of the strategy.", &["poller", "legacy"]))];
+    let strategies = ["combined", "separate", "nohooks"];
+    let fields = [
+        ("chart", chart()),
+        ("chartRef", source("An existing source with the chart, instead of `chart`.", &charts)),
+        ("interval", duration("Time between two checks of the release.")),
+        ("timeout", duration("Time limit of each step of Helm. The default is 5m.")),
+        ("suspend", boolean("Leave the release as it is for now.")),
+        ("releaseName", text("The default is [TARGET_NAMESPACE-]NAME.").pattern(RELEASE_NAME)),
+        ("targetNamespace", namespace("Namespace of the chart's objects.")),
+        ("storageNamespace", namespace("Namespace of Helm's Secrets.")),
+        ("dependsOn", depends_on()),
+        ("maxHistory", integer("Revisions that Helm keeps. The default is 5, and 0 is all.")),
+        ("serviceAccountName", text("ServiceAccount that Helm acts as.")),
+        ("kubeConfig", anything("Credentials of another cluster to install in.")),
+        ("persistentClient", boolean("Reuse one client for all steps.")),
+        ("driftDetection", drift_detection()),
+        ("install", install()),
+        ("upgrade", upgrade()),
+        ("test", test()),
+        ("rollback", rollback()),
+        ("uninstall", uninstall()),
+        ("values", anything("Values of the chart.")),
+        ("valuesFrom", values_from()),
+        ("commonMetadata", metadata("Metadata for all objects.")),
+        ("postRenderers", post_renderers()),
+        ("postRenderStrategy", one_of("How post-renderers get the hooks.", &strategies)),
+        ("waitStrategy", object("How Helm waits for objects.", wait).required(&["name"])),
+        ("healthCheckExprs", health_check_exprs()),
+    ];
+    object("The chart, its values, and the options of Helm.", fields).required(&["interval"])
+}
+
+fn namespace(about: &str) -> Schema {
+    text(&format!("{about} The default is this one.")).pattern(NAMESPACE)
+}
+
+fn metadata(about: &str) -> Schema {
+    let pairs = |about: &str| map(about, text("Value."));
+    object(about, [("labels", pairs("Labels.")), ("annotations", pairs("Annotations."))])
+}
+
+fn source(about: &str, kinds: &[&str]) -> Schema {
+    let fields = [
+        ("apiVersion", text("API version of the source.")),
+        ("kind", one_of("Kind of the source.", kinds)),
+        ("name", text("Name of the source.").not_empty()),
+        ("namespace", namespace("Namespace of the source.")),
+    ];
+    object(about, fields).required(&["kind", "name"])
+}
+
+fn chart() -> Schema {
+    let strategy = one_of("The change that gives a new chart.", &["ChartVersion", "Revision"]);
+    let spec = [
+        ("chart", text("Name of the chart, or its path in the source.").not_empty()),
+        ("version", text("Range of versions in a HelmRepository.").default("*")),
+        ("sourceRef", source("The source.", &["HelmRepository", "GitRepository", "Bucket"])),
+        ("interval", duration("Time between two checks for a new version.")),
+        ("reconcileStrategy", strategy.default("ChartVersion")),
+        ("valuesFiles", list("Files that replace the chart's values.yaml.", text("Path."))),
+        ("ignoreMissingValuesFiles", boolean("Ignore values files that do not exist.")),
+        ("verify", anything("Verification of the chart's signature.")),
+    ];
+    let spec = object("Spec of the HelmChart.", spec).required(&["chart", "sourceRef"]);
+    let fields = [("metadata", metadata("Metadata of the HelmChart.")), ("spec", spec)];
+    object("The HelmChart that the hub creates for this release.", fields).required(&["spec"])
+}
+
+fn depends_on() -> Schema {
+    let fields = [
+        ("name", text("Name of the HelmRelease.")),
+        ("namespace", namespace("Namespace of the HelmRelease.")),
+        ("readyExpr", text("Rule for its readiness, in CEL.")),
+    ];
+    let item = object("A HelmRelease.", fields).required(&["name"]);
+    list("HelmReleases that must be ready first.", item)
+}
+
+fn values_from() -> Schema {
+    let fields = [
+        ("kind", one_of("Kind of the object.", &["Secret", "ConfigMap"])),
+        ("name", text("Name of the object.").not_empty()),
+        ("valuesKey", text("Key of its data. The default is values.yaml.")),
+        ("targetPath", text("Path of the one value that the data sets, as for `helm --set`.")),
+        ("optional", boolean("Ignore an object or a key that does not exist.")),
+        ("literal", boolean("Use the data as one text. Needs `targetPath`.")),
+    ];
+    let item = object("A ConfigMap or a Secret.", fields).required(&["kind", "name"]);
+    list("Objects with values. Later ones win.", item)
+}
+
+fn target() -> Schema {
+    let fields = [
+        ("group", text("API group.")),
+        ("version", text("API version.")),
+        ("kind", text("Kind.")),
+        ("namespace", text("Namespace.")),
+        ("name", text("Name.")),
+        ("labelSelector", text("Selector of labels.")),
+        ("annotationSelector", text("Selector of annotations.")),
+    ];
+    object("The objects that this applies to.", fields)
+}
+
+fn post_renderers() -> Schema {
+    let patch = [("patch", text("A strategic merge patch or a JSON patch.")), ("target", target())];
+    let image = [
+        ("name", text("Name of the image, without a tag.")),
+        ("newName", text("New name.")),
+        ("newTag", text("New tag.")),
+        ("digest", text("Digest that replaces the tag.")),
+    ];
+    let kustomize = [
+        ("patches", list("Kustomize patches.", object("A patch.", patch).required(&["patch"]))),
+        ("images", list("Kustomize images.", object("An image.", image).required(&["name"]))),
+    ];
+    let item = object("A change.", [("kustomize", object("One run of kustomize.", kustomize))]);
+    list("Changes to the rendered objects, in order.", item)
+}
+
+fn drift_detection() -> Schema {
+    let rule = [("paths", list("Fields.", text("JSON pointer."))), ("target", target())];
+    let fields = [
+        ("mode", one_of("Correct drift, or only report it.", &["enabled", "warn", "disabled"])),
+        ("ignore", list("Changes to ignore.", object("A rule.", rule).required(&["paths"]))),
+    ];
+    object("Comparison of the hub's objects with the release.", fields)
+}
+
+fn health_check_exprs() -> Schema {
+    let fields = [
+        ("apiVersion", text("API version of the objects.")),
+        ("kind", text("Kind of the objects.")),
+        ("current", text("True if an object is ready.")),
+        ("inProgress", text("True if an object is not ready yet.")),
+        ("failed", text("True if an object has failed.")),
+    ];
+    let item = object("A rule.", fields).required(&["apiVersion", "current"]);
+    list("Rules for health, in CEL.", item)
+}
+
+/// The options of all commands that change objects.
+fn action(about: &str) -> Schema {
+    let fields = [
+        ("timeout", duration("Time limit of each step. The default is `spec.timeout`.")),
+        ("disableWait", boolean("Do not wait for the objects.")),
+        ("disableHooks", boolean("Run no hooks.")),
+    ];
+    object(about, fields)
+}
+
+/// The options that `install` and `upgrade` share.
+fn release(about: &str) -> Schema {
+    let strategy = [
+        ("name", one_of("Name of the strategy.", &["RemediateOnFailure", "RetryOnFailure"])),
+        ("retryInterval", duration("Time between two attempts. The default is 5m.")),
+    ];
+    let crds = ["Skip", "Create", "CreateReplace"];
+    action(about).fields([
+        ("strategy", object("The response to a failure.", strategy).required(&["name"])),
+        ("disableWaitForJobs", boolean("Do not wait for Jobs to complete.")),
+        ("disableTakeOwnership", boolean("Fail if an object exists outside of the release.")),
+        ("disableOpenAPIValidation", boolean("Do not validate the objects first.")),
+        ("disableSchemaValidation", boolean("Ignore the chart's values.schema.json.")),
+        ("crds", one_of("Policy for the chart's folder crds. The default is Create.", &crds)),
+    ])
+}
+
+fn remediation() -> Schema {
+    let fields = [
+        ("retries", integer("Attempts after the first. A negative number means no limit.")),
+        ("ignoreTestFailures", boolean("The default is `spec.test.ignoreFailures`.")),
+        ("remediateLastFailure", boolean("Also undo the last attempt.")),
+    ];
+    object("Retries, and how a failed attempt is undone.", fields)
+}
+
+fn install() -> Schema {
+    release("Options of `helm install`.").fields([
+        ("remediation", remediation()),
+        ("replace", boolean("Reuse the name of an uninstalled release with a history.")),
+        ("skipCRDs", boolean("Deprecated. Set `crds: Skip`.")),
+        ("createNamespace", boolean("Create `spec.targetNamespace`.")),
+        ("serverSideApply", boolean("Use server-side apply. The default is true.")),
+    ])
+}
+
+/// Adds the options that `upgrade` and `rollback` share.
+fn update(action: Schema) -> Schema {
+    let modes = ["enabled", "disabled", "auto"];
+    action.fields([
+        ("force", boolean("Replace objects. Has no effect with server-side apply.")),
+        ("cleanupOnFail", boolean("Delete the new objects after a failure.")),
+        ("serverSideApply", one_of("Use server-side apply. `auto` is as before.", &modes)),
+    ])
+}
+
+fn upgrade() -> Schema {
+    let undo = one_of("How an attempt is undone.", &["rollback", "uninstall"]);
+    let renamed = one_of("The response to another chart.", &["Reinstall", "InPlaceUpdate"]);
+    update(release("Options of `helm upgrade`.")).fields([
+        ("remediation", remediation().fields([("strategy", undo)])),
+        ("preserveValues", boolean("Merge the values into those of the last revision.")),
+        ("chartNameChangeStrategy", renamed),
+    ])
+}
+
+fn rollback() -> Schema {
+    update(action("Options of `helm rollback`.")).fields([
+        ("disableWaitForJobs", boolean("Do not wait for Jobs to complete.")),
+        ("recreate", boolean("Deprecated. Helm 4 does not restart pods.")),
+    ])
+}
+
+fn uninstall() -> Schema {
+    let modes = ["background", "foreground", "orphan"];
+    action("Options of `helm uninstall`.").fields([
+        ("keepHistory", boolean("Keep Helm's Secrets.")),
+        ("deletionPropagation", one_of("Deletion of dependents.", &modes).default("background")),
+    ])
+}
+
+fn test() -> Schema {
+    let filter = [
+        ("name", text("Name of the test hook.").not_empty()),
+        ("exclude", boolean("Skip this hook.")),
+    ];
+    let fields = [
+        ("enable", boolean("Test each new revision.")),
+        ("timeout", duration("Time limit of each test. The default is `spec.timeout`.")),
+        ("ignoreFailures", boolean("Stay ready if a test fails.")),
+        ("filters", list("Tests to run or skip.", object("A test.", filter).required(&["name"]))),
+    ];
+    object("Options of `helm test`.", fields)
+}
+
+fn status() -> Schema {
+    let entry =
+        [("id", text("Namespace, name, group and kind, joined by _.")), ("v", text("Version."))];
+    let entries = list("Objects.", object("An object.", entry).required(&["id", "v"]));
+    let fields = [
+        ("observedGeneration", integer("Generation that this status is about.")),
+        ("conditions", conditions()),
+        ("helmChart", text("Namespace and name of the HelmChart that the hub has created.")),
+        ("storageNamespace", text("Namespace of Helm's Secrets.")),
+        ("history", list("The latest revisions, newest first.", snapshot())),
+        ("inventory", object("Objects of the release.", [("entries", entries)])),
+        ("observedPostRenderersDigest", text("Hash of the post-renderers of the release.")),
+        ("observedCommonMetadataDigest", text("Hash of the common metadata of the release.")),
+        ("failures", integer("Failures with the present chart, values and spec.")),
+        ("installFailures", integer("Failed installs among them.")),
+        ("upgradeFailures", integer("Failed upgrades among them.")),
+        ("lastAttemptedGeneration", integer("Generation of the last attempt.")),
+        ("lastAttemptedReleaseAction", text("`install` or `upgrade`.")),
+        ("lastAttemptedReleaseActionDuration", text("Duration of that action.")),
+        ("lastAttemptedRevision", text("Version of the chart in the last attempt.")),
+        ("lastAttemptedRevisionDigest", text("Digest of its OCI artifact.")),
+        ("lastAttemptedConfigDigest", text("Hash of the values in the last attempt.")),
+        ("lastHandledReconcileAt", text("Last handled request to reconcile.")),
+        ("lastHandledForceAt", text("Last handled request to upgrade.")),
+        ("lastHandledResetAt", text("Last handled request to reset the failures.")),
+    ];
+    object("State of the release.", fields)
+}
+
+fn snapshot() -> Schema {
+    let hook = [
+        ("lastStarted", time("Start of the test.")),
+        ("lastCompleted", time("End of the test.")),
+        ("phase", text("Result of the test.")),
+    ];
+    let fields = [
+        ("digest", text("Hash of the revision.")),
+        ("name", text("Name of the release.")),
+        ("namespace", text("Namespace of its objects.")),
+        ("version", integer("Number of the revision.")),
+        ("status", text("Helm's status of the revision.")),
+        ("action", text("The last action on the revision.")),
+        ("chartName", text("Name of the chart.")),
+        ("chartVersion", text("Version of the chart.")),
+        ("appVersion", text("Version of its application.")),
+        ("configDigest", text("Hash of the values.")),
+        ("firstDeployed", time("Time of the first revision.")),
+        ("lastDeployed", time("Time of this revision.")),
+        ("deleted", time("Time of the uninstall.")),
+        ("testHooks", map("Tests by name.", object("A test.", hook))),
+        ("ociDigest", text("Digest of the chart's OCI artifact.")),
+    ];
+    object("A revision.", fields)
+}

@@ -1,0 +1,29 @@
+//! Checks the rules of a HelmRelease that its schema cannot express.
+
+use kogge_apiserver::{AdmissionRequest, status::Failure};
+use kogge_client::object::text;
+
+use super::{invalid, invalid_value};
+use crate::controllers::source::Unsupported;
+
+/// Returns the warnings about unsupported fields.
+pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {
+    let (spec, mut causes) = (&request.object["spec"], Vec::new());
+    if spec["chart"].is_null() == spec["chartRef"].is_null() {
+        let why = "exactly one of spec.chart and spec.chartRef must be set";
+        causes.push(invalid_value("spec.chartRef".into(), text(spec, "/chartRef/name"), why));
+    }
+    for action in ["install", "upgrade"] {
+        let strategy = &spec[action]["strategy"];
+        if let Some(interval) = strategy["retryInterval"].as_str()
+            && strategy["name"] != "RetryOnFailure"
+        {
+            let field = format!("spec.{action}.strategy.retryInterval");
+            causes.push(invalid_value(field, interval, "needs the strategy RetryOnFailure"));
+        }
+    }
+    if !causes.is_empty() {
+        return Err(invalid(request, causes));
+    }
+    Ok(Unsupported::of("HelmRelease", spec).messages())
+}

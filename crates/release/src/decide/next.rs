@@ -1,0 +1,143 @@
+//! Selects the next action from the state of a release.
+
+use kogge_api::flux::DriftMode;
+
+use super::{
+    Action, Observed,
+    policy::Policy,
+    status::{Draft, has_failed_test, is_tested},
+};
+use crate::{stored::Stored, target::Target, wanted::Wanted};
+
+pub(super) enum Next {
+    Run(Action),
+    /// The release is as wanted.
+    Settled,
+    /// Only a change or a request helps. The fields are a reason and a message.
+    Stalled(&'static str, String),
+    /// A deleted HelmRelease has no release any more.
+    Gone,
+}
+
+/// Also removes the entries of the history that are no longer needed.
+pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) -> Next {
+    let it = seen.release;
+    let latest = seen.storage.latest.as_ref();
+    let installed = latest.filter(|it| it.status != "uninstalled");
+    let is_made_for_it =
+        |stored: &Stored| stored.is_made_for(&it.metadata.namespace, &it.metadata.name);
+    let Some(wanted) = seen.wanted else {
+        // The history is empty if the hub stopped during the first install.
+        let is_own = |stored| !it.status.history.is_empty() || is_made_for_it(stored);
+        return if installed.is_some_and(is_own) {
+            Next::Run(Action::Uninstall)
+        } else {
+            Next::Gone
+        };
+    };
+    if is_replaced(draft, wanted) {
+        return Next::Run(Action::Uninstall);
+    }
+    let Some(stored) = installed else {
+        return attempt(draft, Action::Install, is_forced);
+    };
+    if stored.is_pending() {
+        return Next::Run(Action::Unlock);
+    }
+    if stored.status == "uninstalling" {
+        return Next::Run(Action::UninstallFailed);
+    }
+    if draft.status.history.first().is_none_or(|it| it.digest != stored.digest()) {
+        draft.keep_history_before(stored);
+        let fits = stored.status == "deployed" && wanted.is_like(stored) && is_made_for_it(stored);
+        return Next::Run(if fits && !is_forced { Action::TakeOver } else { Action::Upgrade });
+    }
+    if stored.status != "deployed" {
+        return after_failure(draft, seen, is_forced);
+    }
+    if !wanted.is_met_by(stored, &draft.status) {
+        return attempt(draft, Action::Upgrade, is_forced);
+    }
+    when_deployed(draft, seen, is_forced)
+}
+
+/// Whether the spec names another release or chart than the status.
+fn is_replaced(draft: &Draft<'_>, wanted: &Wanted) -> bool {
+    let it = draft.release;
+    let keeps_release = it.spec.upgrade.chart_name_change_strategy == "InPlaceUpdate";
+    let has_other_chart =
+        it.status.history.first().is_some_and(|it| it.chart_name != wanted.chart.name);
+    Target::present(it) != Target::wanted(it) || (has_other_chart && !keeps_release)
+}
+
+fn attempt(draft: &Draft<'_>, action: Action, is_forced: bool) -> Next {
+    let policy = Policy::of(draft.release, action);
+    if policy.is_exhausted(&draft.status) && !is_forced {
+        return exhausted(draft, &policy);
+    }
+    Next::Run(action)
+}
+
+/// The revision has the wanted chart and values.
+fn when_deployed(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) -> Next {
+    let spec = &seen.release.spec;
+    let policy = Policy::active(seen.release, &draft.status);
+    let tested = draft.status.history.first().filter(|_| spec.test.enable);
+    if tested.is_some_and(has_failed_test) && !policy.ignores_tests() {
+        return after_failure(draft, seen, is_forced);
+    }
+    if is_forced {
+        return Next::Run(Action::Upgrade);
+    }
+    if tested.is_some_and(|it| !is_tested(it)) {
+        return Next::Run(Action::Test);
+    }
+    draft.trim_history(policy.ignores_tests());
+    if spec.drift_detection.mode == DriftMode::Enabled && !seen.drift.is_empty() {
+        return Next::Run(Action::CorrectDrift);
+    }
+    Next::Settled
+}
+
+/// The latest revision, or one of its tests, has failed.
+fn after_failure(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) -> Next {
+    let policy = Policy::active(seen.release, &draft.status);
+    draft.trim_history(policy.ignores_tests());
+    // Without failures, the inputs have changed since.
+    if is_forced || policy.retry_interval().is_some() || policy.failures(&draft.status) == 0 {
+        return Next::Run(Action::Upgrade);
+    }
+    if policy.is_exhausted(&draft.status) && !policy.remediates_last_failure() {
+        return exhausted(draft, &policy);
+    }
+    if policy.uninstalls() {
+        return Next::Run(Action::UninstallFailed);
+    }
+    let previous =
+        draft.previous(policy.ignores_tests()).map(|at| draft.status.history[at].version);
+    let is_rollback = draft.status.history.first().is_some_and(|it| it.action == "rollback");
+    match previous.filter(|it| seen.storage.statuses.contains_key(it)) {
+        // A rollback that failed is not repeated without a limit.
+        Some(version) if !is_rollback => Next::Run(Action::Rollback(version)),
+        _ if previous.is_some() => attempt(draft, Action::Upgrade, false),
+        _ => {
+            let reason = "Failed to perform remediation: missing target release for rollback";
+            Next::Stalled("MissingRollbackTarget", format!("{reason}. {}", advice(draft)))
+        }
+    }
+}
+
+fn exhausted(draft: &Draft<'_>, policy: &Policy<'_>) -> Next {
+    let (action, attempts) = (policy.action.name(), policy.failures(&draft.status));
+    let message = format!("Failed to {action} after {attempts} attempt(s). {}", advice(draft));
+    Next::Stalled("RetriesExceeded", message)
+}
+
+fn advice(draft: &Draft<'_>) -> String {
+    let (name, namespace) = (&draft.release.metadata.name, &draft.release.metadata.namespace);
+    format!(
+        "The hub tries again when the spec, the chart or the values change. To try again now, run: \
+         now=$(date +%s); kubectl annotate helmrelease {name} -n {namespace} --overwrite \
+         reconcile.fluxcd.io/requestedAt=$now reconcile.fluxcd.io/resetAt=$now"
+    )
+}

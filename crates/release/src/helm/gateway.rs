@@ -1,0 +1,170 @@
+//! The hub's API for one run of Helm, on a port of the loopback address.
+//!
+//! Its password is random, and ends with the run. The gateway also moves Helm's Secrets to the
+//! storage namespace, since the program has only one namespace for a release and for its Secrets.
+
+use std::{convert::Infallible, io, net::Ipv4Addr, sync::Arc, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bytes::Bytes;
+use http::{
+    Method, Request, Response, StatusCode, Uri,
+    header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT},
+};
+use http_body_util::{BodyExt as _, Full, Limited, combinators::UnsyncBoxBody};
+use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use kogge_client::{Client, encode};
+use tokio::{net::TcpListener, task::JoinSet};
+
+use super::waiting::{self, Judge};
+use crate::Target;
+
+/// More than the API server accepts, so that it reports the limit.
+const LARGEST_REQUEST: usize = 8 << 20;
+/// Helm has a connection for each watch, and for each object that it applies at the same time.
+const MOST_CONNECTIONS: usize = 256;
+/// The wait after a failure to accept, which usually is a lack of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type Body = UnsyncBoxBody<Bytes, BoxError>;
+
+/// Closes when it is dropped.
+pub(super) struct Gateway {
+    port: u16,
+    password: String,
+    _serving: JoinSet<()>,
+}
+
+struct Route {
+    client: Client,
+    target: Target,
+    judge: Judge,
+    /// The digest of the header `Authorization`. The time to compare digests reveals nothing.
+    authorization: String,
+}
+
+impl Gateway {
+    pub async fn open(client: Client, target: Target, judge: Judge) -> io::Result<Self> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        let (port, password) = (listener.local_addr()?.port(), uuid::Uuid::new_v4().to_string());
+        let header = format!("Basic {}", STANDARD.encode(format!("helm:{password}")));
+        let authorization = kogge_fetch::digest(header.as_bytes());
+        let mut serving = JoinSet::new();
+        serving.spawn(serve(listener, Arc::new(Route { client, target, judge, authorization })));
+        Ok(Self { port, password, _serving: serving })
+    }
+
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// The URL has the password, since Helm sends the credentials of a kubeconfig only over TLS.
+    pub fn url(&self) -> String {
+        format!("http://helm:{}@127.0.0.1:{}", self.password, self.port)
+    }
+
+    /// Removes the URL from a message.
+    pub fn hide(&self, message: &str) -> String {
+        message
+            .replace(&self.password, "***")
+            .replace(&self.url().replace(&self.password, "***"), "")
+    }
+}
+
+async fn serve(listener: TcpListener, route: Arc<Route>) {
+    let mut connections = JoinSet::new();
+    loop {
+        while connections.try_join_next().is_some() {}
+        if MOST_CONNECTIONS <= connections.len() {
+            connections.join_next().await;
+        }
+        let Ok((stream, _)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
+        // Without it, requests are only slower.
+        let _ = stream.set_nodelay(true);
+        let route = route.clone();
+        let service = service_fn(move |request| {
+            let route = route.clone();
+            async move { Ok::<_, Infallible>(route.answer(request).await.unwrap_or_else(refusal)) }
+        });
+        let mut builder = http1::Builder::new();
+        builder.timer(TokioTimer::new());
+        connections.spawn(builder.serve_connection(TokioIo::new(stream), service));
+    }
+}
+
+fn refusal(status: StatusCode) -> Response<Body> {
+    let mut response = Response::new(Full::default().map_err(BoxError::from).boxed_unsync());
+    *response.status_mut() = status;
+    response
+}
+
+impl Route {
+    async fn answer(&self, request: Request<Incoming>) -> Result<Response<Body>, StatusCode> {
+        let (parts, body) = request.into_parts();
+        let header = parts.headers.get(AUTHORIZATION).map(|it| kogge_fetch::digest(it.as_bytes()));
+        if header.as_ref() != Some(&self.authorization) || parts.uri.authority().is_some() {
+            return Err(StatusCode::FORBIDDEN);
+        }
+        let body = Limited::new(body, LARGEST_REQUEST).collect().await;
+        let body = body.map_err(|_| StatusCode::PAYLOAD_TOO_LARGE)?.to_bytes();
+        let uri = in_storage(&self.target, &parts.method, &parts.uri, &body);
+        let mut request = Request::builder().method(&parts.method).uri(uri);
+        for name in [ACCEPT, CONTENT_TYPE, USER_AGENT] {
+            if let Some(value) = parts.headers.get(&name) {
+                request = request.header(name, value);
+            }
+        }
+        let request = request.body(body).map_err(|_| StatusCode::BAD_REQUEST)?;
+        let response = self.client.forward(request).await.map_err(|_| StatusCode::BAD_GATEWAY)?;
+        let response = response.map(|it| it.map_err(BoxError::from).boxed_unsync());
+        let is_wait = parts.method == Method::GET && waiting::is_informer(&parts.uri);
+        Ok(if is_wait { waiting::with_readiness(response, self.judge.clone()) } else { response })
+    }
+}
+
+/// Returns the URI of a request, in the storage namespace if it is for the release's Secrets.
+fn in_storage(target: &Target, method: &Method, uri: &Uri, body: &[u8]) -> String {
+    let secrets = |namespace: &str| format!("/api/v1/namespaces/{namespace}/secrets");
+    let uri = uri.to_string();
+    let Some(rest) = uri.strip_prefix(&secrets(&target.namespace)) else { return uri };
+    let name = format!("sh.helm.release.v1.{}.v", target.name);
+    let is_storage = if let Some(one) = rest.strip_prefix('/') {
+        one.starts_with(&name)
+    } else if method == Method::POST {
+        // The body is JSON or protobuf. Both have the name as it is.
+        body.windows(name.len()).any(|it| it == name.as_bytes())
+    } else {
+        rest.contains(&encode("owner=helm"))
+    };
+    if is_storage { secrets(&target.storage) + rest } else { uri }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn check(method: &Method, rest: &str, body: &str, namespace: &str) {
+        let target =
+            Target { name: "web".into(), namespace: "shop".into(), storage: "flux".into() };
+        let uri = format!("/api/v1/namespaces/shop/{rest}").parse().unwrap();
+        let found = in_storage(&target, method, &uri, body.as_bytes());
+        assert_eq!(found, format!("/api/v1/namespaces/{namespace}/{rest}"));
+    }
+
+    #[test]
+    fn only_secrets_of_the_release_move_to_the_storage_namespace() {
+        check(&Method::GET, "secrets?labelSelector=name%3Dweb%2Cowner%3Dhelm", "", "flux");
+        check(&Method::PUT, "secrets/sh.helm.release.v1.web.v2", "", "flux");
+        check(&Method::POST, "secrets", "k8s sh.helm.release.v1.web.v1", "flux");
+        check(&Method::POST, "secrets", "password", "shop");
+        check(&Method::GET, "secrets", "", "shop");
+        check(&Method::GET, "secrets/password", "", "shop");
+        check(&Method::POST, "configmaps", "sh.helm.release.v1.web.v1", "shop");
+    }
+}

@@ -1,0 +1,128 @@
+//! Applies `postRenderers`, `commonMetadata` and the origin labels to the objects that Helm renders.
+//!
+//! A post-renderer of Helm is a plugin. This one only hands the objects to the hub in a file, and
+//! reads the result from a named pipe. The hub renders them like the files of a Kustomization.
+
+use std::{collections::BTreeMap, fs, io, path::Path};
+
+use kogge_api::flux::HelmRelease;
+use kogge_client::{chain, object};
+use kogge_git::{Access, Confined, Directory, Options};
+use kogge_model::yaml::{self, Reading};
+use serde_json::{Value, json};
+use tokio::{io::AsyncWriteExt as _, net::unix::pipe, time::sleep};
+
+use super::POLL_INTERVAL;
+use crate::origin_labels;
+
+/// The directory of plugins, and the name of the only one.
+pub(super) const PLUGINS: &str = "plugins";
+pub(super) const PLUGIN: &str = "kogge";
+
+/// Files in Helm's working directory.
+const RENDERED: &str = "rendered.yaml";
+const ANSWER: &str = "answer";
+
+pub(super) fn install_plugin(place: &Path) -> io::Result<()> {
+    let script = format!("cat >{RENDERED} && mkfifo {ANSWER} && cat {ANSWER}");
+    let plugin = json!({"apiVersion": "v1", "type": "postrenderer/v1", "name": PLUGIN,
+        "version": "1.0.0", "runtime": "subprocess",
+        "runtimeConfig": {"platformCommand": [{"command": "/bin/sh", "args": ["-c", script]}]}});
+    let directory = place.join(PLUGINS).join(PLUGIN);
+    fs::create_dir_all(&directory)?;
+    fs::write(directory.join("plugin.yaml"), plugin.to_string())
+}
+
+/// Answers the plugin. Also returns if Helm ends before it has rendered the chart.
+pub(super) async fn answer(
+    helm: &mut Confined,
+    place: &Path,
+    it: &HelmRelease,
+) -> Result<(), String> {
+    let failed = |error: io::Error| format!("could not post-render the chart: {error}");
+    let mut pipe = loop {
+        // This fails until the plugin reads the pipe.
+        match pipe::OpenOptions::new().open_sender(place.join(ANSWER)) {
+            Ok(pipe) => break pipe,
+            Err(_) if helm.status().map_err(failed)?.is_some() => return Ok(()),
+            Err(_) => sleep(POLL_INTERVAL).await,
+        }
+    };
+    let (file, it) = (place.join(RENDERED), it.clone());
+    let result = tokio::task::spawn_blocking(move || {
+        let rendered = fs::read_to_string(file).map_err(failed)?;
+        post_render(&it, &rendered).map_err(|why| format!("could not post-render the chart: {why}"))
+    });
+    let result = result.await.map_err(|it| failed(it.into()))??;
+    pipe.write_all(result.as_bytes()).await.map_err(failed)
+}
+
+fn post_render(it: &HelmRelease, rendered: &str) -> Result<String, String> {
+    let strategy = it.spec.post_render_strategy.as_str();
+    if !["nohooks", "separate"].contains(&strategy) {
+        return Ok(to_text(&transform(it, rendered.to_owned())?));
+    }
+    let all = yaml::objects(rendered, Reading::Kubectl).map_err(|it| it.to_string())?;
+    let is_hook = |it: &Value| object::annotation(it, "helm.sh/hook").is_some();
+    let (mut hooks, others): (Vec<Value>, Vec<Value>) =
+        all.into_iter().map(|it| it.value).partition(is_hook);
+    if strategy == "separate" {
+        hooks = transform(it, to_text(&hooks))?;
+    }
+    Ok(to_text(&[transform(it, to_text(&others))?, hooks].concat()))
+}
+
+fn transform(it: &HelmRelease, mut text: String) -> Result<Vec<Value>, String> {
+    let strict = || Options { access: Access::Network, ..Options::default() };
+    for renderer in &it.spec.post_renderers {
+        let (patches, images) =
+            (renderer.kustomize.patches.clone(), renderer.kustomize.images.clone());
+        text = to_text(&render(text, &Options { patches, images, ..strict() })?);
+    }
+    let mut common = it.spec.common_metadata.clone().unwrap_or_default();
+    common.labels.extend(origin_labels(it));
+    render(text, &Options { labels: common.labels, annotations: common.annotations, ..strict() })
+}
+
+fn render(text: String, options: &Options) -> Result<Vec<Value>, String> {
+    let files = BTreeMap::from([(RENDERED.to_owned(), text.into_bytes())]);
+    let directory = Directory::of(&files).map_err(|it| chain(&it))?;
+    let tree = directory.tree("").map_err(|it| chain(&it))?;
+    let objects = kogge_git::render(&tree, options);
+    // The error starts with the directory, which means nothing here.
+    let objects = objects.map_err(|it| chain(&it).trim_start_matches(".: ").to_owned())?;
+    Ok(objects.into_iter().map(|it| it.value).collect())
+}
+
+/// The text is never empty, since Helm takes that for a failure.
+fn to_text(objects: &[Value]) -> String {
+    format!("---\n{}", objects.iter().map(yaml::to_string).collect::<Vec<_>>().join("---\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn check(strategy: &str, labelled: &[&str]) {
+        let rendered = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: plain}\ndata: {a: 'yes'}\n---\n\
+            apiVersion: v1\nkind: Pod\nmetadata: {name: hook, annotations: {helm.sh/hook: test}}\n";
+        let it = json!({"metadata": {"name": "web", "namespace": "shop"},
+            "spec": {"postRenderStrategy": strategy, "commonMetadata": {"labels": {"team": "a"}}}});
+        let text = post_render(&serde_json::from_value(it).unwrap(), rendered).unwrap();
+        let all = yaml::objects(&text, Reading::Kubectl).unwrap();
+        assert_eq!((all.len(), &all[0].value["data"]["a"]), (2, &json!("yes")));
+        let has_labels = |it: &&Value| {
+            crate::origin(it) == Some(("shop", "web")) && object::label(it, "team") == Some("a")
+        };
+        let found = all.iter().map(|it| &it.value).filter(has_labels).map(object::name);
+        assert_eq!(found.collect::<Vec<_>>(), labelled);
+    }
+
+    #[test]
+    fn hooks_get_the_labels_unless_the_strategy_leaves_them_out() {
+        check("", &["plain", "hook"]);
+        check("separate", &["plain", "hook"]);
+        check("nohooks", &["plain"]);
+    }
+}

@@ -1,0 +1,22 @@
+//! Decides the next step of a HelmRelease as Flux's helm-controller does, and runs `helm` for it.
+//!
+//! Helm's Secrets are the record of a release. The hub reads them ([`Storage`]), [`decide`]
+//! selects one [`Action`], and [`record`] turns its result into the status. Only [`helm`] does IO.
+//!
+//! Reading order: `target`, `stored`, `values`, `wanted`, `decide`, `crds`, `helm`.
+
+pub mod crds;
+mod decide;
+pub mod helm;
+mod stored;
+mod target;
+pub mod values;
+mod wanted;
+
+pub use decide::{
+    Action, Event, Finished, Observed, Obstacle, Plan, Wait, awaits_objects, blocked, decide,
+    next_check, record, timeout,
+};
+pub use stored::{Storage, Stored, StoredError};
+pub use target::{GROUP, Target, origin, origin_labels};
+pub use wanted::{ChartVersion, Wanted};

@@ -1,0 +1,86 @@
+//! The name and the namespaces of a release, and the labels of its objects.
+
+use std::collections::BTreeMap;
+
+use kogge_api::flux::HelmRelease;
+use kogge_client::object;
+use serde_json::Value;
+
+pub const GROUP: &str = "helm.toolkit.fluxcd.io";
+
+/// Labels of a release's objects: the HelmRelease that made them, as in Flux.
+const ORIGIN_NAME: &str = "helm.toolkit.fluxcd.io/name";
+const ORIGIN_NAMESPACE: &str = "helm.toolkit.fluxcd.io/namespace";
+
+/// Helm's limit for the name of a release.
+const LONGEST_NAME: usize = 53;
+/// The digits of the hash that ends a shortened name, as in Flux.
+const HASH_DIGITS: usize = 12;
+
+/// Identifies a release.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Target {
+    pub name: String,
+    /// The namespace of the chart's objects.
+    pub namespace: String,
+    /// The namespace of Helm's Secrets.
+    pub storage: String,
+}
+
+impl Target {
+    /// The release that the spec names.
+    pub fn wanted(it: &HelmRelease) -> Self {
+        Self {
+            name: shorten(it.release_name()),
+            namespace: it.target_namespace().to_owned(),
+            storage: it.storage_namespace().to_owned(),
+        }
+    }
+
+    /// The release that the status names, or else the wanted one.
+    pub fn present(it: &HelmRelease) -> Self {
+        let storage = it.status.storage_namespace.clone();
+        let latest = it.status.history.first().filter(|_| !storage.is_empty());
+        latest.map_or_else(
+            || Self::wanted(it),
+            |it| Self { name: it.name.clone(), namespace: it.namespace.clone(), storage },
+        )
+    }
+
+    /// The label selector of the release's Secrets.
+    pub fn selector(&self) -> String {
+        format!("owner=helm,name={}", self.name)
+    }
+}
+
+fn shorten(name: String) -> String {
+    if name.len() <= LONGEST_NAME {
+        return name;
+    }
+    let start: String = name.chars().take(LONGEST_NAME - HASH_DIGITS - 1).collect();
+    let hash = kogge_fetch::digest(name.as_bytes());
+    format!("{start}-{}", &hash["sha256:".len()..][..HASH_DIGITS])
+}
+
+pub fn origin_labels(it: &HelmRelease) -> BTreeMap<String, String> {
+    let meta = &it.metadata;
+    let labels = [(ORIGIN_NAME, &meta.name), (ORIGIN_NAMESPACE, &meta.namespace)];
+    labels.into_iter().map(|(key, value)| (key.to_owned(), value.clone())).collect()
+}
+
+/// The namespace and the name of the HelmRelease that made an object.
+pub fn origin(it: &Value) -> Option<(&str, &str)> {
+    Some((object::label(it, ORIGIN_NAMESPACE)?, object::label(it, ORIGIN_NAME)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_name_is_shortened_as_in_flux() {
+        let name = "release-name-with-very-long-name-which-is-longer-than-53-characters";
+        assert_eq!(shorten(name.into()), "release-name-with-very-long-name-which-i-788ca0d0d7b0");
+        assert_eq!(shorten("a".repeat(53)), "a".repeat(53));
+    }
+}

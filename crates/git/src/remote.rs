@@ -25,8 +25,8 @@ pub struct Remote {
     pub access: Access,
     /// `None` for the proxy of the environment.
     pub proxy: Option<Proxy>,
-    /// Whether the URL may be an address of this machine, even with [`Access::Network`]. Tenants'
-    /// GitRepositories have always had this right. A proxy never has it.
+    /// Whether the URL may be an address of this machine, even with [`Access::Network`]. The URL of
+    /// a GitRepository may, for compatibility. It does not apply if there is a proxy.
     pub may_be_local: bool,
 }
 

@@ -275,7 +275,7 @@ fn the_authority_in_the_secret_is_trusted_in_addition_to_the_systems() {
     let (server, authority) = Server::start_tls(fixture.place.path().to_owned(), None);
     let roots = fixture.place.path().join("roots.pem");
     fs::write(&roots, authority).unwrap();
-    let ended = std::process::Command::new(std::env::current_exe().unwrap())
+    let ended = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "the_authority_in_the_secret_is_trusted_in_addition_to_the_systems"])
         .env(URL, remote(&server).url)
         .env("SSL_CERT_FILE", &roots)
@@ -303,7 +303,7 @@ fn missing_and_unreachable_remotes_have_different_errors() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let timeout = fail(format!("http://{}/x", silent.local_addr().unwrap()));
     assert!(
-        matches!(&timeout, FetchError::Unreachable { reason, .. } if reason.contains("timeout")),
+        matches!(&timeout, FetchError::Unreachable { reason, .. } if reason.contains("no answer")),
         "{timeout:?}"
     );
 }

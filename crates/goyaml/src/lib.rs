@@ -15,7 +15,7 @@ mod tests;
 mod write;
 
 pub use node::{Comment, Item, Node};
-pub use read::{Error, read};
+pub use read::{Error, ends_in_block, read};
 pub use write::write;
 
 /// The major version of Go's library, with the settings of its user.

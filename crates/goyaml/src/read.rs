@@ -40,6 +40,19 @@ pub fn read(text: &str, version: Version) -> Result<Vec<Node>, Error> {
     }
 }
 
+/// Whether the text ends within a block after `|` or `>`, without a line break. Go then adds no
+/// line break to the value, and other parsers do.
+pub fn ends_in_block(text: &str) -> bool {
+    let last_line = text.rsplit(['\n', '\r']).next().unwrap_or_default().trim();
+    if last_line.is_empty() {
+        return false;
+    }
+    let events = Parser::new_from_str(text).map_while(Result::ok).map(|(event, _)| event);
+    let last = events.filter(|it| matches!(it, Event::Scalar(..) | Event::Comment(..))).last();
+    matches!(last, Some(Event::Scalar(value, ScalarStyle::Literal | ScalarStyle::Folded, ..))
+        if value.trim_end().ends_with(last_line))
+}
+
 struct Reader<I> {
     events: I,
     version: Version,

@@ -8,10 +8,13 @@ use kogge_api::flux::HAS_SECRETS;
 use serde_json::{Map, Value};
 
 use super::variables::Substitution;
-use super::{BuildError, Built, Options, RenderedObject, describe, place, refuse_duplicates};
+use super::{
+    BuildError, Built, Options, RenderedObject, describe, identity, place, refuse_duplicates,
+};
 
 pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObject>, BuildError> {
     let Built { mut objects, has_secret_patches } = built;
+    objects.retain(|it| !is_kustomization(&it.value));
     let mut substitution = options.variables.as_ref().map(Substitution::new);
     for RenderedObject { value, file, line } in &mut objects {
         // The name in the file, since the final one may contain a secret.
@@ -40,6 +43,12 @@ pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObje
     Ok(objects)
 }
 
+/// Flux leaves out kustomize's own kind.
+fn is_kustomization(value: &Value) -> bool {
+    let [group, kind, ..] = identity(value);
+    group == "kustomize.config.k8s.io" && kind == "Kustomization"
+}
+
 /// A variable can make a name empty, or a number.
 fn check_identity(value: &Value) -> Result<(), String> {
     let metadata = &value["metadata"];
@@ -65,6 +74,9 @@ fn add_metadata(value: &mut Value, field: &str, added: &BTreeMap<String, String>
     if !map.is_object() {
         *map = Value::Object(Map::new());
     }
+    // A variable can make a label a number. Other types are left for the API server to refuse.
+    let values = map.as_object_mut().into_iter().flat_map(Map::values_mut);
+    values.filter(|it| it.is_i64() || it.is_boolean()).for_each(|it| *it = it.to_string().into());
     for (key, text) in added {
         map[key.as_str()] = text.as_str().into();
     }

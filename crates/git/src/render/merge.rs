@@ -13,6 +13,10 @@ use super::{BuildError, Options};
 const MERGED: [&str; 7] =
     ["namespace", "namePrefix", "nameSuffix", "patches", "components", "images", "buildMetadata"];
 
+/// Fields with only text. Flux reads them leniently, so `newTag: 1.25` works in this one file.
+const TEXTS: [&str; 6] =
+    ["namespace", "namePrefix", "nameSuffix", "images", "commonLabels", "commonAnnotations"];
+
 /// Merges `options` into the kustomization in `file`. `components` has only those that exist.
 pub(super) fn into(
     kustomization: Value,
@@ -24,6 +28,13 @@ pub(super) fn into(
         return Err(BuildError::invalid(file, 0, "it is not a mapping"));
     };
     let mut fields = with_plain_names(fields);
+    for (field, value) in &mut fields {
+        if TEXTS.contains(&field.as_str()) {
+            to_text(value);
+        } else if let ("labels", Value::Array(items)) = (field.as_str(), value) {
+            items.iter_mut().filter_map(|it| it.get_mut("pairs")).for_each(to_text);
+        }
+    }
     let texts = [
         ("namespace", &options.target_namespace),
         ("namePrefix", &options.name_prefix),
@@ -43,6 +54,15 @@ pub(super) fn into(
         fields.insert("buildMetadata".to_owned(), json!(options.build_metadata));
     }
     Ok(fields)
+}
+
+fn to_text(value: &mut Value) {
+    match value {
+        Value::Bool(_) | Value::Number(_) => *value = value.to_string().into(),
+        Value::Array(items) => items.iter_mut().for_each(to_text),
+        Value::Object(fields) => fields.values_mut().for_each(to_text),
+        Value::Null | Value::String(_) => {}
+    }
 }
 
 /// Corrects the case of field names: kustomize reads `Images` as `images`, see [`super::mentions`].
@@ -122,6 +142,15 @@ mod tests {
                 "patches": [{"patch": "a"}, {"patch": "b"}], "components": ["../c"]}),
         );
         check(json!({"resources": []}), &Options::default(), json!({"resources": []}));
+    }
+
+    #[test]
+    fn numbers_become_text_where_kustomize_needs_text() {
+        check(
+            json!({"images": [{"newTag": 1.25}], "labels": [{"pairs": {"a": 1}, "includeSelectors": true}]}),
+            &Options::default(),
+            json!({"images": [{"newTag": "1.25"}], "labels": [{"pairs": {"a": "1"}, "includeSelectors": true}]}),
+        );
     }
 
     #[test]

@@ -39,15 +39,20 @@ pub(super) fn map_path(value: &mut Value, change: impl Fn(&str) -> String) {
     *text = text.split_inclusive('\n').map(line).collect();
 }
 
-/// Removes the annotation.
+/// Removes the annotation. `replacements` may have copied it, so this searches the whole object.
 pub(super) fn remove(value: &mut Value) {
-    let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) else { return };
-    let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) else {
-        return;
-    };
-    annotations.remove(ANNOTATION);
-    if annotations.is_empty() {
-        metadata.remove("annotations");
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(remove),
+        Value::Object(fields) => {
+            if let Some(Value::Object(annotations)) = fields.get_mut("annotations")
+                && annotations.remove(ANNOTATION).is_some()
+                && annotations.is_empty()
+            {
+                fields.remove("annotations");
+            }
+            fields.values_mut().for_each(remove);
+        }
+        _ => {}
     }
 }
 

@@ -2,7 +2,7 @@
 
 use gix::ObjectId;
 use kogge_model::yaml;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{BuildError, RenderedObject, scalars};
 use crate::path::split;
@@ -17,9 +17,12 @@ const LFS: &[u8] = b"version https://git-lfs.github.com/";
 /// Marks an object that is for tools and not for a cluster, unless its value is `false`.
 const LOCAL: &str = "config.kubernetes.io/local-config";
 /// Annotations that tools use between each other and that are not for a cluster.
-const BETWEEN_TOOLS: [&str; 4] = [
+const BETWEEN_TOOLS: [&str; 7] = [
+    "config.k8s.io/id",
     "config.kubernetes.io/index",
     "config.kubernetes.io/path",
+    "config.kubernetes.io/origin",
+    "internal.config.kubernetes.io/id",
     "internal.config.kubernetes.io/index",
     "internal.config.kubernetes.io/path",
 ];
@@ -89,9 +92,9 @@ fn for_cluster(mut object: RenderedObject) -> Option<RenderedObject> {
             return None;
         }
         annotations.retain(|key, _| !BETWEEN_TOOLS.contains(&key.as_str()));
-        if annotations.is_empty() {
-            metadata.remove("annotations");
-        }
+    }
+    if metadata.get("annotations").is_some_and(|it| it.is_null() || *it == json!({})) {
+        metadata.remove("annotations");
     }
     Some(object)
 }

@@ -12,6 +12,8 @@ use serde_json::{Map, Value};
 
 /// Starts and ends a mark. Files do not contain this character, since it is for private use.
 const MARK: char = '\u{e0c3}';
+/// Marks the end of a file within a block. The reader adds a line break there, and kustomize does not.
+const END: char = '\u{e0c4}';
 
 /// Reads the objects of a manifest or of kustomize's output.
 pub(super) fn objects(text: &str) -> Result<Vec<Document>, Error> {
@@ -96,12 +98,18 @@ impl<'a> Marked<'a> {
                 }
             }
         }
+        marked.text.extend(kogge_goyaml::ends_in_block(text).then_some(END));
         marked
     }
 
     /// Replaces the marks by the scalars: by their text in annotations, and by their value
     /// elsewhere.
     fn restore(&self, value: &mut Value, as_text: bool) {
+        if let Value::String(text) = value
+            && let Some(rest) = text.trim_end_matches('\n').strip_suffix(END)
+        {
+            text.truncate(rest.len());
+        }
         match value {
             Value::String(text) if text.contains(MARK) => {
                 let starts_plain = text.starts_with(MARK);
@@ -168,7 +176,8 @@ fn time(scalar: &str) -> Option<String> {
         return None;
     }
     let date = Date::strptime("%Y-%m-%d", scalar).map(|it| it.to_datetime(Time::midnight()));
-    let time = date.or_else(|_| DateTime::strptime("%Y-%m-%d %H:%M:%S%.f", scalar)).ok()?;
+    let time = date.or_else(|_| DateTime::strptime("%Y-%m-%d %H:%M:%S%.f", scalar));
+    let time = time.or_else(|_| DateTime::strptime("%Y-%m-%dT%H:%M:%S%.fZ", scalar)).ok()?;
     Some(time.strftime("%Y-%m-%dT%H:%M:%S%.fZ").to_string())
 }
 
@@ -203,6 +212,7 @@ mod tests {
         check("2024-13-45", "2024-13-45");
         check("2024-01-15 10:30:00", "2024-01-15T10:30:00Z");
         check("2024-01-15T10:30:00Z", "2024-01-15T10:30:00Z");
+        check("2024-01-15T10:30:00.500Z", "2024-01-15T10:30:00.5Z");
         check("1.10", 1.1);
         check("8080", 8080);
         check("true", true);
@@ -218,6 +228,16 @@ mod tests {
         let tags = json!([{"newTag": "12e4567"}, {"newTag": "2024-01-15"}]);
         assert_eq!(kustomization(text), Ok(json!({"images": tags, "x": true})));
         assert_eq!(kustomization("# nothing yet\n"), Ok(json!({})));
+    }
+
+    #[test]
+    fn a_block_at_the_end_of_a_file_gets_no_line_break() {
+        for (end, expected) in
+            [("|\n  x", "x"), (">\n  x\n  y", "x y"), ("|\n  x\n# x", "x\n"), ("x", "x")]
+        {
+            let text = format!("apiVersion: v1\nkind: X\nmetadata: {{name: a}}\na: {end}");
+            assert_eq!(objects(&text).unwrap()[0].value["a"], expected, "{end}");
+        }
     }
 
     #[test]

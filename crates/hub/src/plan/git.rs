@@ -155,6 +155,12 @@ impl<'a> GitSync<'a> {
                 let _ = hub.client.resource_of_kind(group, kind).await;
             }
         }
+        let is_input = |it: &&ObjectKey| ["ConfigMap", "Secret"].contains(&it.kind.as_str());
+        let inputs: BTreeSet<&ObjectKey> =
+            changes.iter().map(|it| &it.key).filter(is_input).collect();
+        if !inputs.is_empty() {
+            self.queue.extend(self.controller.readers(&inputs));
+        }
         !changes.is_empty()
     }
 }

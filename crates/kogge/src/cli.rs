@@ -8,7 +8,7 @@ use tracing_subscriber::{filter::Targets, prelude::*};
 use crate::{
     commands::{
         adopt, agent, apply, completion, console, decide, failover, get, gossip, hub, identity,
-        init, join, kubeconfig, man, plan, rollout, sim, token, unjoin, up, why,
+        import, init, join, kubeconfig, man, plan, render, rollout, sim, token, unjoin, up, why,
     },
     examples,
 };
@@ -51,6 +51,8 @@ enum Command {
     Apply(apply::Args),
     #[command(after_long_help = examples::PLAN)]
     Plan(plan::Args),
+    #[command(after_long_help = examples::RENDER)]
+    Render(Box<render::Args>),
     Why(why::Args),
     #[command(after_long_help = examples::ROLLOUT)]
     Rollout(rollout::Args),
@@ -68,6 +70,8 @@ enum Command {
     Unjoin(unjoin::Args),
     #[command(after_long_help = examples::ADOPT)]
     Adopt(adopt::Args),
+    #[command(after_long_help = examples::IMPORT)]
+    Import(import::Args),
     #[command(after_long_help = examples::FAILOVER)]
     Failover(failover::Args),
     #[command(after_long_help = examples::SIM)]
@@ -92,6 +96,7 @@ impl Cli {
                 | Command::Console(_)
                 | Command::Get(_)
                 | Command::Gossip(_)
+                | Command::Import(_)
                 | Command::Kubeconfig(_)
                 | Command::Plan(_),
             ) => "warn,kube_client=off",
@@ -136,6 +141,7 @@ impl Cli {
             Command::Init(args) => init::run(args, out),
             Command::Apply(args) => apply::run(args, out).await,
             Command::Plan(args) => plan::run(args, out).await,
+            Command::Render(args) => render::run(args, out),
             Command::Why(args) => why::run(args, out).await,
             Command::Rollout(args) => rollout::run(args, out).await,
             Command::Console(args) => console::run(args, out).await,
@@ -145,6 +151,7 @@ impl Cli {
             Command::Join(args) => join::run(args, out).await,
             Command::Unjoin(args) => unjoin::run(args, out).await,
             Command::Adopt(args) => Box::pin(adopt::run(args, out)).await,
+            Command::Import(args) => import::run(args, out).await,
             Command::Failover(args) => failover::run(args, out).await,
             Command::Sim(args) => sim::run(args, out).await,
             Command::Completion(args) => completion::run(args, Self::command(), out),

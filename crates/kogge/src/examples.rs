@@ -49,7 +49,16 @@ Examples:
   kogge adopt karmada --karmada-kubeconfig karmada.yaml --yes
                                   Take the estate over
   kogge adopt karmada --karmada-kubeconfig karmada.yaml --cluster-kubeconfig eu-1=eu-1.yaml
-                                  With a cluster in pull mode";
+                                  With a cluster in pull mode
+  kogge adopt flux --cluster-kubeconfig eu-1=eu-1.yaml --cluster-kubeconfig us-1=us-1.yaml
+                                  Print the plan for two clusters that run Flux";
+
+pub const IMPORT: &str = "\
+Examples:
+  kogge import argocd -f applications/ > fleet.yaml
+                                  Convert files, and print the report
+  kogge import argocd --argocd-kubeconfig argocd.yaml --cluster in-cluster=eu-1
+                                  Convert the objects of a running Argo CD";
 
 pub const INIT: &str = "\
 Examples:
@@ -63,6 +72,15 @@ Examples:
   kogge apply --dry-run -f web.yaml
                                   Check the file on the server, change nothing
   helm template web ./chart | kogge apply -n shop -f -";
+
+pub const RENDER: &str = "\
+Examples:
+  kogge render apps/production                  The objects of a directory
+  kogge render apps/base --target-namespace shop --images web:1.2 --substitute region=eu
+                                                The same with fields of a Kustomization
+  kogge render -f clusters/eu/apps.yaml --substitute-from vars.yaml --decryption-keys age.agekey
+                                                The objects that this Kustomization applies
+  kogge render apps/production -o json | jq -r '.items[].kind'";
 
 pub const PLAN: &str = "\
 Examples:

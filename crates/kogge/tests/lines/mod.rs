@@ -5,7 +5,7 @@ use std::{fs, process::Command};
 
 use kogge_testkit::{kubectl, wait_until};
 
-use crate::common::{Kubectl, SOON, kogge};
+use crate::common::{Kubectl, SOON, kogge, path_with_helm};
 
 #[derive(Debug)]
 pub struct Printed {
@@ -49,7 +49,9 @@ impl Kubectl {
     pub fn kogge(&self, line: &str) -> Printed {
         assert!(self.kubeconfig.exists(), "kogge would use the user's own kubeconfig");
         let dir = self.kubeconfig.parent().expect("a directory");
-        Printed::of(kogge().current_dir(dir).env("KUBECONFIG", &self.kubeconfig), line)
+        let mut command = kogge();
+        command.current_dir(dir).env("KUBECONFIG", &self.kubeconfig).env("PATH", path_with_helm());
+        Printed::of(&mut command, line)
     }
 
     /// Runs a verb, such as `apply`, on manifests.

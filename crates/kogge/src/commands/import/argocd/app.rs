@@ -1,0 +1,197 @@
+//! Converts one Application to sources, Kustomizations and HelmReleases without names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_client::object;
+use serde_json::{Value, json};
+
+use super::{
+    fields::{Fields, flatten, is_set, put},
+    helm,
+    input::{IN_CLUSTER, Input},
+    manifests, project,
+    source::{INTERVAL, Origin, Source},
+    sync::SyncPolicy,
+};
+
+/// An Application, given or generated.
+pub struct Application {
+    pub object: Value,
+    /// The label selector of a clusters generator. The Application stands for all its clusters.
+    pub selector: Option<Value>,
+    pub is_staged: bool,
+}
+
+/// The clusters of an Application.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Clusters {
+    Named(BTreeSet<String>),
+    Selected(Value),
+}
+
+/// A Kustomization or a HelmRelease, with its source.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Part {
+    pub kind: &'static str,
+    pub spec: Value,
+    pub source: Source,
+    /// The reason why it is suspended.
+    pub obstacle: Option<&'static str>,
+}
+
+impl Part {
+    pub fn new(kind: &'static str, source: Source) -> Self {
+        Self { kind, spec: json!({"interval": INTERVAL}), source, obstacle: None }
+    }
+}
+
+#[derive(Clone)]
+pub struct App {
+    pub name: String,
+    pub project: String,
+    pub labels: Value,
+    pub clusters: Clusters,
+    /// The labels and annotations of the destination's Namespace.
+    pub namespace_metadata: Value,
+    pub parts: Vec<Part>,
+}
+
+/// The settings that all sources of an Application share.
+pub struct Context<'a> {
+    pub input: &'a Input,
+    pub name: String,
+    pub namespace: String,
+    pub is_for_any_cluster: bool,
+    pub sync: SyncPolicy,
+    /// The sources with a `ref`, by that name.
+    pub references: BTreeMap<String, Origin<'a>>,
+}
+
+/// Returns the Application and the notes about it, or the reason why it is left out.
+pub fn convert(it: &Application, input: &Input) -> Result<(App, BTreeSet<String>), String> {
+    let mut spec = Fields::new("spec", it.object["spec"].clone());
+    let name = sanitized(object::name(&it.object));
+    if name.is_empty() {
+        return Err("metadata.name: it is empty".to_owned());
+    }
+    let project = spec.text("project");
+    let cluster = destination(&mut spec, input);
+    let cluster = if it.selector.is_some() { None } else { Some(cluster?) };
+    project::check(input, &it.object, cluster.as_ref())?;
+    let clusters = match cluster {
+        Some(cluster) => Clusters::Named([fleet_name(&cluster, &mut spec, input)?].into()),
+        None => Clusters::Selected(it.selector.clone().unwrap_or_default()),
+    };
+    let context = Context {
+        input,
+        name: name.clone(),
+        namespace: spec.text("destination.namespace"),
+        is_for_any_cluster: it.selector.is_some(),
+        sync: SyncPolicy::take(&mut spec, &it.object, it.is_staged),
+        references: references(&it.object, input),
+    };
+    let parts = parts(&mut spec, &context)?;
+    let mut namespace_metadata = json!({});
+    for map in ["labels", "annotations"] {
+        let field = format!("syncPolicy.managedNamespaceMetadata.{map}");
+        put(&mut namespace_metadata, map, spec.take(&field));
+    }
+    let labels = it.object["metadata"]["labels"].clone();
+    let mut notes = spec.finish();
+    notes.extend(annotation_notes(&it.object));
+    Ok((App { name, project, labels, clusters, namespace_metadata, parts }, notes))
+}
+
+/// Returns the server and the name of the destination. One of them may be empty.
+fn destination(spec: &mut Fields, input: &Input) -> Result<(String, String), String> {
+    let (server, name) = (spec.text("destination.server"), spec.text("destination.name"));
+    if server.is_empty() && name.is_empty() {
+        return Err(spec.about("destination", "it has neither a server nor a name"));
+    }
+    let is_it = |it: &(String, String)| if name.is_empty() { it.0 == server } else { it.1 == name };
+    Ok(input.known_clusters().find(is_it).unwrap_or((server, name)))
+}
+
+fn fleet_name(
+    (server, name): &(String, String),
+    spec: &mut Fields,
+    input: &Input,
+) -> Result<String, String> {
+    if let Some(given) = input.clusters.get(name).or(input.clusters.get(server)) {
+        return Ok(given.clone());
+    }
+    if name.is_empty() {
+        let hint = format!("the cluster's name is unknown; add --cluster {server}=NAME");
+        return Err(spec.about("destination.server", &hint));
+    }
+    let new = sanitized(name).replace('.', "-");
+    if new != *name || name == IN_CLUSTER.1 {
+        spec.note("destination", &format!("is the cluster {new}; see --cluster {name}=NAME"));
+    }
+    Ok(new)
+}
+
+fn references<'a>(app: &Value, input: &'a Input) -> BTreeMap<String, Origin<'a>> {
+    let sources = object::items(app, "/spec/sources").iter();
+    let named = sources.filter_map(|it| Some((it["ref"].as_str()?.to_owned(), it.clone())));
+    named.map(|(name, it)| (name, Origin::take(&mut Fields::new("", it), input))).collect()
+}
+
+fn parts(spec: &mut Fields, context: &Context<'_>) -> Result<Vec<Part>, String> {
+    // Argo CD ignores `source` beside `sources`.
+    let mut found = spec.each("sources", |it| part(it, context));
+    if found.is_empty() {
+        let source = spec.take("source");
+        found.push(spec.nested("source", source, |it| part(it, context)));
+    }
+    let found: Vec<_> = found.into_iter().collect::<Result<_, _>>()?;
+    let mut parts: Vec<Part> = found.into_iter().flatten().collect();
+    if parts.iter().any(|it| it.kind == "HelmRelease") {
+        context.sync.check_release(spec);
+    }
+    for part in parts.iter_mut().filter(|_| !context.sync.is_automated) {
+        part.obstacle.get_or_insert("Argo CD syncs it only by hand");
+    }
+    if parts.is_empty() {
+        Err(spec.about("sources", "none has a path or a chart"))
+    } else {
+        Ok(parts)
+    }
+}
+
+/// Returns `None` for a source that only provides value files.
+fn part(source: &mut Fields, context: &Context<'_>) -> Result<Option<Part>, String> {
+    let has_content = is_set(source.get("path")) || is_set(source.get("chart"));
+    let origin = Origin::take(source, context.input);
+    source.take("name");
+    if origin.url.is_empty() {
+        return Err(source.about("repoURL", "it is missing"));
+    }
+    if source.get("plugin").is_object() {
+        return Err(source.about("plugin", "kogge runs no plugins"));
+    }
+    if !source.text("ref").is_empty() && !has_content {
+        return Ok(None);
+    }
+    let is_chart = is_set(source.get("chart"))
+        || source.get("helm").is_object()
+        || (origin.has("Chart.yaml") && !source.get("kustomize").is_object());
+    if is_chart {
+        return helm::convert(source, &origin, context).map(Some);
+    }
+    Ok(Some(manifests::convert(source, &origin, context)))
+}
+
+/// Annotations configure Argo CD's notifications, its image updater and the order of syncs.
+pub fn annotation_notes(object: &Value) -> impl Iterator<Item = String> {
+    let names = flatten(&object["metadata"]["annotations"], false).into_iter().map(|it| it.0);
+    let names = names.filter(|it| it.contains("argoproj.io/") && !it.ends_with("/tracking-id"));
+    names.map(|it| format!("metadata.annotations.{it}: not carried over"))
+}
+
+/// Returns a DNS name, as Argo CD's function `normalize` does.
+pub fn sanitized(name: &str) -> String {
+    let name =
+        name.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
+    name[..name.len().min(253)].trim_matches(['-', '.']).to_owned()
+}

@@ -1,0 +1,137 @@
+//! Expands an ApplicationSet to its Applications.
+//!
+//! `generators` and `git` compute parameters, and `template` inserts them. `stages` converts a
+//! RollingSync. If only the destination depends on the clusters generator, that generator stays a
+//! label selector, so a cluster that joins later gets the objects too.
+
+mod generators;
+mod git;
+mod stages;
+mod template;
+
+use std::collections::BTreeSet;
+
+use kogge_client::object::{self, items};
+use serde_json::{Value, json};
+
+pub use self::stages::Rollout;
+use self::{
+    generators::{ANY_CLUSTER, Generators, Params},
+    stages::Strategy,
+    template::Style,
+};
+use super::{
+    app::{Application, annotation_notes, sanitized},
+    fields::{Fields, flatten, is_set, merge, scalar},
+    input::Input,
+};
+
+/// The parameters of the clusters generator.
+const CLUSTER_PARAMS: [&str; 5] = ["name", "nameNormalized", "server", "metadata", "project"];
+
+pub struct Expanded {
+    pub applications: Vec<Application>,
+    pub strategy: Option<Strategy>,
+    pub notes: BTreeSet<String>,
+}
+
+pub fn expand(set: &Value, input: &Input) -> Result<Expanded, String> {
+    let mut spec = Fields::new("spec", set["spec"].clone());
+    let is_strict = spec.list("goTemplateOptions").contains(&json!("missingkey=error"));
+    let style = if spec.flag("goTemplate") { Style::Go { is_strict } } else { Style::Plain };
+    let mut template = spec.take("template");
+    if !template["spec"].is_object() || !template["metadata"].is_object() {
+        return Err(spec.about("template", "it needs metadata and a spec"));
+    }
+    if is_set(spec.get("templatePatch")) {
+        return Err(spec.about("templatePatch", "kogge does not evaluate it"));
+    }
+    if !spec.flag("syncPolicy.preserveResourcesOnDeletion") {
+        template["metadata"]["finalizers"] = json!(["resources-finalizer.argocd.argoproj.io"]);
+    }
+    let strategy = Strategy::take(&mut spec, &template);
+    let keeps_selector = is_equal_on_all_clusters(set)
+        && strategy.as_ref().is_none_or(Strategy::selects_cluster_labels);
+    let generators = Generators { input, style, keeps_selector };
+    let generated = spec.each("generators", |it| {
+        let template = with_own_template(it, &template);
+        let render = |params| application(set, &template, &params, style, strategy.is_some());
+        generators.params(it)?.into_iter().map(render).collect::<Result<Vec<_>, _>>()
+    });
+    let applications: Vec<Vec<_>> = generated.into_iter().collect::<Result<_, _>>()?;
+    let mut notes = spec.finish();
+    notes.extend(annotation_notes(set));
+    Ok(Expanded { applications: applications.into_iter().flatten().collect(), strategy, notes })
+}
+
+/// The fields that a generator's own template sets win.
+fn with_own_template(generator: &mut Fields, shared: &Value) -> Value {
+    let mut template = shared.clone();
+    for kind in ["list", "clusters", "git", "matrix", "merge"] {
+        merge(&mut template, without_empty(generator.take(&format!("{kind}.template"))));
+    }
+    template
+}
+
+fn without_empty(value: Value) -> Value {
+    let Value::Object(fields) = value else { return json!({}) };
+    let fields = fields.into_iter().filter(|it| is_set(&it.1));
+    fields.map(|(name, it)| (name, if it.is_object() { without_empty(it) } else { it })).collect()
+}
+
+fn application(
+    set: &Value,
+    template: &Value,
+    params: &Params,
+    style: Style,
+    is_staged: bool,
+) -> Result<Application, String> {
+    let failed = |why| format!("spec.template: {why}");
+    if !template["metadata"].is_object() {
+        return Err(failed("its metadata is not a map".to_owned()));
+    }
+    let mut template = template.clone();
+    if params.selector.is_some() {
+        for map in ["labels", "annotations"] {
+            if let Some(Value::Object(entries)) = template["metadata"].get_mut(map) {
+                entries.retain(|_, it| !uses_cluster(it));
+            }
+        }
+    }
+    let mut object = style.render_all(&template, &params.values).map_err(failed)?;
+    if params.selector.is_some() {
+        let name = object::name(&object).replace(ANY_CLUSTER, "").replace("--", "-");
+        let name = Some(sanitized(&name)).filter(|it| !it.is_empty());
+        object["metadata"]["name"] = name.as_deref().unwrap_or(object::name(set)).into();
+    }
+    Ok(Application { object, selector: params.selector.clone(), is_staged })
+}
+
+/// Whether the parameters of one clusters generator decide the destination and nothing else.
+fn is_equal_on_all_clusters(set: &Value) -> bool {
+    let [generator] = items(set, "/spec/generators") else { return false };
+    let children = items(generator, "/matrix/generators");
+    let all = || children.iter().chain([generator]);
+    let mut spec = Fields::new("", set["spec"]["template"]["spec"].clone());
+    let destination = json!([spec.take("destination.server"), spec.take("destination.name")]);
+    let has_selector = |it: &Value| is_set(&it["selector"]) || it["clusters"]["flatList"] == true;
+    let name = scalar(&set["spec"]["template"]["metadata"]["name"]);
+    // A list element could replace a parameter of the cluster.
+    let elements = all().flat_map(|it| items(it, "/list/elements"));
+    let is_replaced = |it: &Value| CLUSTER_PARAMS.iter().any(|name| it.get(name).is_some());
+    all().filter(|it| it["clusters"].is_object()).count() == 1
+        && !all().any(has_selector)
+        && !elements.into_iter().any(is_replaced)
+        && !name.contains("metadata")
+        && uses_cluster(&destination)
+        && !destination.to_string().contains("metadata")
+        && !uses_cluster(generator)
+        && !["project", "source", "sources", "destination", "syncPolicy", "ignoreDifferences"]
+            .iter()
+            .any(|it| uses_cluster(spec.get(it)))
+}
+
+fn uses_cluster(value: &Value) -> bool {
+    let is_used = |text: &str| template::roots(text).any(|it| CLUSTER_PARAMS.contains(&it));
+    flatten(value, true).values().filter_map(Value::as_str).any(is_used)
+}

@@ -1,0 +1,87 @@
+//! The output of `kogge import argocd` on the fleet of `kogge up`.
+
+use std::fs;
+
+use kogge_git::Author;
+use kogge_testkit::{kubectl, skip};
+
+use crate::common::{Kubectl, path_with_helm, up_with};
+
+const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: NAME}\n";
+
+const ARGO_CD: &str = "
+apiVersion: argoproj.io/v1alpha1
+kind: AppProject
+metadata: {name: shop}
+spec:
+  sourceRepos: ['*']
+  destinations: [{name: '*', namespace: shop}]
+---
+apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {name: web}
+spec:
+  generators: [{clusters: {selector: {matchLabels: {tier: gold}}}}]
+  strategy:
+    type: RollingSync
+    rollingSync: {steps: [{matchExpressions: [{key: tier, operator: In, values: [gold]}]}]}
+  template:
+    metadata: {name: '{{name}}-web', labels: {tier: '{{metadata.labels.tier}}'}}
+    spec:
+      project: shop
+      source: {repoURL: 'REPOSITORY', path: web, directory: {exclude: 'draft.*'}}
+      destination: {server: '{{server}}', namespace: shop}
+      syncPolicy: {automated: {prune: true, selfHeal: true}}
+---
+apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata: {name: cache}
+spec:
+  source:
+    repoURL: 'REPOSITORY'
+    path: chart
+    helm: {valueFiles: [eu.yaml], parameters: [{name: c, value: parameter}]}
+  destination: {server: 'https://kubernetes.default.svc', namespace: cache}
+  syncPolicy: {automated: {prune: true, selfHeal: true}}
+  revisionHistoryLimit: 3
+";
+
+#[test]
+fn imported_applications_run_on_their_clusters() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("data");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let Some(_) = skip::unless(kubectl::helm(), "helm") else { return };
+    let named = |name| CONFIG_MAP.replace("NAME", name);
+    let template = named("cache") + "data: {all: '{{.Values.a}} {{.Values.b}} {{.Values.c}}'}";
+    let files = [
+        ("web/web.yaml", named("web")),
+        ("web/draft.yaml", named("draft")),
+        ("web/old/old.yaml", named("old")),
+        ("chart/Chart.yaml", "{apiVersion: v2, name: cache, version: 1.0.0}".to_owned()),
+        ("chart/values.yaml", "{a: default, b: default, c: default}".to_owned()),
+        ("chart/eu.yaml", "{b: file, c: file}".to_owned()),
+        ("chart/templates/all.yaml", template),
+    ];
+    let (repository, files) = (dir.path().join("shop"), files.each_ref().map(|it| (it.0, &*it.1)));
+    let author = Author { name: "Ann".into(), email: "ann@example.com".into() };
+    kogge_git::init_with(&repository, &files, "first", &author, jiff::Timestamp::UNIX_EPOCH)
+        .unwrap();
+    let _fleet = up_with(&data, &[], &[("PATH", &path_with_helm())]);
+    let url = format!("file://{}", repository.display());
+    fs::write(data.join("argocd.yaml"), ARGO_CD.replace("REPOSITORY", &url)).unwrap();
+
+    let imported = hub.kogge("import argocd -f argocd.yaml --cluster in-cluster=member3");
+    let objects = imported.warns("spec.revisionHistoryLimit: not carried over");
+    hub.line("label cluster member1 tier=gold").ok();
+    hub.send("apply", &objects);
+    hub.member("member1").shows("get cm web -n shop", "web");
+    let values = "get cm cache -n cache -o jsonpath={.data.all}";
+    hub.member("member3").shows(values, "default file parameter");
+    hub.line("get cm draft -n shop").fails("NotFound");
+    hub.line("get cm old -n shop").fails("NotFound");
+    hub.member("member1").line("get cm cache -n cache").fails("NotFound");
+    hub.member("member2").line("get cm web -n shop").fails("NotFound");
+    hub.line("label cluster member2 tier=gold").ok();
+    hub.member("member2").shows("get cm web -n shop", "web");
+}

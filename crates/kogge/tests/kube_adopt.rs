@@ -1,7 +1,9 @@
 //! `kogge adopt karmada` on real control planes, with objects as Karmada's controllers left them.
 //!
 //! The command joins `member1` with Karmada's credentials. The agent of `member2` dials the hub.
+//! `bootstrapped` tests `kogge adopt flux`.
 
+mod bootstrapped;
 mod clusters;
 mod common;
 mod estate;

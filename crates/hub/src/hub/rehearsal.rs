@@ -3,6 +3,8 @@
 //! It has the admission and the controllers of a real hub, so its works are those that a real one
 //! would send. It has no figures of free capacity.
 
+mod sources;
+
 use std::sync::Arc;
 
 use jiff::Timestamp;

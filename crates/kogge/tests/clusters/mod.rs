@@ -5,7 +5,7 @@ use std::{path::Path, process::Output};
 
 use kogge_testkit::{Process, kube::Cluster, process::Leash};
 
-use crate::common::{Kubectl, SOON, kogge};
+use crate::common::{Kubectl, SOON, kogge, path_with_helm};
 
 /// A hub, and kubectl for it.
 pub struct Fleet {
@@ -32,7 +32,7 @@ pub fn hub(dir: &Path) -> Option<Fleet> {
     let data = dir.join("hub-data");
     let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
     let mut command = kogge();
-    command.args(["hub", "--port", "0", "--data-dir"]).arg(&data);
+    command.args(["hub", "--port", "0", "--data-dir"]).arg(&data).env("PATH", path_with_helm());
     let mut hub = Process::spawn("hub", command, &dir.join("hub.log"), Leash::Watchdog)
         .expect("the hub starts");
     hub.wait_log("kogge join", SOON);

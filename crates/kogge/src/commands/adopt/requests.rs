@@ -1,6 +1,6 @@
 //! Requests for objects of any kind, many at a time.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::bail;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -24,6 +24,22 @@ pub async fn all<T, E>(
 
 pub async fn resource_of(client: &Client, like: &Value) -> Result<Resource, Error> {
     client.resource(object::text(like, "/apiVersion"), object::text(like, "/kind")).await
+}
+
+/// Returns the kinds of a server with lasting objects, each in its preferred version.
+pub async fn stored_kinds(client: &Client) -> Result<Vec<Resource>, Error> {
+    let (mut kinds, mut seen) = (client.discover().await?, BTreeSet::new());
+    // The server lists the preferred version first.
+    kinds.retain(|it| !is_transient(it) && seen.insert((it.group.clone(), it.kind.clone())));
+    Ok(kinds)
+}
+
+fn is_transient(kind: &Resource) -> bool {
+    kind.group.ends_with("metrics.k8s.io")
+        || matches!(
+            (kind.group.as_str(), kind.kind.as_str()),
+            ("" | "events.k8s.io", "Event" | "ComponentStatus") | ("coordination.k8s.io", _)
+        )
 }
 
 /// Reads the object with the kind and the name of `like`. `None` if it or its kind does not exist.

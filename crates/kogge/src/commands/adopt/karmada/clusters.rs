@@ -1,4 +1,4 @@
-//! Reaches Karmada's clusters, joins them to the fleet, and ends Karmada's right to write there.
+//! Reaches Karmada's clusters, and ends Karmada's right to write there.
 
 use std::path::Path;
 
@@ -8,42 +8,35 @@ use kogge_client::{Client, Credentials, Resource, object};
 use serde_json::{Value, json};
 
 use crate::commands::{
-    adopt::requests::{find, merge, wait},
-    join::{self, Address, Facts, Join},
+    adopt::{
+        cluster::{Cluster, is_joined},
+        requests::{find, merge, wait},
+    },
+    join::{self, Address},
 };
 
-/// The hub sets these taints by its own observations.
-const HEALTH_TAINTS: [&str; 2] = ["cluster.karmada.io/not-ready", "cluster.karmada.io/unreachable"];
-
-pub struct Cluster {
+/// Karmada's rights on a cluster.
+pub struct Access {
     pub name: String,
-    /// A client with the rights of cluster-admin.
-    pub client: Client,
-    /// The Cluster object as it will be on the hub.
-    pub object: Value,
-    /// The join and its Cluster object, unless the cluster is in the fleet.
-    pub joining: Option<(Join, Value)>,
+    client: Client,
     /// The ClusterRoles that give Karmada its rights.
-    pub roles: Vec<Value>,
+    roles: Vec<Value>,
     /// The usual name of the role with which Karmada applies objects, if the cluster lacks it.
     pub missing_role: Option<String>,
-    /// The patch that adds Karmada's labels, topology and taints.
-    facts: Value,
     /// Whether `client` has Karmada's credentials.
     is_karmadas_client: bool,
 }
 
-impl Cluster {
+impl Access {
     /// Connects with `file`, or else with the hub's credentials, or else with those of Karmada.
     pub async fn reach(
         (karmada, hub): (&Client, &Client),
         original: &Value,
         file: Option<&Path>,
-    ) -> anyhow::Result<Self> {
+    ) -> anyhow::Result<(Cluster, Self)> {
         let name = object::name(original).to_owned();
         let stored = find(hub, original).await?;
-        let is_joined = |it: &&Value| it["spec"]["syncMode"] == "Pull" || is_ready(it);
-        let joined = stored.as_ref().filter(is_joined);
+        let joined = stored.as_ref().filter(|it| is_joined(it));
         let (client, address) = match (file, joined) {
             (Some(file), _) => join::connect(file, None).await.map(|it| (it.0, Some(it.1)))?,
             (None, Some(it)) if it["spec"]["syncMode"] != "Pull" => {
@@ -57,30 +50,12 @@ impl Cluster {
         let is_karmadas_client = file.is_none() && address.is_some();
         // Karmada's credentials cannot write after the lockout, and the hub has none for an agent.
         ensure!(!is_karmadas_client || joined.is_none(), "its agent dials the hub");
-        let mut joining = None;
-        if let Some(address) = address.filter(|_| joined.is_none()) {
-            let join =
-                Join { name: name.clone(), cluster: client.clone(), address, take_over: false };
-            let object = join.check(hub, &Facts::default()).await?;
-            joining = Some((join, object));
-        }
-        let facts = facts(original, stored.as_ref().unwrap_or(&Value::Null));
-        let object = expected(joined.unwrap_or(original), &facts);
+        let cluster = Cluster::new(hub, client.clone(), address, original, stored.as_ref()).await?;
         let roles = roles(&client, original).await?;
         let missing_role = missing_role(original, &roles);
-        Ok(Self { name, client, object, joining, roles, missing_role, facts, is_karmadas_client })
-    }
-
-    /// Returns when the cluster is ready in the fleet.
-    pub async fn join(&self, hub: &Client) -> anyhow::Result<()> {
-        let name = &self.name;
-        if let Some((join, object)) = &self.joining {
-            join.write(hub, object).await.with_context(|| format!("could not join {name}"))?;
-        }
-        merge(hub, &self.object, self.facts.clone()).await?;
-        let failure = format!("{name} is not ready; see: kubectl describe cluster {name}");
-        wait(&failure, async || Ok(find(hub, &self.object).await?.as_ref().is_some_and(is_ready)))
-            .await
+        let read_only = |it| format!("ClusterRole {} becomes read-only", object::name(it));
+        let cluster = Cluster { lockout: roles.iter().map(read_only).collect(), ..cluster };
+        Ok((cluster, Self { name, client, roles, missing_role, is_karmadas_client }))
     }
 
     /// Makes Karmada's roles read-only. Karmada would otherwise create each object again that kogge
@@ -103,10 +78,6 @@ impl Cluster {
         }
         Ok(())
     }
-}
-
-fn is_ready(cluster: &Value) -> bool {
-    object::condition(cluster, "Ready").is_some_and(|it| it["status"] == "True")
 }
 
 /// Connects with the credentials that Karmada stores.
@@ -156,41 +127,4 @@ async fn roles(cluster: &Client, original: &Value) -> anyhow::Result<Vec<Value>>
         found.extend(find(cluster, &role).await?);
     }
     Ok(found)
-}
-
-/// Combines the properties by which policies select a cluster. Values on the hub win.
-pub fn facts(original: &Value, on_hub: &Value) -> Value {
-    let mut facts = json!({"metadata": {"labels": {}}, "spec": {}});
-    let mut taints: Vec<&Value> = Vec::new();
-    for cluster in [original, on_hub] {
-        for (key, value) in cluster["metadata"]["labels"].as_object().into_iter().flatten() {
-            facts["metadata"]["labels"][key] = value.clone();
-        }
-        for field in ["provider", "region", "zone", "zones"] {
-            if let Some(value) = cluster["spec"].get(field) {
-                facts["spec"][field] = value.clone();
-            }
-        }
-        for taint in object::items(cluster, "/spec/taints") {
-            taints.retain(|it| (&it["key"], &it["effect"]) != (&taint["key"], &taint["effect"]));
-            taints.push(taint);
-        }
-    }
-    taints.retain(|it| !HEALTH_TAINTS.contains(&object::text(it, "/key")));
-    if !taints.is_empty() {
-        facts["spec"]["taints"] = json!(taints);
-    }
-    facts
-}
-
-/// Returns a ready Cluster with these facts, and with the APIs of `known`.
-fn expected(known: &Value, facts: &Value) -> Value {
-    let ready = json!({"type": "Ready", "status": "True", "reason": "ClusterReady", "message": "",
-        "lastTransitionTime": known["metadata"]["creationTimestamp"]});
-    let mut cluster = json!({"apiVersion": known["apiVersion"], "kind": known["kind"],
-        "metadata": known["metadata"], "spec": facts["spec"],
-        "status": {"apiEnablements": known["status"]["apiEnablements"], "conditions": [ready]}});
-    cluster["metadata"]["labels"] = facts["metadata"]["labels"].clone();
-    cluster["spec"]["syncMode"] = "Push".into();
-    cluster
 }

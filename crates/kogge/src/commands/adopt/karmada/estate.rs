@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
-use kogge_client::{Client, ObjectKey, Resource, object};
+use kogge_client::{Client, ObjectKey, object};
 use kogge_hub::{PolicyRights, RESERVED, pull::IDENTITY_PATH};
 use serde_json::Value;
 
-use super::{copy::Item, marks};
-use crate::commands::adopt::requests::all;
-
-/// Objects by key.
-pub type Objects = BTreeMap<ObjectKey, Value>;
+use super::marks;
+use crate::commands::adopt::{
+    Objects,
+    copy::Item,
+    requests::{all, stored_kinds},
+    tool,
+};
 
 #[derive(Default)]
 pub struct Estate {
@@ -33,8 +35,7 @@ pub enum Selection {
 
 impl Estate {
     pub async fn read(karmada: &Client) -> anyhow::Result<Self> {
-        let mut kinds = karmada
-            .discover()
+        let kinds = stored_kinds(karmada)
             .await
             .context("could not reach Karmada's API server, or it is older than Kubernetes 1.30")?;
         let is_hub = karmada.raw(IDENTITY_PATH).await.is_ok();
@@ -43,9 +44,6 @@ impl Estate {
             "--karmada-kubeconfig does not lead to Karmada's API server, or its aggregated API \
              server is down; select the context with --karmada-context"
         );
-        let mut seen = BTreeSet::new();
-        // The server lists the preferred version first.
-        kinds.retain(|it| !is_transient(it) && seen.insert((it.group.clone(), it.kind.clone())));
         let lists = all(kinds.iter().map(|it| karmada.list(it, "", ""))).await;
         Self::of(lists.context("could not read Karmada's objects")?.into_iter().flatten())
     }
@@ -93,9 +91,11 @@ impl Estate {
         let binding = binding.map(kogge_hub::binding_from_karmada).transpose();
         let failed = || format!("could not read the binding of {}", ObjectKey::of(object));
         // A tenant of Karmada could set kogge's annotations that need an administrator on the hub.
-        let is_grant = |it: &str| object["kind"] == "Namespace" && marks::is_kogges(it);
+        let is_grant = |it: &str| object["kind"] == "Namespace" && tool::is_kogges(it);
         let is_removed = |it: &str| kogge_api::policy::is_record(it) || is_grant(it);
-        let unmarked = marks::without(object.clone(), is_removed);
+        let mut unmarked = tool::without(object.clone(), is_removed);
+        // Karmada places Flux's objects, so the hub must not run them.
+        kogge_hub::leave_to_clusters(&mut unmarked);
         self.items.push(Item::new(&unmarked, binding.with_context(failed)?.as_ref()));
         Ok(())
     }
@@ -128,14 +128,6 @@ fn is_derived(key: &ObjectKey, all: &Objects) -> bool {
         |name| ObjectKey::new("multicluster.x-k8s.io", "ServiceImport", &key.namespace, name);
     let name = key.name.strip_prefix("derived-").filter(|_| key.kind == "Service");
     name.is_some_and(|it| all.contains_key(&import(it)))
-}
-
-fn is_transient(kind: &Resource) -> bool {
-    kind.group.ends_with("metrics.k8s.io")
-        || matches!(
-            (kind.group.as_str(), kind.kind.as_str()),
-            ("" | "events.k8s.io", "Event" | "ComponentStatus") | ("coordination.k8s.io", _)
-        )
 }
 
 /// `is_bound`: Karmada has a binding for the object.

@@ -6,7 +6,8 @@ use kogge_api::services::{EXPORT, GROUP};
 use kogge_client::{ObjectKey, object};
 use serde_json::Value;
 
-use super::{copy::Item, estate::Objects, marks};
+use super::marks;
+use crate::commands::adopt::{Objects, copy::Item};
 
 const RISK: &str = "no policy places a ServiceExport on its source cluster, so its endpoints \
                     would get no more changes";

@@ -4,21 +4,24 @@ use kogge_api::policy::is_record;
 use kogge_client::object::label;
 use serde_json::Value;
 
+use crate::commands::adopt::tool::{Tool, Unplaced};
+
 /// The label of each object that Karmada owns on a cluster.
 pub const MANAGED: &str = "karmada.io/managed";
 
-/// The label that replaces [`MANAGED`]. It selects the objects for the way back.
-pub const ADOPTED: &str = "kogge.dev/adopted-from";
-
-pub const MAPS: [&str; 2] = ["labels", "annotations"];
+pub static KARMADA: Tool = Tool {
+    name: "Karmada",
+    owns: |it| label(it, MANAGED) == Some("true"),
+    // The name of Karmada's field manager is that of its binary, so its label identifies it.
+    is_manager: |it| it["fieldsV1"]["f:metadata"]["f:labels"][format!("f:{MANAGED}")].is_object(),
+    is_record: is_karmadas,
+    is_removed: is_karmadas,
+    unplaced,
+};
 
 /// Whether Karmada writes this key to objects on clusters.
-pub fn is_karmadas(key: &str) -> bool {
+fn is_karmadas(key: &str) -> bool {
     is_record(key) || key == MANAGED || key == "work.karmada.io/conflict-resolution"
-}
-
-pub fn is_kogges(key: &str) -> bool {
-    key.starts_with("kogge.dev/")
 }
 
 /// Whether the object is a part of Karmada or of its API server.
@@ -33,12 +36,15 @@ pub fn is_imported_slice(object: &Value) -> bool {
     label(object, key) == Some(manager)
 }
 
-/// Removes the labels and annotations with matching keys.
-pub fn without(mut object: Value, is_match: impl Fn(&str) -> bool) -> Value {
-    for map in MAPS {
-        if let Some(Value::Object(entries)) = object["metadata"].get_mut(map) {
-            entries.retain(|key, _| !is_match(key));
-        }
+fn unplaced(live: &Value) -> Unplaced {
+    // Karmada stores the slices of an exported Service as works. They have the Service's labels.
+    if live["kind"] == "EndpointSlice" && live["metadata"]["ownerReferences"].is_array() {
+        return Unplaced::Foreign;
     }
-    object
+    // Karmada creates each namespace on all clusters. kogge uses it when a workload arrives.
+    // The hub imports slices under the same names, but the rehearsal cannot read their sources.
+    if live["kind"] == "Namespace" || is_imported_slice(live) {
+        return Unplaced::NeededLater;
+    }
+    if is_system(live) { Unplaced::Unneeded } else { Unplaced::Needed }
 }

@@ -2,11 +2,14 @@ use kogge_agent::link::Mode;
 use serde_json::{Value, json};
 
 use super::{
-    clusters::{facts, missing_role},
-    decide::{Action, Observed, Trial, Wanted, decide},
+    clusters::missing_role,
     estate::{Estate, Selection, select},
+    marks::{KARMADA, MANAGED},
+};
+use crate::commands::adopt::{
+    cluster::facts,
+    decide::{Action, Observed, Trial, Wanted, decide},
     handover::patch,
-    marks::MANAGED,
 };
 
 fn named(api_version: &str, kind: &str, namespace: &str, name: &str) -> Value {
@@ -34,7 +37,7 @@ fn observed() -> Observed {
 fn check(change: impl Fn(&mut Observed), action: &Action, risk: &str) {
     let mut seen = observed();
     change(&mut seen);
-    let step = decide(&seen).unwrap();
+    let step = decide(&KARMADA, &seen).unwrap();
     assert_eq!(step.action, *action);
     assert!(
         step.risk.as_ref().map_or(risk.is_empty(), |it| !risk.is_empty() && it.ends_with(risk)),
@@ -74,15 +77,17 @@ fn object_without_karmadas_label_is_not_taken() {
 fn slice_of_an_exported_service_stays_with_its_service() {
     let slice = json!({"kind": "EndpointSlice",
         "metadata": {"labels": {MANAGED: "true"}, "ownerReferences": [{"kind": "Service"}]}});
-    assert!(decide(&Observed { live: Some(slice), wanted: None, ..observed() }).is_none());
+    assert!(
+        decide(&KARMADA, &Observed { live: Some(slice), wanted: None, ..observed() }).is_none()
+    );
 }
 
 #[test]
 fn handover_settles_in_one_round() {
     let hand_over = |it: &mut Observed| {
-        let action = decide(it).unwrap().action;
+        let action = decide(&KARMADA, it).unwrap().action;
         let live = it.live.as_mut().unwrap();
-        for (field, value) in patch(live, &action)["metadata"].as_object().unwrap() {
+        for (field, value) in patch(&KARMADA, live, &action)["metadata"].as_object().unwrap() {
             live["metadata"][field] = value.clone();
         }
     };
@@ -95,8 +100,11 @@ fn kogge_becomes_the_only_owner_of_its_fields() {
     let label = json!({"f:metadata": {"f:labels": {"f:karmada.io/managed": {}}}});
     let before =
         [owner("karmada", &label), owner("helm", &data("f:a")), owner("operator", &data("f:b"))];
-    let patch =
-        patch(&json!({"metadata": {"managedFields": before}}), &Action::Take(Some(data("f:a"))));
+    let patch = patch(
+        &KARMADA,
+        &json!({"metadata": {"managedFields": before}}),
+        &Action::Take(Some(data("f:a"))),
+    );
     let after = kogge_sync::fields::entries(&patch).map(|it| it.manager);
     assert_eq!(after.collect::<Vec<_>>(), ["operator", "kogge"]);
 }

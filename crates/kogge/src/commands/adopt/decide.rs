@@ -7,13 +7,13 @@ use kogge_client::{ObjectKey, object};
 use kogge_sync::{diff::changed_fields, fields::entries, strip::strip};
 use serde_json::{Map, Value};
 
-use super::marks::{self, ADOPTED, MANAGED};
+use super::tool::{self, ADOPTED, Tool, Unplaced};
 
 pub struct Observed {
     /// An object with only its API version, kind, namespace and name.
     pub name: Value,
     pub live: Option<Value>,
-    /// The manifest of Karmada's work, with defaults.
+    /// The manifest that the tool has applied, with defaults.
     pub sent: Option<Value>,
     pub wanted: Option<Wanted>,
 }
@@ -53,9 +53,9 @@ pub struct Step {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Action {
     /// kogge becomes the owner of these fields, given as `FieldsV1`. With `None` it inherits
-    /// Karmada's fields, and its next apply removes those that its work lacks.
+    /// the tool's fields, and its next apply removes those that its work lacks.
     Take(Option<Value>),
-    /// The object loses Karmada's marks and keeps running without an owner.
+    /// The object loses the tool's marks and keeps running without an owner.
     Release,
     /// kogge owns the object already.
     Keep,
@@ -64,17 +64,18 @@ pub enum Action {
     Leave,
 }
 
-/// Returns `None` for an object that neither Karmada owns nor kogge needs.
-pub fn decide(seen: &Observed) -> Option<Step> {
+/// Returns `None` for an object that neither the tool owns nor kogge needs.
+pub fn decide(tool: &Tool, seen: &Observed) -> Option<Step> {
     let (action, risk) = match (&seen.live, &seen.wanted) {
         (None, Some(Wanted { trial: Trial::Suspended, .. })) => (Action::Create, None),
         (None, Some(_)) => (Action::Create, Some("kogge would create it".to_owned())),
-        (Some(live), Some(wanted)) if is_foreign(live) => {
-            let risk = "it lacks Karmada's label, but its policy would overwrite it";
-            (Action::Leave, (wanted.mode == Mode::Overwrite).then(|| risk.to_owned()))
+        (Some(live), Some(wanted)) if is_foreign(tool, live) => {
+            let risk =
+                || format!("it lacks {}'s label, but its policy would overwrite it", tool.name);
+            (Action::Leave, (wanted.mode == Mode::Overwrite).then(risk))
         }
-        (Some(live), Some(wanted)) => take(live, seen.sent.as_ref(), wanted),
-        (Some(live), None) if is_karmadas(live) && !is_collected(live) => release(live),
+        (Some(live), Some(wanted)) => take(tool, live, seen.sent.as_ref(), wanted),
+        (Some(live), None) if (tool.owns)(live) => release(tool, live)?,
         (_, None) => return None,
     };
     let number = |pointer| object::number(seen.live.as_ref()?, pointer);
@@ -88,13 +89,19 @@ pub fn decide(seen: &Observed) -> Option<Step> {
     })
 }
 
-fn take(live: &Value, sent: Option<&Value>, wanted: &Wanted) -> (Action, Option<String>) {
-    let is_taken = !is_karmadas(live) && own_fields(live).is_some();
+fn take(
+    tool: &Tool,
+    live: &Value,
+    sent: Option<&Value>,
+    wanted: &Wanted,
+) -> (Action, Option<String>) {
+    let is_taken = !(tool.owns)(live) && own_fields(live).is_some();
     let (fields, risk) = match &wanted.trial {
         Trial::Applied(result) => {
-            let changed = |a, b| changed_fields(&content(a, wanted), &content(b, wanted));
+            let changed =
+                |a, b| changed_fields(&content(tool, a, wanted), &content(tool, b, wanted));
             let mut paths = BTreeSet::from_iter(changed(live, result));
-            // The dry run removes no field, since Karmada still owns it. The manifests show those.
+            // The dry run removes no field, since the tool still owns it. The manifests show those.
             if let Some(sent) = sent.filter(|_| !is_taken) {
                 paths.extend(changed(sent, &wanted.manifest));
             }
@@ -106,14 +113,14 @@ fn take(live: &Value, sent: Option<&Value>, wanted: &Wanted) -> (Action, Option<
     (if is_taken { Action::Keep } else { Action::Take(fields) }, risk)
 }
 
-fn release(live: &Value) -> (Action, Option<String>) {
-    // Karmada creates each namespace on all clusters. kogge uses it when a workload arrives.
-    // The hub imports slices under the same names, but the rehearsal cannot read their sources.
-    if live["kind"] == "Namespace" || marks::is_imported_slice(live) {
-        return (Action::Take(None), None);
-    }
+fn release(tool: &Tool, live: &Value) -> Option<(Action, Option<String>)> {
     let risk = "kogge would not place it there; it keeps running, but gets no more changes";
-    (Action::Release, (!marks::is_system(live)).then(|| risk.to_owned()))
+    match (tool.unplaced)(live) {
+        Unplaced::Foreign => None,
+        Unplaced::NeededLater => Some((Action::Take(None), None)),
+        Unplaced::Unneeded => Some((Action::Release, None)),
+        Unplaced::Needed => Some((Action::Release, Some(risk.to_owned()))),
+    }
 }
 
 fn describe(paths: BTreeSet<String>) -> Option<String> {
@@ -123,18 +130,9 @@ fn describe(paths: BTreeSet<String>) -> Option<String> {
     (!paths.is_empty()).then(|| format!("kogge would change {paths}{end}"))
 }
 
-/// Karmada stores the slices of an exported Service as works. They have the Service's labels.
-fn is_collected(live: &Value) -> bool {
-    live["kind"] == "EndpointSlice" && live["metadata"]["ownerReferences"].is_array()
-}
-
-fn is_karmadas(live: &Value) -> bool {
-    object::label(live, MANAGED) == Some("true")
-}
-
-/// Whether the object belongs neither to Karmada nor to kogge, and no earlier run has released it.
-pub fn is_foreign(live: &Value) -> bool {
-    !is_karmadas(live) && object::label(live, ADOPTED).is_none() && own_fields(live).is_none()
+/// Whether the object belongs neither to the tool nor to kogge, and no earlier run released it.
+pub fn is_foreign(tool: &Tool, live: &Value) -> bool {
+    !(tool.owns)(live) && object::label(live, ADOPTED).is_none() && own_fields(live).is_none()
 }
 
 fn own_fields(object: &Value) -> Option<&Value> {
@@ -144,11 +142,11 @@ fn own_fields(object: &Value) -> Option<&Value> {
 }
 
 /// The part of an object that the takeover must not change.
-fn content(object: &Value, wanted: &Wanted) -> Value {
+fn content(tool: &Tool, object: &Value, wanted: &Wanted) -> Value {
     let is_mark = |it: &str| {
-        marks::is_karmadas(it) || marks::is_kogges(it) || it == "kubernetes.io/metadata.name"
+        (tool.is_record)(it) || tool::is_kogges(it) || it == "kubernetes.io/metadata.name"
     };
-    let mut content = strip(marks::without(object.clone(), is_mark));
+    let mut content = strip(tool::without(object.clone(), is_mark));
     if let Some(Value::Object(spec)) = content.get_mut("spec") {
         spec.retain(|name, _| !wanted.initial.contains(name));
     }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::{ObjectKey, object};
+use kogge_client::ObjectKey;
 
 use super::{
-    clusters::Cluster,
+    cluster::Cluster,
     decide::{Action, Step},
     plan::Plan,
 };
@@ -32,8 +32,8 @@ fn cluster(it: &Cluster) -> String {
         Some((join, _)) => format!("{} joins at {}", it.name, join.address.server),
         None => format!("{} is in the fleet", it.name),
     };
-    for role in &it.roles {
-        line += &format!("; ClusterRole {} becomes read-only", object::name(role));
+    for change in &it.lockout {
+        line += &format!("; {change}");
     }
     line
 }

@@ -10,28 +10,28 @@ use kogge_sync::fields::{owns, paths};
 use serde_json::{Value, json};
 
 use super::{
-    clusters::Cluster,
+    cluster::Cluster,
     decide::{Action, Step, is_foreign},
-    marks::{self, ADOPTED, MANAGED, MAPS},
+    requests::{all, find, merge, wait},
+    tool::{ADOPTED, MAPS, Tool},
 };
-use crate::commands::adopt::requests::{all, find, merge, wait};
 
 /// Attempts on an object that changes between read and write.
 const ATTEMPTS: u32 = 10;
 
-pub async fn apply(cluster: &Client, steps: &[Step]) -> anyhow::Result<()> {
+pub async fn apply(tool: &Tool, cluster: &Client, steps: &[Step]) -> anyhow::Result<()> {
     let writes = steps.iter().filter(|it| matches!(it.action, Action::Take(_) | Action::Release));
     let writes = writes.map(|it| async move {
-        let written = write(cluster, it).await;
+        let written = write(tool, cluster, it).await;
         written.map_err(|error| anyhow!(kogge_agent::without_values(&it.key, error.chain())))
     });
     all(writes).await.map(drop)
 }
 
-async fn write(cluster: &Client, step: &Step) -> Result<(), Error> {
+async fn write(tool: &Tool, cluster: &Client, step: &Step) -> Result<(), Error> {
     let mut attempts = 1;
-    while let Some(live) = find(cluster, &step.name).await?.filter(|it| !is_foreign(it)) {
-        match merge(cluster, &live, patch(&live, &step.action)).await {
+    while let Some(live) = find(cluster, &step.name).await?.filter(|it| !is_foreign(tool, it)) {
+        match merge(cluster, &live, patch(tool, &live, &step.action)).await {
             Err(error) if error.is_conflict() && attempts < ATTEMPTS => attempts += 1,
             written => return written,
         }
@@ -40,28 +40,24 @@ async fn write(cluster: &Client, step: &Step) -> Result<(), Error> {
 }
 
 /// Returns the merge patch for an action. It fails if the object has changed since it was read.
-pub fn patch(live: &Value, action: &Action) -> Value {
-    let mut metadata =
-        json!({"resourceVersion": object::resource_version(live), "labels": {ADOPTED: "karmada"}});
+pub fn patch(tool: &Tool, live: &Value, action: &Action) -> Value {
+    let mut metadata = json!({"resourceVersion": object::resource_version(live), "labels": {ADOPTED: tool.name.to_lowercase()}});
     for map in MAPS {
         let entries = live["metadata"][map].as_object().into_iter().flatten();
-        for (key, _) in entries.filter(|it| marks::is_karmadas(it.0)) {
+        for (key, _) in entries.filter(|it| (tool.is_removed)(it.0)) {
             metadata[map][key] = Value::Null;
         }
     }
     if let Action::Take(fields) = action {
-        metadata["managedFields"] = owners(live, fields.as_ref()).into();
+        metadata["managedFields"] = owners(tool, live, fields.as_ref()).into();
     }
     json!({"metadata": metadata})
 }
 
 /// Makes kogge the only owner of its fields. No apply could remove a field with a second owner.
-fn owners(live: &Value, fields: Option<&Value>) -> Vec<Value> {
+fn owners(tool: &Tool, live: &Value, fields: Option<&Value>) -> Vec<Value> {
     let before = object::items(live, "/metadata/managedFields");
-    // The name of Karmada's field manager is that of its binary, so its label identifies it.
-    let label = format!("f:{MANAGED}");
-    let is_karmadas = |it: &Value| it["fieldsV1"]["f:metadata"]["f:labels"].get(&label).is_some();
-    let inherited = before.iter().find(|it| is_karmadas(it)).map(|it| &it["fieldsV1"]);
+    let inherited = before.iter().find(|it| (tool.is_manager)(it)).map(|it| &it["fieldsV1"]);
     let mut fields = fields.or(inherited).cloned().unwrap_or_default();
     // The API server drops a manager without fields.
     fields["f:metadata"]["f:labels"][format!("f:{MANAGED_LABEL}")] = json!({});
@@ -69,7 +65,7 @@ fn owners(live: &Value, fields: Option<&Value>) -> Vec<Value> {
     let stays = |it: &&Value| {
         let shares = own_paths.iter().any(|path| owns(&it["fieldsV1"], path));
         it["subresource"].is_string()
-            || !(shares || is_karmadas(it) || it["manager"] == FIELD_MANAGER)
+            || !(shares || (tool.is_manager)(it) || it["manager"] == FIELD_MANAGER)
     };
     let own = json!({"manager": FIELD_MANAGER, "operation": "Apply",
         "apiVersion": live["apiVersion"], "fieldsType": "FieldsV1", "fieldsV1": fields});

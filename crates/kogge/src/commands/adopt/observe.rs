@@ -13,13 +13,15 @@ use kogge_sync::{
 use serde_json::{Value, json};
 
 use super::{
+    Objects,
     decide::{Observed, Step, Trial, Wanted, decide, is_foreign},
-    estate::Objects,
+    requests::{all, find, resource_of},
+    tool::Tool,
 };
-use crate::commands::adopt::requests::{all, find, resource_of};
 
-/// Returns a step for each object that Karmada has `sent` to the cluster, or that kogge would send.
+/// Returns a step for each object that the tool has `sent` to the cluster, or that kogge would send.
 pub async fn steps(
+    tool: &Tool,
     cluster: &Client,
     rehearsal: &Rehearsal,
     name: &str,
@@ -35,38 +37,44 @@ pub async fn steps(
             "metadata": {"namespace": key.namespace, "name": key.name}});
         let live = find(cluster, &name).await?;
         let wanted = match work {
-            Some(work) => Some(wanted(cluster, rehearsal, work, live.as_ref()).await?),
+            Some(work) => Some(wanted(tool, cluster, rehearsal, work, live.as_ref()).await?),
             None => None,
         };
         let sent = sent.is_object().then(|| rehearsal.with_defaults(strip(sent)));
-        Ok::<_, Error>(decide(&Observed { name, live, sent, wanted }))
+        Ok::<_, Error>(decide(tool, &Observed { name, live, sent, wanted }))
     });
     Ok(all(steps).await?.into_iter().flatten().collect())
 }
 
 async fn wanted(
+    tool: &Tool,
     cluster: &Client,
     rehearsal: &Rehearsal,
     work: &Work,
     live: Option<&Value>,
 ) -> Result<Wanted, Error> {
     let manifest: Value = serde_json::from_slice(&work.manifest).unwrap_or_default();
+    let mut initial = work.handling.initial.clone();
     let trial = match live {
         // The work of a failed override has no content.
         _ if manifest["kind"].is_null() => Trial::Failed("an override policy fails".to_owned()),
         _ if work.handling.suspended => Trial::Suspended,
-        Some(live) if !is_foreign(live) => dry_run(cluster, work, manifest.clone(), live).await?,
+        Some(live) if !is_foreign(tool, live) => {
+            dry_run(cluster, work, manifest.clone(), live, &mut initial).await?
+        }
         _ => Trial::Skipped,
     };
-    let (manifest, initial) = (rehearsal.with_defaults(manifest), work.handling.initial.clone());
+    let manifest = rehearsal.with_defaults(manifest);
     Ok(Wanted { manifest, mode: work.mode, initial, trial })
 }
 
+/// Adds the fields that the agent would leave to the cluster to `kept`.
 async fn dry_run(
     cluster: &Client,
     work: &Work,
     mut manifest: Value,
     live: &Value,
+    kept: &mut Vec<String>,
 ) -> Result<Trial, Error> {
     env::remove_duplicates(&mut manifest);
     manifest["metadata"]["labels"][kogge_agent::MANAGED_LABEL] = "true".into();
@@ -75,6 +83,7 @@ async fn dry_run(
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
     // The agent gives these fields another owner before it omits them, so they keep their values.
     for (field, value) in cluster_fields::omit(&mut manifest, Some(live), &ownership) {
+        kept.push(field.clone());
         manifest["spec"][field] = value;
     }
     let options = Apply { manager: FIELD_MANAGER, force: true, dry_run: true };

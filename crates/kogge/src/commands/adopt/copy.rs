@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, ensure};
-use kogge_client::{Client, DeleteOptions, Error, Fault, ObjectKey, object};
-use kogge_hub::{RECOVERED, handed_over, pull::RECOVERY_PATH};
+use kogge_client::{Apply, Client, DeleteOptions, Error, Fault, ObjectKey, object};
+use kogge_hub::{ON_CLUSTERS, RECOVERED, handed_over, pull::RECOVERY_PATH};
 use kogge_sync::{fields::entries, order, strip::strip};
 use serde_json::{Value, json};
 
-use crate::commands::adopt::requests::{MANAGER, all, create, find, merge, resource_of, wait};
+use super::requests::{MANAGER, all, create, find, merge, resource_of, wait};
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 const JOB_TTL: &str = "ttlSecondsAfterFinished";
@@ -24,6 +24,8 @@ pub struct Item {
     /// The original `managedFields`. With them, kubectl and Helm apply without conflicts.
     owners: Vec<Value>,
     pub binding: Option<Value>,
+    /// The field manager that applies the object, in place of `owners`.
+    manager: Option<&'static str>,
 }
 
 impl Item {
@@ -38,15 +40,21 @@ impl Item {
         }
         let mut owners = object::items(stored, "/metadata/managedFields").to_vec();
         owners.retain(|it| it["subresource"] != "status");
-        Self { key: ObjectKey::of(stored), object, owners, binding: binding.and_then(handed_over) }
+        let binding = binding.and_then(handed_over);
+        Self { key: ObjectKey::of(stored), object, owners, binding, manager: None }
+    }
+
+    /// An object with only the fields that `manager` sets. Clusters get no others at any time.
+    pub fn applied(manifest: &Value, manager: &'static str) -> Self {
+        Self { manager: Some(manager), ..Self::new(manifest, None) }
     }
 
     pub fn is_policy(&self) -> bool {
         self.key.group == "policy.karmada.io" && POLICIES.contains(&self.key.kind.as_str())
     }
 
-    /// A template follows all policies that may select it. Karmada's other kinds come last, so
-    /// that a quota or an autoscaler finds its workloads in place.
+    /// A template follows all policies that may select it. The other kinds of Karmada and Flux
+    /// come last, so that a quota, an autoscaler or a HelmRelease finds its objects in place.
     fn stage(&self) -> (u8, u8) {
         let ObjectKey { group, kind, name, .. } = &self.key;
         let phase = match kind.as_str() {
@@ -56,7 +64,7 @@ impl Item {
             "ClusterPropagationPolicy" => 2,
             "CustomResourceDefinition" | "Namespace" => 3,
             _ if self.is_policy() => 4,
-            _ if group.ends_with(".karmada.io") => 6,
+            _ if group.ends_with(".karmada.io") || group.ends_with(".fluxcd.io") => 6,
             _ => 5,
         };
         (phase, order::stage(group, kind))
@@ -112,11 +120,22 @@ async fn try_write(hub: &Client, item: &Item) -> anyhow::Result<Option<(ObjectKe
 
 async fn write_one(hub: &Client, item: &Item) -> Result<(), Error> {
     let stored = find(hub, &item.object).await?;
+    if let (None, Some(manager)) = (&stored, item.manager) {
+        let options = Apply { manager, force: false, dry_run: false };
+        return hub
+            .apply(&resource_of(hub, &item.object).await?, &item.object, options)
+            .await
+            .map(drop);
+    }
     if stored.is_none() {
         if let Some(binding) = &item.binding {
             write_binding(hub, binding).await?;
         }
         create(hub, &item.object, "fieldValidation=Strict").await?;
+    } else if let Some(value) = object::annotation(&item.object, ON_CLUSTERS) {
+        // The hub has this definition of Flux already. Without the annotation it runs the objects.
+        merge(hub, &item.object, json!({"metadata": {"annotations": {ON_CLUSTERS: value}}}))
+            .await?;
     }
     // The creator of an object owns all its fields, so the owners need a second write.
     let lacks_owners = stored.is_none_or(|it| entries(&it).any(|entry| entry.manager == MANAGER));

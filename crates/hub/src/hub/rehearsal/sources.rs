@@ -1,0 +1,71 @@
+//! Fetches the sources of a rehearsal, and runs its Kustomizations.
+
+use std::{collections::BTreeMap, io};
+
+use futures::future::join_all;
+use kogge_client::{ObjectKey, object};
+use kogge_store::Store as _;
+
+use super::Rehearsal;
+use crate::{
+    controllers::{
+        kustomization::{KustomizationController, Obstacle},
+        source::{self, SourceController},
+    },
+    engine::{git::Git, runner::Controller as _},
+};
+
+/// Limits the depth of nested Kustomizations, and ends a fight between two of them.
+const ROUNDS: usize = 12;
+
+/// A repository that includes another one needs a second fetch.
+const FETCHES: usize = 2;
+
+impl Rehearsal {
+    /// Applies the present revision of each source, with the network and the programs of this
+    /// machine. Returns the reason for each source and each Kustomization that fails.
+    pub async fn apply_sources(&self) -> io::Result<BTreeMap<ObjectKey, String>> {
+        let (hub, directory) = (&self.hub.context, tempfile::tempdir()?);
+        let git = Git::new(directory.path().to_owned());
+        let sources = SourceController::new(hub.clone(), git.clone());
+        let controller = KustomizationController::new(hub.clone(), git, self.hub.reports.clone());
+        let is_active =
+            |key: &ObjectKey| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true);
+        let mut failed = BTreeMap::new();
+        self.settled().await;
+        for _ in 0..FETCHES {
+            let keys = self.unfetched();
+            // A failed fetch is in the status of its source.
+            join_all(keys.keys().map(|it| sources.reconcile(it))).await;
+            self.settled().await;
+        }
+        for _ in 0..ROUNDS {
+            let revision = self.store.revision();
+            failed = self.unfetched();
+            for (key, _) in controller.sources().into_iter().filter(|it| is_active(&it.0)) {
+                if let Some(Obstacle::Waits(why) | Obstacle::Fails(why)) =
+                    controller.rehearse(&key).await
+                {
+                    failed.insert(key, why);
+                }
+            }
+            self.settled().await;
+            if self.store.revision() == revision {
+                break;
+            }
+        }
+        Ok(failed)
+    }
+
+    /// Returns the sources without an artifact, each with the reason.
+    fn unfetched(&self) -> BTreeMap<ObjectKey, String> {
+        let kinds = ["GitRepository", "OCIRepository"];
+        let all = kinds.into_iter().flat_map(|it| self.hub.context.cache.all(source::GROUP, it));
+        let all = all.map(|(key, it)| (key, it.value()));
+        let unfetched = all.filter(|it| it.1["status"]["artifact"].is_null()).map(|(key, it)| {
+            let why = object::condition(&it, "Ready").and_then(|it| it["message"].as_str());
+            (key, why.unwrap_or("it is suspended or new, so it was not fetched").to_owned())
+        });
+        unfetched.collect()
+    }
+}

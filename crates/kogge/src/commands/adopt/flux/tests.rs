@@ -1,0 +1,127 @@
+use std::collections::BTreeMap;
+
+use kogge_client::ObjectKey;
+use serde_json::{Value, json};
+
+use super::{estate::Estate, installation::Installation, manifest, marks};
+
+fn labels(owner: &str) -> Value {
+    json!({"kustomize.toolkit.fluxcd.io/name": owner,
+        "kustomize.toolkit.fluxcd.io/namespace": "flux-system"})
+}
+
+/// A Kustomization of the root Kustomization, with the ConfigMap `shop/NAME` in its inventory.
+fn kustomization(name: &str, spec: &Value) -> Value {
+    json!({"apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization", "spec": spec,
+        "metadata": {"namespace": "flux-system", "name": name, "labels": labels("root")},
+        "status": {"inventory": {"entries": [{"id": format!("shop_{name}__ConfigMap"), "v": "v1"}]}}})
+}
+
+fn config_map(owner: &str, value: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"color": value},
+        "metadata": {"namespace": "shop", "name": owner, "labels": labels(owner)}})
+}
+
+/// Each cluster has the root Kustomization, and the given objects.
+fn estate<const N: usize>(clusters: [(&str, Vec<Value>); N]) -> Estate {
+    let installation = |(name, objects): (&str, Vec<Value>)| {
+        let (mut flux, others): (Vec<_>, Vec<_>) =
+            objects.into_iter().partition(|it| it["kind"] != "ConfigMap");
+        flux.push(kustomization("root", &json!({"path": "."})));
+        (name.to_owned(), Installation::of(flux, &others))
+    };
+    Estate::of(&BTreeMap::from(clusters.map(installation)))
+}
+
+#[track_caller]
+fn item<'a>(estate: &'a Estate, name: &str) -> &'a Value {
+    let found = estate.items.iter().find(|it| it.0.name == name && it.0.kind != "ConfigMap");
+    &found.unwrap_or_else(|| panic!("{name} is not in {:?}", estate.items.keys())).1.1.object
+}
+
+#[test]
+fn manifest_has_only_the_fields_of_flux() {
+    let container = json!({".": {}, "f:image": {}});
+    let fields =
+        json!({"f:spec": {"f:selector": {}, "f:containers": {r#"k:{"name":"web"}"#: container}}});
+    let live = json!({"apiVersion": "v1", "kind": "Any",
+        "metadata": {"name": "web", "annotations": {"by": "operator"},
+            "managedFields": [{"manager": "kustomize-controller", "fieldsV1": fields}]},
+        "spec": {"replicas": 7, "selector": {"app": "web"}, "containers": [
+            {"name": "web", "image": "a", "imagePullPolicy": "Always"}, {"name": "sidecar"}]}});
+    let want = json!({"apiVersion": "v1", "kind": "Any", "metadata": {"name": "web"},
+        "spec": {"selector": {"app": "web"}, "containers": [{"name": "web", "image": "a"}]}});
+    assert_eq!(manifest::of(&live), want);
+}
+
+#[test]
+fn secret_keeps_the_keys_that_helm_applied_as_string_data() {
+    let entry = json!({"manager": "helm-controller", "fieldsV1": {"f:stringData": {"f:a": {}}}});
+    let live = json!({"kind": "Secret", "metadata": {"managedFields": [entry]},
+        "data": {"a": "MQ==", "b": "Mg=="}});
+    assert_eq!(manifest::of(&live)["data"], json!({"a": "MQ=="}));
+}
+
+#[test]
+fn object_needs_the_label_and_the_inventory_of_its_owner() {
+    let (mut unlisted, mut ignored) = (config_map("a", "red"), config_map("b", "red"));
+    unlisted["metadata"]["name"] = "copy".into();
+    ignored["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/ssa"] = "Ignore".into();
+    let flux = ["a", "b"].map(|it| kustomization(it, &json!({}))).into();
+    let found = Installation::of(flux, &[config_map("a", "red"), unlisted, ignored]);
+    assert_eq!(Vec::from_iter(found.manifests.keys().map(|it| it.name.as_str())), ["a"]);
+}
+
+#[test]
+fn new_name_reaches_the_dependents_and_the_parent() {
+    let cluster = |name| {
+        let apps = kustomization("apps", &json!({"dependsOn": [{"name": "infra"}]}));
+        (name, vec![kustomization("infra", &json!({"path": name})), apps])
+    };
+    let estate = estate([cluster("eu"), cluster("us")]);
+    assert!(estate.conflicts.is_empty(), "{:?}", estate.conflicts);
+    let apps = item(&estate, "apps-us");
+    assert_eq!(apps["spec"]["dependsOn"][0]["name"], "infra-us");
+    assert_eq!(marks::owner(apps).unwrap().name, "root-us");
+    let patches = item(&estate, "root-us")["spec"]["patches"].to_string();
+    assert!(patches.contains("infra-us") && patches.contains("$patch: delete"), "{patches}");
+}
+
+#[test]
+fn objects_that_differ_between_clusters_are_conflicts() {
+    let cluster =
+        |name, color| (name, vec![kustomization("a", &json!({})), config_map("a", color)]);
+    assert!(estate([cluster("eu", "red"), cluster("us", "red")]).conflicts.is_empty());
+    let conflicts = estate([cluster("eu", "red"), cluster("us", "blue")]).conflicts;
+    let want = "configmap/a -n shop differs between eu and us in data.color";
+    assert_eq!(Vec::from_iter(conflicts), [want]);
+}
+
+#[test]
+fn object_on_fewer_clusters_than_its_owner_is_placed_by_name() {
+    let owner = || kustomization("a", &json!({}));
+    let estate = estate([("eu", vec![owner(), config_map("a", "red")]), ("us", vec![owner()])]);
+    let policy = &item(&estate, "flux-eu-objects")["spec"];
+    assert_eq!(policy["resourceSelectors"][0]["name"], "a");
+    assert!(policy["priority"].as_i64() > item(&estate, "flux-eu.us")["spec"]["priority"].as_i64());
+}
+
+#[test]
+fn only_the_suspensions_of_the_takeover_end() {
+    let mut stopped = kustomization("stopped", &json!({"suspend": true}));
+    stopped["metadata"]["labels"][marks::STOPPED] = "true".into();
+    let estate =
+        estate([("eu", vec![stopped, kustomization("paused", &json!({"suspend": true}))])]);
+    let is_held = |name| item(&estate, name)["metadata"]["annotations"].is_object();
+    assert!(is_held("stopped") && !is_held("paused"));
+}
+
+#[test]
+fn tenant_with_a_service_account_gains_no_rights() {
+    let mut tenant = kustomization("a", &json!({"serviceAccountName": "deploy"}));
+    tenant["metadata"]["namespace"] = "shop".into();
+    let estate = estate([("eu", vec![tenant])]);
+    assert_eq!(Vec::from_iter(&estate.start.trusted), ["flux-system"]);
+    let account = ObjectKey::new("", "ServiceAccount", "shop", "deploy").to_string();
+    assert!(estate.risks.iter().any(|it| it.starts_with(&account)), "{:?}", estate.risks);
+}

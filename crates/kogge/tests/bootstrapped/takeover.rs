@@ -1,0 +1,136 @@
+//! `kogge adopt flux` for two clusters with one repository. They share `infra`, and each has its
+//! own `apps`.
+
+use std::{path::Path, thread};
+
+use kogge_testkit::{
+    kube::{self, Cluster, Options},
+    kubectl, skip, wait_until,
+};
+
+use super::{CLUSTERS, commit, create_repository, install};
+use crate::{
+    clusters::{self, path, sim_nodes},
+    common::{Kubectl, SOON},
+};
+
+#[test]
+fn clusters_of_flux_are_adopted_without_restarts() {
+    let Some(binary) = kube::or_skip() else { return };
+    let Some(helm) = skip::unless(kubectl::helm(), "helm") else { return };
+    let dir = tempfile::tempdir().unwrap();
+    let Some(fleet) = clusters::hub(dir.path()) else { return };
+    let (hub, repository) = (&fleet.kubectl, &dir.path().join("repository"));
+    create_repository(repository);
+    let start = |name: &str| {
+        let cluster = Cluster::start(&binary, &Options::named(name)).unwrap();
+        let nodes = sim_nodes(dir.path(), name, &cluster);
+        let kubectl =
+            Kubectl { binary: hub.binary.clone(), kubeconfig: cluster.kubeconfig().into() };
+        install(&kubectl, name, repository, &helm);
+        (kubectl, nodes, cluster)
+    };
+    let real = thread::scope(|scope| {
+        CLUSTERS.map(|it| scope.spawn(move || start(it))).map(|it| it.join().unwrap())
+    });
+    let members = real.each_ref().map(|it| &it.0);
+    // Git does not set the replicas, as for a workload with an autoscaler.
+    members[0].line("scale deploy web -n shop-production --replicas=3").ok();
+    let before = wait_until(SOON, "all pods exist", || {
+        Some(workloads(members)).filter(|it| it.matches("Pod/").count() == 8)
+    });
+
+    let flag = |at: usize| {
+        format!("--cluster-kubeconfig {}={}", CLUSTERS[at], path(&members[at].kubeconfig))
+    };
+    let adopt = format!("adopt flux {} {}", flag(0), flag(1));
+    plan_risks_and_conflicts_change_nothing(hub, members[0], repository, &adopt);
+    interrupted_run_is_finished_by_the_next(hub, &format!("{adopt} --yes"));
+    hub.line("wait --for=condition=Ready kustomizations,helmreleases --all -A --timeout=60s").ok();
+    assert_eq!(workloads(members), before);
+    members.into_iter().for_each(flux_is_stopped);
+    assert_eq!(hub.line("get deploy -n flux-system -o name").ok(), "");
+    let needed = "crd/issuers.example.com secret/cache-values";
+    let on_cluster = members[0].line(&format!("get {needed} -n cert-manager -o yaml")).ok();
+    assert!(!on_cluster.contains("kogge"), "only the hub needs these: {on_cluster}");
+    commits_reach_their_own_clusters(members, repository);
+}
+
+/// The uids and specs of all workloads, and the uids of their pods.
+fn workloads(members: [&Kubectl; 2]) -> String {
+    let list = |member: &Kubectl, kinds: &str, field: &str| {
+        let format = format!(
+            "-o=jsonpath={{range .items[*]}}{{.kind}}/{{.metadata.uid}}{{{field}}} {{end}}"
+        );
+        member.ok(&[
+            "get",
+            kinds,
+            "-A",
+            "--field-selector=metadata.namespace!=flux-system",
+            &format,
+        ])
+    };
+    let both =
+        |it| list(it, "pods", ".metadata.deletionTimestamp") + &list(it, "deploy,rs,svc", ".spec");
+    members.into_iter().map(both).collect()
+}
+
+fn plan_risks_and_conflicts_change_nothing(
+    hub: &Kubectl,
+    member: &Kubectl,
+    git: &Path,
+    adopt: &str,
+) {
+    let state = || {
+        hub.line("get clusters,ns,cpp -o name").ok()
+            + &member.line("get ns,cm,secret,kustomizations,helmreleases -A -o yaml").ok()
+    };
+    let before = state();
+    let plan = hub.kogge(adopt).ok();
+    assert!(plan.contains("take over on production (2), staging (2)"), "{plan}");
+    commit(git, "apps/base/web.yaml", "nginx:1.29", "nginx:1.30");
+    let refused = hub.kogge(&format!("{adopt} --yes"));
+    assert!(refused.out.contains("containers[0].image; its pods would restart"), "{refused:?}");
+    refused.fails("nothing was changed");
+    commit(git, "apps/base/web.yaml", "nginx:1.30", "nginx:1.29");
+    assert_eq!(state(), before);
+    let set_interval = |it| {
+        let patch = format!(r#"--type=merge -p {{"spec":{{"interval":"{it}"}}}}"#);
+        member.line(&format!("patch helmrelease cache -n cert-manager {patch}")).ok()
+    };
+    set_interval("5m");
+    hub.kogge(&format!("{adopt} --yes --force")).fails("and staging in spec.interval");
+    set_interval("10m");
+}
+
+/// A terminating namespace on the hub stops the first run after the handover.
+fn interrupted_run_is_finished_by_the_next(hub: &Kubectl, adopt: &str) {
+    let metadata = "{name: flux-system, finalizers: [example.com/hold]}";
+    hub.send("create", &format!("apiVersion: v1\nkind: Namespace\nmetadata: {metadata}"));
+    hub.line("delete ns flux-system --wait=false").ok();
+    hub.kogge(adopt).fails("being terminated");
+    hub.line(r#"patch ns flux-system --type=merge -p {"metadata":{"finalizers":null}}"#).ok();
+    hub.wait_gone(&["get", "ns", "flux-system"]);
+    hub.kogge(adopt).ok();
+}
+
+fn flux_is_stopped(member: &Kubectl) {
+    let replicas = member.line("get deploy -n flux-system -o jsonpath={.items[*].spec.replicas}");
+    assert_eq!(replicas.ok(), "0 0");
+    let fields = "jsonpath={.items[*].spec.suspend}{.items[*].metadata.finalizers}";
+    let owners = member.line(&format!("get kustomizations,helmreleases -A -o {fields}"));
+    assert_eq!(owners.ok(), "true true true true");
+}
+
+fn commits_reach_their_own_clusters([production, staging]: [&Kubectl; 2], git: &Path) {
+    commit(git, "apps/base/settings.yaml", "red, size: large", "blue");
+    let settings = "get cm settings -n shop-production -o jsonpath={.data}";
+    production.shows(settings, r#"{"color":"blue"}"#);
+    commit(git, "apps/base/kustomization.yaml", ", settings.yaml", "");
+    staging.wait_gone(&["get", "cm", "settings", "-n", "shop-staging"]);
+    commit(git, "infra/cache.yaml", "  valuesFrom:", "  values: {replicas: 1}\n  valuesFrom:");
+    let cache =
+        "get deploy cache -n cert-manager -o jsonpath={.spec.replicas}/{..annotations.revision}";
+    staging.shows(cache, "1/2");
+    staging.line("get ns shop-production").fails("NotFound");
+}

@@ -11,6 +11,10 @@ use crate::{
 /// The most memory for one compiled pattern, in bytes.
 const PATTERN_SIZE: usize = 256 << 10;
 
+/// The most patterns in one list. The hub keeps them compiled, and matches all tenants' events in
+/// one task.
+const PATTERNS: usize = 100;
+
 /// An Alert with its compiled patterns.
 #[derive(Clone, Debug)]
 pub struct Filter {
@@ -26,11 +30,14 @@ impl Filter {
         let mut faults = Vec::new();
         let mut compile_all = |field: &str, patterns: &[String]| {
             let mut all = Vec::new();
-            for (index, pattern) in patterns.iter().enumerate() {
+            for (index, pattern) in patterns.iter().enumerate().take(PATTERNS) {
                 match compile(pattern) {
                     Ok(it) => all.push(it),
                     Err(reason) => faults.push(format!("spec.{field}[{index}]: {reason}")),
                 }
+            }
+            if PATTERNS < patterns.len() {
+                faults.push(format!("spec.{field}: only the first {PATTERNS} patterns are used"));
             }
             all
         };
@@ -113,6 +120,13 @@ mod tests {
         check(json!({"inclusionList": ["timeout", r"(?i)^NO \w+"]}), true);
         check(json!({"inclusionList": ["timeout"]}), false);
         check(json!({"inclusionList": ["such"], "exclusionList": ["file$"]}), false);
+    }
+
+    #[test]
+    fn patterns_above_the_limit_are_named_and_not_compiled() {
+        let filter = filter(json!({"exclusionList": vec!["a"; PATTERNS + 1]}));
+        assert_eq!(filter.faults, ["spec.exclusionList: only the first 100 patterns are used"]);
+        assert_eq!(filter.exclusions.len(), PATTERNS);
     }
 
     #[test]

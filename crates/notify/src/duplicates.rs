@@ -1,8 +1,8 @@
 //! Drops events that an Alert has sent a short time ago.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
-    hash::{DefaultHasher, Hash as _, Hasher as _},
+    collections::{BTreeMap, VecDeque, btree_map::Entry},
+    hash::{DefaultHasher, Hash, Hasher as _},
 };
 
 use jiff::{SignedDuration, Timestamp};
@@ -14,38 +14,48 @@ const INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 
 const REMEMBERED: usize = 50_000;
 
-/// The hashes of recent events, and the same in the order of time.
+/// The hash of an Alert and an object, and that of a message and its revision.
+type Key = (u64, u64);
+
+/// Recent events with their time, and the same in the order of time.
 #[derive(Debug, Default)]
 pub struct Duplicates {
-    known: BTreeSet<u64>,
-    order: VecDeque<(Timestamp, u64)>,
+    known: BTreeMap<Key, Timestamp>,
+    order: VecDeque<(Timestamp, Key)>,
 }
 
 impl Duplicates {
     /// Records an event of the Alert with this uid. False if the Alert had the same message for the
     /// same object and revision in the last five minutes.
     ///
-    /// A success always counts as new, since it may end a failure.
+    /// A success always counts as new, since it may end a failure. So does the failure after it.
     pub fn is_new(&mut self, alert: &str, event: &Event) -> bool {
-        while let Some(&(time, hash)) = self.order.front()
+        while let Some(&(time, key)) = self.order.front()
             && (INTERVAL <= event.time.duration_since(time) || REMEMBERED <= self.order.len())
         {
             self.order.pop_front();
-            self.known.remove(&hash);
+            if self.known.get(&key) == Some(&time) {
+                self.known.remove(&key);
+            }
         }
+        let object = hash((alert, event.subject()));
         if event.is_success() {
+            self.known.extract_if((object, 0)..=(object, u64::MAX), |_, _| true).for_each(drop);
             return true;
         }
-        let mut hasher = DefaultHasher::new();
         let facts = ["revision", "originRevision", "token"].map(|it| event.metadata.get(it));
-        (alert, event.subject(), &event.message, facts).hash(&mut hasher);
-        let hash = hasher.finish();
-        let is_new = self.known.insert(hash);
-        if is_new {
-            self.order.push_back((event.time, hash));
-        }
-        is_new
+        let key = (object, hash((&event.message, facts)));
+        let Entry::Vacant(entry) = self.known.entry(key) else { return false };
+        entry.insert(event.time);
+        self.order.push_back((event.time, key));
+        true
     }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
 }
 
 #[cfg(test)]
@@ -60,6 +70,18 @@ mod tests {
             duplicates.is_new("a", &Event { time, ..Event::failure() })
         });
         assert_eq!(passes, [true, false, false, true, false]);
+    }
+
+    #[test]
+    fn failure_after_a_success_passes_again() {
+        let mut duplicates = Duplicates::default();
+        let (failure, success) = (Event::failure(), Event::status("ReconciliationSucceeded"));
+        let other = Event { name: "db".into(), ..Event::failure() };
+        let events = [&failure, &other, &success, &failure, &failure, &other];
+        assert_eq!(
+            events.map(|it| duplicates.is_new("a", it)),
+            [true, true, true, true, false, false]
+        );
     }
 
     #[test]

@@ -45,7 +45,7 @@ impl GitHost {
     pub(super) fn accepts(self, event: &Event) -> bool {
         let names_commit = event.annotations.contains_key("commit");
         let has_revision = event.is_commit_status && event.metadata.contains_key("revision");
-        (names_commit || has_revision) && (self == Self::Gitea || self.state(event) != "pending")
+        (names_commit || has_revision) && self.state(event).is_some()
     }
 
     pub(super) fn check(self, to: &Destination) -> Result<(), String> {
@@ -60,7 +60,8 @@ impl GitHost {
         alert: &Alert,
     ) -> Result<CommitStatus, String> {
         let (repository, commit) = (self.repository(&to.address)?, commit(event)?);
-        let (name, state) = (name(to, event, alert)?, self.state(event));
+        let name = name(to, event, alert)?;
+        let state = self.state(event).ok_or("the event sets no commit status")?;
         let (description, token) = (words(&event.reason), to.token.clone().unwrap_or_default());
         let (list, header) = match self {
             Self::Gitea => (
@@ -85,23 +86,27 @@ impl GitHost {
         Ok(CommitStatus { list, create, name, state, description })
     }
 
-    fn state(self, event: &Event) -> &'static str {
+    /// `None` if the event leaves the status as it is.
+    fn state(self, event: &Event) -> Option<&'static str> {
         let is_pending = if event.is_commit_status {
             !event.is_success()
+        } else if reports_result(event) {
+            matches!(event.reason.as_str(), "DependencyNotReady" | "Progressing")
         } else {
-            event.reason == "Progressing"
+            return None;
         };
         match (self, event.is_error) {
-            (Self::GitLab, true) => "failed",
-            (_, true) => "failure",
-            (_, false) if is_pending => "pending",
-            (_, false) => "success",
+            (Self::GitLab, true) => Some("failed"),
+            (_, true) => Some("failure"),
+            (_, false) if is_pending => (self == Self::Gitea).then_some("pending"),
+            (_, false) => Some("success"),
         }
     }
 
     /// The URL of a repository in the host's API.
     fn repository(self, address: &str) -> Result<String, String> {
-        let (server, path) = split_address(address).ok_or("the address is no repository's URL")?;
+        let (server, path) =
+            split_address(address).ok_or("the address is not the URL of a repository")?;
         let segments: Vec<String> = path.split('/').map(encode).collect();
         let api = match self {
             Self::GitLab => return Ok(format!("{server}/api/v4/projects/{}", encode(&path))),
@@ -117,6 +122,18 @@ impl GitHost {
             _ => Err("the path of the address must be OWNER/REPOSITORY".to_owned()),
         }
     }
+}
+
+/// Whether an event without the mark `is_commit_status` reports the result of a commit.
+///
+/// Kustomizations mark their results. Drift says nothing about a commit, and a successful rollback
+/// must not turn a failed commit green.
+fn reports_result(event: &Event) -> bool {
+    let is_repair = matches!(
+        event.reason.as_str(),
+        "PendingRelease" | "RollbackSucceeded" | "UninstallSucceeded"
+    );
+    event.kind != "Kustomization" && !event.reason.starts_with("Drift") && !is_repair
 }
 
 /// Returns the web server and the path of a repository, also for an address of SSH.

@@ -75,9 +75,7 @@ pub struct Request {
 
 impl Request {
     fn post(url: String, mut headers: Headers, body: &Value) -> Self {
-        if !headers.iter().any(|it| it.0.eq_ignore_ascii_case("content-type")) {
-            headers.push(("content-type".into(), "application/json".into()));
-        }
+        add_default(&mut headers, "content-type", "application/json");
         Self { url, headers, body: Some(body.to_string().into_bytes()) }
     }
 }
@@ -131,7 +129,7 @@ impl Destination {
         if !self.provider.spec.commit_status_expr.is_empty() {
             return Err("spec.commitStatusExpr needs the type github, gitlab or gitea".to_owned());
         }
-        web_address(&self.address).map(drop).ok_or("the address is no http or https URL".into())
+        web_address(&self.address).map(drop).ok_or("the address is not an http or https URL".into())
     }
 
     /// Builds the requests for an event that [`Service::accepts`], from [`Event::for_alert`].
@@ -165,13 +163,20 @@ impl Destination {
     }
 
     fn hook(&self, event: &Event, is_signed: bool) -> Request {
-        let mut headers = vec![("gotk-component".to_owned(), event.controller())];
-        headers.extend(self.headers.iter().cloned());
+        let mut headers = self.headers.clone();
+        add_default(&mut headers, "gotk-component", &event.controller());
         let mut request = Request::post(self.address.clone(), headers, &event.to_json());
         if let (true, Some(token), Some(body)) = (is_signed, &self.token, &request.body) {
             request.headers.push(("x-signature".into(), sign(token.as_bytes(), body)));
         }
         request
+    }
+}
+
+/// Adds a header, unless the user has set it.
+fn add_default(headers: &mut Headers, name: &str, value: &str) {
+    if !headers.iter().any(|it| it.0.eq_ignore_ascii_case(name)) {
+        headers.push((name.to_owned(), value.to_owned()));
     }
 }
 
@@ -192,7 +197,7 @@ fn headers(text: &str) -> Result<Headers, String> {
     let all = documents(text, Reading::Kustomize).ok();
     let map = all.as_ref().and_then(|it| it.first()?.value.as_object());
     map.and_then(|it| it.iter().map(header).collect())
-        .ok_or_else(|| "the key headers of the Secret is no YAML map of HTTP headers".to_owned())
+        .ok_or_else(|| "the key headers of the Secret is not a YAML map of HTTP headers".to_owned())
 }
 
 fn web_address(address: &str) -> Option<Uri> {

@@ -89,10 +89,45 @@ fn only_results_of_a_revision_set_a_commit_status() {
         (Event::status("ReconciliationSucceeded"), Event::status("DependencyNotReady"));
     let events = [Event::failure(), success, waiting, drift, annotated];
     let accepted = |kind| events.each_ref().map(|it| Service::of(kind).unwrap().accepts(it));
-    assert_eq!(accepted("github"), [true, true, false, false, true]);
-    assert_eq!(accepted("gitea"), [true, true, true, false, true]);
+    assert_eq!(accepted("github"), [true, true, false, false, false]);
+    assert_eq!(accepted("gitea"), [true, true, true, false, false]);
     assert_eq!(accepted("slack"), [true, false, false, true, true]);
     assert_eq!(accepted("generic"), [true; 5]);
+}
+
+#[test]
+fn release_that_is_rolled_back_stays_red() {
+    let state = |reason: &str, is_error| {
+        let commit = BTreeMap::from([("commit".to_owned(), Event::COMMIT.to_owned())]);
+        let event = Event {
+            kind: "HelmRelease".into(),
+            annotations: commit.clone(),
+            metadata: commit,
+            reason: reason.into(),
+            is_error,
+            ..Event::default()
+        };
+        Service::Git(GitHost::GitHub).accepts(&event).then(|| {
+            let body = status("github", "https://github.com/a/b", &event).create.body.unwrap();
+            serde_json::from_slice::<Value>(&body).unwrap()["state"].clone()
+        })
+    };
+    assert_eq!(state("UpgradeSucceeded", false), Some(json!("success")));
+    assert_eq!(state("UpgradeFailed", true), Some(json!("failure")));
+    assert_eq!(state("DriftDetected", true), None);
+    for it in ["RollbackSucceeded", "UninstallSucceeded", "DriftCorrected", "DependencyNotReady"] {
+        assert_eq!(state(it, false), None, "{it}");
+    }
+}
+
+#[test]
+fn headers_of_the_secret_replace_the_defaults() {
+    let secret = [("address", "https://a/b"), ("headers", "{Gotk-Component: a, Content-Type: b}")];
+    let to = destination(&json!({"type": "generic"}), &secret).unwrap();
+    let mut values: Vec<_> =
+        to.hook(&Event::failure(), false).headers.into_iter().map(|it| it.1).collect();
+    values.sort();
+    assert_eq!(values, ["a", "b"]);
 }
 
 #[test]
@@ -150,9 +185,9 @@ fn faults_name_their_field_and_no_secret() {
     ];
     insta::assert_snapshot!(all.join("\n"), @r"
     spec.address or the key address of the Secret is required
-    the address is no http or https URL
+    the address is not an http or https URL
     the key token of the Secret contains a control character
-    the key headers of the Secret is no YAML map of HTTP headers
+    the key headers of the Secret is not a YAML map of HTTP headers
     the type generic-hmac needs spec.secretRef, a Secret with the key token
     GitHub Apps are not supported yet. Add the key token to the Secret
     the path of the address must be OWNER/REPOSITORY

@@ -24,6 +24,11 @@ use crate::engine::{
 /// The default of `spec.timeout`, as in Flux.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
+/// The limits of `spec.timeout`. A request that hangs holds a thread and its Provider's queue, also
+/// after the Provider is mended or deleted.
+const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
+const LONGEST_TIMEOUT: Duration = Duration::from_mins(5);
+
 /// The waits before the retries of one notification, in seconds.
 const RETRIES: [u64; 5] = [1, 2, 4, 8, 16];
 
@@ -143,8 +148,9 @@ impl Connection {
         let certificates = read(&spec.cert_secret_ref)?;
         let tls = certificates.as_ref().or(is_git.then_some(&fields)).map(Tls::from_secret);
         let proxy = proxy(read(&spec.proxy_secret_ref)?.as_ref(), &fields, &spec.proxy);
+        let timeout = spec.timeout.as_deref().and_then(parse_duration).unwrap_or(TIMEOUT);
         let options = Options {
-            timeout: spec.timeout.as_deref().and_then(parse_duration).unwrap_or(TIMEOUT),
+            timeout: timeout.clamp(SHORTEST_TIMEOUT, LONGEST_TIMEOUT),
             tls: tls.transpose().map_err(|it| it.reason())?.unwrap_or_default(),
             proxy: proxy.transpose().map_err(|it| it.reason())?,
             ..Options::new(hub.tenants.access(namespace))

@@ -140,7 +140,7 @@ fn failing_providers_are_reported_and_delay_no_others() {
     for name in ["slow", "flaky", "gone", "well"] {
         let mut objects =
             alerting(SYSTEM, name, "generic", &format!("{}/hidden/{name}", server.url));
-        objects[1]["spec"]["timeout"] = json!("10m");
+        objects[1]["spec"]["timeout"] = json!("5m");
         hub.apply(&objects);
     }
     hub.apply(&[source(SYSTEM, "repo", &hub.file_url()), kustomization()]);

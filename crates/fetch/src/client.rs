@@ -18,7 +18,7 @@ use ureq::{
 
 use crate::{
     access::{Access, CLOSED, TenantResolver, is_local},
-    credentials::Tls,
+    credentials::{Login, Tls},
     error::{Error, Result},
     proxy::Proxy,
     response::Response,
@@ -27,6 +27,9 @@ use crate::{
 
 /// Redirects occur from http to https, and from a registry to its storage.
 const MAX_REDIRECTS: u32 = 5;
+
+/// ureq adds the timeout to the present time, which panics if the sum overflows.
+const LONGEST_TIMEOUT: Duration = Duration::from_hours(24 * 365);
 
 type Headers<'a> = &'a [(&'a str, &'a str)];
 
@@ -110,10 +113,16 @@ impl Client {
         headers: Headers<'_>,
         body: Option<&[u8]>,
     ) -> Result<Response> {
+        let is_authorized = headers.iter().any(|it| it.0.eq_ignore_ascii_case("authorization"));
+        // ureq would send the credentials of the URL with their escapes.
+        let login = Login::of_url(url).filter(|_| !is_authorized).map(|it| it.header());
+        let login = login.as_deref().map(|it| ("authorization", it));
         let run = |agent: &Agent| -> std::result::Result<http::Response<Body>, ureq::Error> {
             let request = Request::builder().method(method).uri(url);
-            let request =
-                headers.iter().fold(request, |it, (name, value)| it.header(*name, *value));
+            let request = headers
+                .iter()
+                .chain(&login)
+                .fold(request, |it, (name, value)| it.header(*name, *value));
             match body {
                 Some(body) => agent.run(request.body(body)?),
                 None => agent.run(request.body(())?),
@@ -127,7 +136,6 @@ impl Client {
                 }
                 None => Err(error),
             });
-        let is_authorized = headers.iter().any(|it| it.0.eq_ignore_ascii_case("authorization"));
         let response = response.map_err(|it| unreachable(url, self.describe(&it)))?;
         Ok(Response::new(url, is_authorized, response))
     }
@@ -148,7 +156,7 @@ impl Client {
                 .http_status_as_error(false)
                 .max_redirects(0)
                 .user_agent(self.options.user_agent)
-                .timeout_global(Some(self.options.timeout))
+                .timeout_global(Some(self.options.timeout.min(LONGEST_TIMEOUT)))
                 .proxy(route.clone())
                 .tls_config(tls.clone())
                 .build();
@@ -169,6 +177,11 @@ impl Client {
                 "it is not an http or https URL, or redirects to one that is not".to_owned()
             }
             ureq::Error::Timeout(_) => format!("no answer within {:?}", self.options.timeout),
+            error if refuses_client(error) => format!(
+                "{}; the server needs a client certificate that it trusts, as tls.crt and tls.key \
+                 in the Secret",
+                error.to_string().trim_start_matches("io: ")
+            ),
             error if is_untrusted(error) => format!(
                 "{}; if its certificate is from a private authority, add that authority as ca.crt \
                  to the Secret",
@@ -186,5 +199,12 @@ fn unreachable(url: &str, reason: String) -> Error {
 
 /// Whether the server's certificate was refused.
 fn is_untrusted(error: &ureq::Error) -> bool {
-    error.to_string().to_lowercase().contains("certificate")
+    error.to_string().to_lowercase().contains("certificate") && !refuses_client(error)
+}
+
+/// Whether the server refused the client's certificate, or its absence.
+fn refuses_client(error: &ureq::Error) -> bool {
+    let text = error.to_string();
+    let alert = text.split_once("received fatal alert: ").map_or("", |it| it.1);
+    alert.contains("Certificate") || alert == "UnknownCA"
 }

@@ -3,7 +3,16 @@
 use std::{collections::BTreeMap, fmt};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig, parse_pem};
+use percent_encoding::percent_decode_str;
+use rustls::{
+    crypto::ring,
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
+    sign::CertifiedKey,
+};
+use ureq::{
+    http::Uri,
+    tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig, parse_pem},
+};
 
 use crate::error::{Error, Result};
 
@@ -35,6 +44,15 @@ impl Login {
             (None, None) => Ok(None),
             _ => Err(Error::bad_credentials("username and password must be given together")),
         }
+    }
+
+    /// The user and the password in a URL, with their escapes decoded.
+    pub(crate) fn of_url(url: &str) -> Option<Self> {
+        let url: Uri = url.parse().ok()?;
+        let (login, _) = url.authority()?.as_str().rsplit_once('@')?;
+        let (username, password) = login.split_once(':').unwrap_or((login, ""));
+        let decode = |it| percent_decode_str(it).decode_utf8_lossy().into_owned();
+        Some(Self { username: decode(username), password: decode(password) })
     }
 
     /// The value of the Authorization header.
@@ -86,10 +104,23 @@ impl fmt::Debug for Tls {
     }
 }
 
-fn client_certificate(chain: &str, key: &str) -> Result<ClientCert> {
-    let key = PrivateKey::from_pem(key.as_bytes())
+fn client_certificate(chain: &str, pem: &str) -> Result<ClientCert> {
+    let key = PrivateKey::from_pem(pem.as_bytes())
         .map_err(|_| Error::bad_credentials("tls.key is not a private key in PEM format"))?;
-    Ok(ClientCert::new_with_certs(&certificates("tls.crt", chain)?, key))
+    let chain = certificates("tls.crt", chain)?;
+    // ureq panics if rustls refuses the pair.
+    if !is_pair(&chain, pem) {
+        let reason = "tls.key is not the key of the first certificate in tls.crt, or one of them \
+                      has an unsupported format";
+        return Err(Error::bad_credentials(reason));
+    }
+    Ok(ClientCert::new_with_certs(&chain, key))
+}
+
+fn is_pair(chain: &[Certificate<'_>], pem: &str) -> bool {
+    let chain = chain.iter().map(|it| CertificateDer::from(it.der().to_vec())).collect();
+    PrivateKeyDer::from_pem_slice(pem.as_bytes())
+        .is_ok_and(|key| CertifiedKey::from_der(chain, key, &ring::default_provider()).is_ok())
 }
 
 fn certificates(key: &str, pem: &str) -> Result<Vec<Certificate<'static>>> {

@@ -31,6 +31,35 @@ fn credentials_follow_a_redirect_only_on_their_host() {
 }
 
 #[test]
+fn credentials_in_a_url_are_decoded() {
+    let server = Server::start();
+    let url = format!("{}/a", server.url().replace("://", "://me:p%40ss@"));
+    client(Access::Machine).send("GET", &url, &[], None).unwrap();
+    let login = Login { username: "me".into(), password: "p@ss".into() };
+    assert_eq!(server.requests()[0].authorization, Some(login.header()));
+}
+
+#[test]
+fn longest_timeout_does_not_overflow() {
+    let server = Server::start();
+    let options = Options { timeout: std::time::Duration::MAX, ..Options::new(Access::Machine) };
+    let response = Client::new(&options).unwrap().get(&format!("{}/a", server.url()), &[], None);
+    assert_eq!(response.unwrap().status, 404);
+}
+
+#[test]
+fn client_certificate_needs_its_own_key() {
+    let [own, other] =
+        ["a", "b"].map(|it| rcgen::generate_simple_self_signed([it.into()]).unwrap());
+    let fault = |key: &rcgen::KeyPair| {
+        let tls = Tls { ca: None, client: Some((own.cert.pem(), key.serialize_pem())) };
+        Client::new(&Options { tls, ..Options::new(Access::Machine) }).err().map(|it| it.reason())
+    };
+    assert_eq!(fault(&own.signing_key), None);
+    assert!(fault(&other.signing_key).unwrap().starts_with("tls.key is not the key of"));
+}
+
+#[test]
 fn body_above_the_limit_is_refused() {
     let server = Server::start();
     server.put("/a", "123456");

@@ -1,14 +1,18 @@
 //! Keeps objects of Flux's kinds from changing their meaning by accident. See [`flux`].
 
-use kogge_apiserver::{AdmissionRequest, status::Failure};
+use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
 use kogge_client::{ObjectKey, object};
 use kogge_placement::PolicySpec;
+use serde_json::Value;
 
 use super::{HUB_USER, invalid, invalid_value};
-use crate::state::{
-    bindings,
-    cache::Cache,
-    flux::{self, ON_CLUSTERS},
+use crate::{
+    controllers::source,
+    state::{
+        bindings,
+        cache::Cache,
+        flux::{self, ON_CLUSTERS},
+    },
 };
 
 /// Checks the annotation of a definition. An update without the annotation keeps it.
@@ -24,21 +28,48 @@ pub(super) fn review_definition(
         flux::leave_to_clusters(&mut request.object);
     }
     let objects = cache.keys(|id| id.0 == group && id.1 == kind);
-    let is_placed = |it: &&ObjectKey| cache.get(&bindings::key_for(it)).is_some();
     let value = object::annotation(&request.object, ON_CLUSTERS).unwrap_or("false");
     let fault = match value {
         "true" if !before && request.user.name != HUB_USER => {
             objects.first().map(|it| format!("the hub runs {it}; delete each {kind} first"))
         }
-        "false" if before => objects.iter().find(is_placed).map(|it| {
-            format!("{it} is placed on clusters, and the hub would run it too; delete it first")
-        }),
+        "false" if before => objects.iter().find_map(|it| why_not_run(it, cache)),
         "true" | "false" => None,
         _ => Some("must be true or false".to_owned()),
     };
     let cause =
         |why: String| invalid_value(format!("metadata.annotations[{ON_CLUSTERS}]"), value, &why);
     fault.map_or(Ok(()), |why| Err(invalid(request, vec![cause(why)])))
+}
+
+/// The reason why the hub must not begin to run a stored object.
+fn why_not_run(key: &ObjectKey, cache: &Cache) -> Option<String> {
+    if cache.get(&bindings::key_for(key)).is_some() {
+        return Some(format!(
+            "{key} is placed on clusters, and the hub would run it too; delete it first"
+        ));
+    }
+    let (field, successor) = removed_field(&cache.value(key)?["spec"])?;
+    Some(format!("{key} has {field}, which the hub would ignore; replace it with {successor}"))
+}
+
+/// A field that only the beta versions of HelmChart and HelmRelease have, and its successor.
+fn removed_field(spec: &Value) -> Option<(&'static str, &'static str)> {
+    if [spec, &spec["chart"]["spec"]].iter().any(|it| !it["valuesFile"].is_null()) {
+        return Some(("valuesFile", "valuesFiles"));
+    }
+    let renderers = object::items(spec, "/postRenderers");
+    let is_set = |field: &&str| renderers.iter().any(|it| !it["kustomize"][*field].is_null());
+    ["patchesStrategicMerge", "patchesJson6902"].into_iter().find(is_set).map(|it| (it, "patches"))
+}
+
+/// Warns about a new source of a kind that is left to clusters, since no policy places sources.
+pub(super) fn advise_source(request: &AdmissionRequest) -> Option<String> {
+    let (group, kind) = (&request.resource.group, &request.resource.kind);
+    let definition = flux::definition_of(group, kind)?;
+    (request.operation == Operation::Create && group == source::GROUP).then(|| {
+        format!("the hub neither fetches nor places this {kind}; {}", flux::how_to_run(definition))
+    })
 }
 
 /// Warns about selectors of kinds that the hub runs itself.

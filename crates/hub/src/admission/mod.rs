@@ -176,7 +176,9 @@ impl Admission for HubAdmission {
         }
         flux::review_definition(request, &self.cache)?;
         if self.cache.is_left_to_clusters(&ObjectKey::new(&id.0, &id.1, "", "")) {
-            return Ok(template::advise(request, &self.policies, &self.cache));
+            let mut warnings = template::advise(request, &self.policies, &self.cache);
+            warnings.extend(flux::advise_source(request));
+            return Ok(warnings);
         }
         self.review_content(request, &id, server)
     }

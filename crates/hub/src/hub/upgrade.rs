@@ -62,10 +62,8 @@ async fn record_flux(client: &Client) -> Result<(), Error> {
             found => found?,
         };
         annotate(client, &definitions, ("", name), &json!({ON_CLUSTERS: "true"})).await?;
-        tracing::warn!(
-            "the hub stores objects of {name} without running them; to change that, run: kubectl \
-             annotate crd {name} {ON_CLUSTERS}=false --overwrite"
-        );
+        let advice = flux::how_to_run(name);
+        tracing::warn!("the hub stores objects of {name} without running them; {advice}");
     }
     mark_done(client, FLUX_DONE).await
 }

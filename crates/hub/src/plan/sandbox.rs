@@ -155,10 +155,15 @@ impl Sandbox {
         self.state.hub.revisions.advance(revision);
     }
 
-    /// The stream skips the deletions of objects once their kind is no longer served.
+    /// The stream skips the deletions of objects once their kind is no longer served. The hub's own
+    /// kinds are served without a definition.
     fn remove_kind(&mut self, definition: &Value) {
-        let text = |path| object::text(definition, path);
-        for (key, _) in self.state.hub.cache.all(text("/spec/group"), text("/spec/names/kind")) {
+        let [group, kind] =
+            ["/spec/group", "/spec/names/kind"].map(|it| object::text(definition, it));
+        if kogge_api::rows().iter().any(|it| it.group == group && it.kind == kind) {
+            return;
+        }
+        for (key, _) in self.state.hub.cache.all(group, kind) {
             self.update(key, None);
         }
     }

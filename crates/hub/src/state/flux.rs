@@ -49,6 +49,13 @@ pub(crate) fn defined_by(key: &ObjectKey) -> Option<(&'static str, &'static str)
     Some((name.split_once('.')?.1, kind))
 }
 
+/// The advice for a kind that is left to clusters by mistake.
+pub(crate) fn how_to_run(definition: &str) -> String {
+    format!(
+        "to change that, run: kubectl annotate crd {definition} {ON_CLUSTERS}=false --overwrite"
+    )
+}
+
 pub(crate) fn is_on_clusters(definition: &Value) -> bool {
     object::annotation(definition, ON_CLUSTERS) == Some("true")
 }

@@ -18,7 +18,7 @@ use crate::{
         runner::{Controller, Requeue},
         sources::{SourceFiles, Unavailable, artifact_changed},
     },
-    state::cache::Changed,
+    state::{cache::Changed, flux},
 };
 
 type StoredChart = Stored<HelmChartSpec>;
@@ -130,6 +130,13 @@ impl Charts {
     }
 
     fn pull(&self, source: &ObjectKey, request: &Request) -> Result<Found, Failure> {
+        if self.hub.cache.is_left_to_clusters(source)
+            && let Some(definition) = flux::definition_of(GROUP, REPOSITORY)
+        {
+            let message =
+                format!("the hub fetches no {REPOSITORY}; {}", flux::how_to_run(definition));
+            return Err(Failure::new(NO_SOURCE, message));
+        }
         let missing = || Failure::new(NO_SOURCE, format!("{} does not exist", named(source)));
         let it: StoredRepository = self.stored(source).ok_or_else(missing)?;
         it.check_usable()

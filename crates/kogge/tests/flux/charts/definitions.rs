@@ -1,9 +1,16 @@
 //! Flux's CustomResourceDefinitions on a hub that has these kinds built in.
 
-use kogge_testkit::registry::Server;
+use std::fs;
 
-use super::{Hub, apply};
-use crate::common::{Kubectl, SOON, up};
+use jiff::Timestamp;
+use kogge_git::commit_all;
+use kogge_testkit::{registry::Server, wait_until};
+
+use super::{
+    Hub, apply,
+    git::{author, follow},
+};
+use crate::common::{Kubectl, SOON, kogge, up};
 
 const RELEASES: &str = "crd/helmreleases.helm.toolkit.fluxcd.io";
 const REPOSITORIES: &str = "crd/helmrepositories.source.toolkit.fluxcd.io";
@@ -81,9 +88,15 @@ fn objects_that_an_earlier_release_has_placed_stay_templates() {
     process.wait_exit(SOON).unwrap().expect("it stops");
     let _process = up(&data);
 
-    for text in [POLICY, RELEASE, &repository("v1", &server)] {
+    for text in [POLICY, RELEASE] {
         apply(&hub, text).unwrap();
     }
+    let warning = apply(&hub, &repository("v1", &server)).unwrap();
+    assert!(warning.contains("neither fetches nor places this HelmRepository"), "{warning}");
+    let chart = "apiVersion: source.toolkit.fluxcd.io/v1\nkind: HelmChart\nmetadata: {name: web}\n\
+                 spec: {chart: web, interval: 1h, sourceRef: {kind: HelmRepository, name: stable}}";
+    apply(&hub, chart).unwrap();
+    hub.wait(&["get", "helmchart/web"], "the hub fetches no HelmRepository; to change that");
     let field = ["get", "helmrelease/web", "-o", "jsonpath={.spec.ofTheNextFlux}"];
     hub.member("member1").wait(&field, "first");
     hub.ok(&["annotate", RELEASES, &format!("{ON_CLUSTERS}-")]);
@@ -98,4 +111,60 @@ fn objects_that_an_earlier_release_has_placed_stay_templates() {
     assert!(switch(RELEASES).unwrap_err().contains("is placed on clusters"));
     switch(REPOSITORIES).unwrap();
     hub.wait(&["get", "helmrepository/stable"], "stored artifact");
+}
+
+#[test]
+fn fields_of_beta_versions_are_never_ignored() {
+    let Some(hub) = Hub::start() else { return };
+    let release = |chart: &str, rest: &str| {
+        format!(
+            "apiVersion: helm.toolkit.fluxcd.io/v2beta1\nkind: HelmRelease\nmetadata: {{name: web}}\n\
+             spec: {{interval: 1h, suspend: true, {rest} chart: {{spec: {{{chart} chart: web, \
+             sourceRef: {{kind: HelmRepository, name: stable}}}}}}}}\n"
+        )
+    };
+    let old = [
+        ("valuesFile", release("valuesFile: a.yaml,", "")),
+        ("patchesJson6902", release("", "postRenderers: [{kustomize: {patchesJson6902: []}}],")),
+    ];
+    for (field, text) in &old {
+        assert!(apply(&hub.kubectl, text).unwrap_err().contains(field));
+    }
+
+    let annotation = format!("metadata: {{annotations: {{{ON_CLUSTERS}: 'true'}}, ");
+    let definition = definition(RELEASES, "HelmRelease", "v2beta1");
+    apply(&hub.kubectl, &definition.replace("metadata: {", &annotation)).unwrap();
+    let off = format!("{ON_CLUSTERS}=false");
+    let switch =
+        || hub.kubectl.run(&["annotate", "--overwrite", "--dry-run=server", RELEASES, &off]);
+    for (field, text) in &old {
+        wait_until(SOON, "the definition is in effect", || apply(&hub.kubectl, text).ok());
+        let refusal = format!("has {field}, which the hub would ignore");
+        wait_until(SOON, &refusal, || switch().err().filter(|it| it.contains(&refusal)));
+    }
+    apply(&hub.kubectl, &release("", "")).unwrap();
+    wait_until(SOON, "the hub may run it", || switch().ok());
+}
+
+#[test]
+fn plan_keeps_the_objects_of_a_pruned_definition() {
+    let Some(hub) = Hub::start() else { return };
+    let name = "gitrepositories.source.toolkit.fluxcd.io";
+    let repository = hub.dir.path().join("repository");
+    let other = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n";
+    let files = [("flux.yaml", &*definition(name, "GitRepository", "v1")), ("shop.yaml", other)];
+    follow(&hub, &repository, &files);
+    let sync = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\n\
+        metadata: {name: all}\n\
+        spec: {interval: 1h, prune: true, sourceRef: {kind: GitRepository, name: repo}}\n";
+    apply(&hub.kubectl, sync).unwrap();
+    hub.ready("ks/all", "True");
+    fs::remove_file(repository.join("flux.yaml")).unwrap();
+    commit_all(&repository, "next", &author(), Timestamp::UNIX_EPOCH).unwrap();
+
+    let mut plan = kogge();
+    plan.args(["plan", "--from", "main", "--kubeconfig"]).arg(&hub.kubectl.kubeconfig);
+    let plan = String::from_utf8(plan.output().unwrap().stdout).unwrap();
+    let deleted: Vec<&str> = plan.lines().filter(|it| it.contains("- delete")).collect();
+    assert!(matches!(deleted[..], [only] if only.ends_with(name)), "{plan}");
 }

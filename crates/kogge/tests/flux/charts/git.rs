@@ -11,12 +11,12 @@ use kogge_testkit::{
 
 use super::{Hub, TEMPLATE};
 
-fn author() -> Author {
+pub fn author() -> Author {
     Author { name: "test".into(), email: "test@localhost".into() }
 }
 
 /// Creates a repository with these files, and its GitRepository.
-fn follow(hub: &Hub, repository: &Path, files: &[(&str, &str)]) -> String {
+pub fn follow(hub: &Hub, repository: &Path, files: &[(&str, &str)]) -> String {
     let commit = init_with(repository, files, "first", &author(), Timestamp::UNIX_EPOCH);
     hub.apply(
         "GitRepository/repo",

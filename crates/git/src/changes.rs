@@ -36,3 +36,23 @@ impl Tree {
         Ok(changed)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::Directory;
+
+    fn directory(files: &[(&str, &str)]) -> Directory {
+        let files = files.iter().map(|it| (it.0.to_owned(), it.1.as_bytes().to_vec()));
+        Directory::of(&files.collect()).unwrap()
+    }
+
+    #[test]
+    fn changed_and_new_directories_are_listed_with_their_parents() {
+        let older = directory(&[("apps/a/x", "1"), ("apps/b/x", "1"), ("gone/x", "1")]);
+        let newer = directory(&[("apps/a/x", "1"), ("apps/b/x", "2"), ("new/deep/x", "1")]);
+        let (older, newer) = (older.tree("").unwrap(), newer.tree("").unwrap());
+        let changed = Vec::from_iter(newer.changed_directories(&older).unwrap());
+        assert_eq!(changed, ["", "apps", "apps/b", "new", "new/deep"]);
+        assert!(newer.changed_directories(&newer).unwrap().is_empty());
+    }
+}

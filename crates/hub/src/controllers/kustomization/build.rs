@@ -60,7 +60,8 @@ impl KustomizationController {
         if !needs_commit(it, revision) {
             return None;
         }
-        let (git, source) = (self.git.clone(), SourceFiles::of(&self.hub.cache, &source_of(it)).ok());
+        let (git, source) =
+            (self.git.clone(), SourceFiles::of(&self.hub.cache, &source_of(it)).ok());
         let source = source.filter(|it| it.artifact.revision == revision)?;
         tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
     }
@@ -132,8 +133,9 @@ impl KustomizationController {
         let Some(source) = source.filter(|_| applies && key == source_of(it)) else {
             return Contents::Owned;
         };
-        // The inventory equals the render, unless variables have changed since.
-        if has_applied(other, &source.artifact.revision) && super::spec::inputs(other).is_empty() {
+        // The inventory equals the render, unless variables or includes have changed since.
+        let is_fixed = !source.has_includes && super::spec::inputs(other).is_empty();
+        if is_fixed && has_applied(other, &source.artifact.revision) {
             return Contents::Owned;
         }
         match self.build(other, source).await {

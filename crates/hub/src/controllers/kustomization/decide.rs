@@ -194,9 +194,8 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
     let retry = spec.retry_interval.as_deref().and_then(parse_duration);
     match attempt.outcome {
         Outcome::Applied { .. } if attempt.prunes_later => interval.min(MAX_RETRY_INTERVAL),
-        Outcome::Applied { .. } => interval,
         // Each change of a dependency starts an attempt.
-        Outcome::Blocked { reason: DEPENDENCY_NOT_READY, .. } => interval,
+        Outcome::Applied { .. } | Outcome::Blocked { reason: DEPENDENCY_NOT_READY, .. } => interval,
         Outcome::Waiting(_) | Outcome::Blocked { .. } => {
             attempt.recheck.unwrap_or(BLOCKED_RETRY).min(interval)
         }

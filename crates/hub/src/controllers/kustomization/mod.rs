@@ -35,7 +35,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::flux::Kustomization;
+use kogge_api::flux::{Kustomization, OWNER_NAME, OWNER_NAMESPACE};
 use kogge_client::{Error, ObjectKey, object};
 use kogge_model::locks;
 use serde_json::{Value, json};
@@ -71,10 +71,6 @@ pub(crate) const GROUP: &str = "kustomize.toolkit.fluxcd.io";
 const API_VERSION: &str = "kustomize.toolkit.fluxcd.io/v1";
 /// Keeps a Kustomization until its objects are deleted, as in Flux.
 const FINALIZER: &str = "finalizers.fluxcd.io";
-
-/// Labels of an object from Git: the Kustomization that owns it, as in Flux.
-const OWNER_NAME: &str = "kustomize.toolkit.fluxcd.io/name";
-const OWNER_NAMESPACE: &str = "kustomize.toolkit.fluxcd.io/namespace";
 
 /// The longest wait until objects are checked for health after a recovery.
 const AFTER_RECOVERY: Duration = Duration::from_secs(15);

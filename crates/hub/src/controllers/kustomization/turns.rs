@@ -1,6 +1,6 @@
 //! The order in which the Kustomizations of a large source get a new revision. Pure.
 //!
-//! Each of them has to report the revision, but few have anything to apply. Those go first, and the
+//! Each of them has to report the revision, but few have anything to apply. These few go first. The
 //! others follow one by one, so that they delay no other work. The order is a guess from the
 //! changed directories. A wrong guess costs time only.
 

@@ -14,7 +14,7 @@ use crate::{
 /// Flux's limit is 10 MiB.
 pub(crate) const MAX_ARCHIVE_BYTES: u64 = 32 << 20;
 /// Helm's limit.
-const MAX_UNPACKED_BYTES: u64 = 100 << 20;
+pub(crate) const MAX_UNPACKED_BYTES: u64 = 100 << 20;
 
 const METADATA: &str = "Chart.yaml";
 pub(crate) const VALUES: &str = "values.yaml";
@@ -28,7 +28,7 @@ pub struct Chart {
     pub(crate) files: Files,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Dependency {
     pub name: String,
     /// A version or a range.
@@ -77,6 +77,11 @@ impl Chart {
         }
     }
 
+    /// The bytes of all files.
+    pub(crate) fn size(&self) -> u64 {
+        self.files.values().map(|it| it.len() as u64).sum()
+    }
+
     pub fn to_archive(&self) -> Vec<u8> {
         let below =
             |(path, content): (_, &Vec<u8>)| (format!("{}/{path}", self.name), content.clone());
@@ -84,7 +89,7 @@ impl Chart {
     }
 
     /// The dependencies that `charts/` lacks. A lock file comes before the ranges in Chart.yaml.
-    pub(crate) fn missing_dependencies(&self) -> Result<Vec<Dependency>> {
+    pub(crate) fn missing_dependencies(&self) -> Result<BTreeSet<Dependency>> {
         let mut lists = ["Chart.lock", "requirements.lock", "requirements.yaml"].into_iter();
         let list = lists.find_map(|it| document(&self.files, it).transpose()).transpose()?;
         let all = list.as_ref().unwrap_or(&self.metadata)["dependencies"].as_array();

@@ -1,9 +1,11 @@
 //! Reads a chart from the files of a source, and adds the dependencies that it lacks.
 
+use std::collections::{BTreeMap, btree_map::Entry};
+
 use kogge_git::{Tree, TreeError, version_of};
 
 use crate::{
-    chart::{Chart, Dependency},
+    chart::{Chart, Dependency, MAX_UNPACKED_BYTES},
     error::{Error, Result},
     ignore,
     repository::Repository,
@@ -46,15 +48,29 @@ impl Source<'_> {
 
     /// Adds the direct dependencies of the chart at `path`, as `helm dependency build` does.
     pub(crate) fn add_dependencies(&self, chart: &mut Chart, path: &str) -> Result<()> {
+        let (mut repositories, mut size) = (BTreeMap::new(), chart.size());
         for it in chart.missing_dependencies()? {
             let failed =
                 |error| Error::Dependency { name: it.name.clone(), source: Box::new(error) };
-            chart.add_dependency(&self.dependency(&it, path).map_err(failed)?);
+            let found = self.dependency(&it, path, &mut repositories).map_err(failed)?;
+            size += found.size();
+            if size > MAX_UNPACKED_BYTES {
+                let reason =
+                    format!("with its dependencies it has more than {MAX_UNPACKED_BYTES} bytes");
+                return Err(Error::Package(reason));
+            }
+            chart.add_dependency(&found);
         }
         Ok(())
     }
 
-    fn dependency(&self, it: &Dependency, parent: &str) -> Result<Chart> {
+    /// `repositories` has those of earlier dependencies, so that each index is fetched once.
+    fn dependency(
+        &self,
+        it: &Dependency,
+        parent: &str,
+        repositories: &mut BTreeMap<String, Repository>,
+    ) -> Result<Chart> {
         let Dependency { name, version, repository } = it;
         if let Some(path) = repository.strip_prefix("file://") {
             return self.local_dependency(&format!("{parent}/{path}"), version);
@@ -64,7 +80,10 @@ impl Source<'_> {
             let reason = format!("{repository} is an alias of a repository; write its URL instead");
             return Err(Error::Reference(reason));
         }
-        let repository = (self.repository)(repository)?;
+        let repository = match repositories.entry(repository.trim_end_matches('/').to_owned()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert((self.repository)(repository)?),
+        };
         Chart::from_archive(repository.download(&repository.find(name, version)?)?.as_slice())
     }
 

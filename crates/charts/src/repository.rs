@@ -1,6 +1,7 @@
 //! A chart repository: an HTTP server with an `index.yaml`, or an OCI registry.
 
 use std::{
+    cell::OnceCell,
     fs::File,
     io::{BufReader, BufWriter, Seek, Write},
     path::PathBuf,
@@ -35,8 +36,8 @@ pub struct Settings {
     pub passes_credentials: bool,
     /// Whether a registry may use plain HTTP.
     pub is_insecure: bool,
-    /// A file that [`Repository::fetch_index`] has written. If it is missing, each search fetches
-    /// the index.
+    /// A file that [`Repository::fetch_index`] has written. If it is missing, the first search
+    /// fetches the index.
     pub index: Option<PathBuf>,
 }
 
@@ -57,6 +58,8 @@ impl Settings {
 pub struct Repository {
     settings: Settings,
     client: Client,
+    /// The short form of the index, after the first search.
+    index: OnceCell<File>,
 }
 
 impl Repository {
@@ -66,7 +69,7 @@ impl Repository {
             let reason = "it is not an http, https or oci URL with a host";
             return Err(kogge_fetch::Error::bad_url(&settings.url, reason).into());
         }
-        Ok(Self { client: Client::new(&settings.options)?, settings })
+        Ok(Self { client: Client::new(&settings.options)?, settings, index: OnceCell::new() })
     }
 
     /// Downloads the index, and writes its short form. Returns the digest and the size of the
@@ -132,13 +135,23 @@ impl Repository {
         Ok(archive)
     }
 
-    fn index(&self) -> Result<File> {
+    fn index(&self) -> Result<&File> {
+        let mut file = if let Some(file) = self.index.get() {
+            file
+        } else {
+            let opened = self.open_index()?;
+            self.index.get_or_init(|| opened)
+        };
+        file.rewind().map_err(store)?;
+        Ok(file)
+    }
+
+    fn open_index(&self) -> Result<File> {
         if let Some(file) = self.settings.index.as_ref().and_then(|it| File::open(it).ok()) {
             return Ok(file);
         }
         let mut file = tempfile::tempfile().map_err(store)?;
         self.fetch_index(&mut file, None)?;
-        file.rewind().map_err(store)?;
         Ok(file)
     }
 

@@ -148,6 +148,31 @@ fn chart_of_a_source_gets_the_dependencies_that_it_lacks() {
     assert_eq!(package(&request, &all).unwrap(), built, "a lost archive can be built again");
 }
 
+/// A chart at `app` that needs each of `versions` of the chart `web`.
+fn with_dependencies(repository: &str, versions: &[&str]) -> Files {
+    let entry = |it| format!("{{name: web, version: '{it}', repository: '{repository}'}}");
+    let entries = versions.iter().map(entry).collect::<Vec<_>>().join(", ");
+    files(&[("app/Chart.yaml", &format!("name: app\nversion: 1.0.0\ndependencies: [{entries}]"))])
+}
+
+#[test]
+fn dependencies_share_their_requests() {
+    let server = server_with_chart();
+    package(&request("app", &[]), &with_dependencies(&server.url(), &["1.x", "*", "*"])).unwrap();
+    let paths: Vec<String> = server.requests().into_iter().map(|it| it.path).collect();
+    assert_eq!(paths, ["/index.yaml", "/web.tgz", "/web.tgz"]);
+}
+
+#[test]
+fn dependencies_count_towards_the_size_of_a_chart() {
+    let mut large = files(&[("web/Chart.yaml", "name: web\nversion: 1.0.0")]);
+    large.insert("web/zeros".to_owned(), vec![0; 51 << 20]);
+    let server = server_with_chart();
+    server.put("/web.tgz", kogge_fetch::archive::write(&large));
+    let error = package(&request("app", &[]), &with_dependencies(&server.url(), &["1.x", "*"]));
+    assert!(error.unwrap_err().ends_with("with its dependencies it has more than 104857600 bytes"));
+}
+
 #[test]
 fn archive_in_a_source_is_used_as_it_is() {
     let all = [("web.tgz".to_owned(), archive("web", "1.0.0"))].into();

@@ -1,4 +1,5 @@
 use kogge_agent::link::Mode;
+use kogge_hub::Rehearsal;
 use serde_json::{Value, json};
 
 use super::{
@@ -8,6 +9,7 @@ use super::{
 };
 use crate::commands::adopt::{
     cluster::facts,
+    copy,
     decide::{Action, Observed, Trial, Wanted, decide},
     handover::patch,
 };
@@ -163,6 +165,29 @@ fn namespace_keeps_its_policies_and_gains_no_rights() {
         estate.items[0].object["metadata"]["annotations"],
         json!({"kogge.dev/reserved": "false"})
     );
+}
+
+#[tokio::test]
+async fn helm_releases_stay_templates_even_if_the_hub_has_their_definition() {
+    let name = "helmreleases.helm.toolkit.fluxcd.io";
+    let definition = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": name},
+        "spec": {"group": "helm.toolkit.fluxcd.io", "scope": "Namespaced",
+            "names": {"kind": "HelmRelease", "plural": "helmreleases"},
+            "versions": [{"name": "v2", "served": true, "storage": true,
+                "schema": {"openAPIV3Schema": {"type": "object"}}}]},
+    });
+    let release = kogge_client::ObjectKey::new("helm.toolkit.fluxcd.io", "HelmRelease", "a", "b");
+    let estate = Estate::of([definition.clone()].into_iter()).unwrap();
+    for present in [vec![], vec![copy::Item::new(&definition, None)]] {
+        let hub = Rehearsal::start(crate::clock::now).await.unwrap();
+        let client = hub.client();
+        assert!(copy::write(&client, &present, false).await.unwrap().is_empty());
+        assert!(kogge_hub::is_run_by_hub(&client, &release).await);
+        assert!(copy::write(&client, &estate.items, false).await.unwrap().is_empty());
+        assert!(!kogge_hub::is_run_by_hub(&client, &release).await);
+    }
 }
 
 #[test]

@@ -76,6 +76,14 @@ impl Followed {
         Some(Self { hub, process, repository, _dir: dir })
     }
 
+    pub fn restart_fleet(&mut self) {
+        self.process.terminate().expect("it runs");
+        self.process.wait_exit(SOON).expect("it is a child").expect("it ends");
+        let data = self.hub.kubeconfig.parent().expect("a directory");
+        fs::remove_file(self.process.log_path()).expect("removed");
+        self.process = up(data);
+    }
+
     /// Returns the id of the commit.
     pub fn commit(&self, files: Files<'_>) -> String {
         for (path, content) in files {

@@ -38,9 +38,15 @@ fn database(size: u32) -> (String, String) {
 
 #[test]
 fn custom_resource_has_to_pass_its_cel_rule_on_every_cluster() {
-    let Some(it) = Followed::by_fleet(&[file("db/crd.yaml", DEFINITION), database(1)]) else {
+    let Some(mut it) = Followed::by_fleet(&[file("db/crd.yaml", DEFINITION), database(1)]) else {
         return;
     };
+    it.hub.send("apply", &kustomization("db", &["wait: true", RULE]));
+    for cluster in ["member1", "member2"] {
+        it.hub.member(cluster).shows("get crd", "databases.example.com");
+    }
+    // Agents discover new kinds at their start, and then only every 30 seconds.
+    it.restart_fleet();
     let report = |cluster: &str, phase: &str, generation: u32| {
         let member = it.hub.member(cluster);
         member.shows("get database main -o yaml", &format!("generation: {generation}"));
@@ -50,7 +56,6 @@ fn custom_resource_has_to_pass_its_cel_rule_on_every_cluster() {
             .line(&format!("patch database main --subresource=status --type=merge -p {status}"))
             .ok();
     };
-    it.hub.send("apply", &kustomization("db", &["wait: true", RULE]));
     report("member1", "Up", 1);
     report("member2", "Starting", 1);
     it.reports("db", "Ready", "main -n default: on member2: in progress");

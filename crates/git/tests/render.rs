@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use insta::assert_snapshot;
-use kogge_git::{Options, Renderer};
+use kogge_git::{Options, Renderer, Variables};
 use repo::Fixture;
 use repo::render::{names, object, places, refused, rendered, single};
 use serde_json::json;
@@ -222,6 +222,31 @@ fn only_changed_directories_are_rendered_again() {
     fixture.write(".sourceignore", "a.yaml\n");
     fixture.commit();
     assert_eq!(get("a", &options).len(), 0, "a pattern above a directory counts");
+}
+
+#[test]
+fn kustomizations_that_differ_in_variables_share_a_build() {
+    let fixture = single("a.yaml", &object("ConfigMap", "a-${x}"));
+    let renderer = Renderer::new(100);
+    let name = |value: Option<&str>| {
+        let mut variables = Variables::default();
+        let variables = value.is_some_and(|it| variables.set("x", it, true)).then_some(variables);
+        let options = Options { variables, ..Options::default() };
+        names(&renderer.render(&fixture.tree(""), &options).unwrap())
+    };
+    let found = [name(Some("b")), name(Some("c")), name(None)];
+    assert_eq!(found, ["ConfigMap a-b", "ConfigMap a-c", "ConfigMap a-${x}"]);
+    assert_eq!(renderer.builds(), 1);
+}
+
+#[test]
+fn references_to_other_namespaces_keep_theirs() {
+    let binding = "apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\nmetadata: {name: a}\n\
+                   subjects: [{name: a}, {name: a, namespace: default}, {name: a, namespace: other}]";
+    let fixture = Fixture::with(&[("a.yaml", binding), ("b.yaml", &object("ServiceAccount", "a"))]);
+    let options = Options { target_namespace: Some("shop".to_owned()), ..Options::default() };
+    let subjects = rendered(&fixture, "", &options)[0].value["subjects"].clone();
+    assert_eq!([0, 1, 2].map(|it| subjects[it]["namespace"].clone()), ["shop", "shop", "other"]);
 }
 
 #[test]

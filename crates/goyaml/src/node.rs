@@ -58,7 +58,7 @@ impl Node {
         }
     }
 
-    /// Drops the comments. Of two equal keys the last one counts. Returns `None` if a number is
+    /// Drops the comments. A repeated key has its last value. Returns `None` if a number is
     /// infinite or not a number.
     pub fn to_json(&self) -> Option<Value> {
         Some(match self {

@@ -45,7 +45,7 @@ pub fn decrypt(file: &[u8], from: Format, to: Format, keys: &Keys) -> Result<Vec
     if file.len() > MAX_SIZE {
         return Err(Error::TooLarge(MAX_SIZE >> 20));
     }
-    let mut documents = from.read(file)?;
+    let mut documents = from.read(file).map_err(|line| Error::Malformed(from, line))?;
     // Each document of a YAML file has the same metadata.
     let all = documents.iter_mut().map(|it| Metadata::take(it, from));
     let metadata = all.reduce(Result::or).unwrap_or(Err(Error::NoMetadata))?;

@@ -113,8 +113,9 @@ impl BuildFiles {
                 let reason = format!("{directory} has no {}", KUSTOMIZATIONS[0]);
                 return Err(BuildError::invalid(&mentioned_in, 0, reason));
             };
-            let kustomization = read(&build.source, &file, id)?;
-            build.follow(&file, &kustomization, Some(id))?;
+            let (kustomization, has_repeats) = read(&build.source, &file, id)?;
+            // kustomize must see only the fields that were checked.
+            build.follow(&file, &kustomization, Some(id).filter(|_| !has_repeats))?;
         }
         Ok(build)
     }
@@ -298,9 +299,13 @@ impl BuildFiles {
     }
 }
 
-pub(super) fn read(source: &Source, file: &str, id: ObjectId) -> Result<Value, BuildError> {
+/// Reads a kustomization, and returns whether it repeats a field.
+pub(super) fn read(source: &Source, file: &str, id: ObjectId) -> Result<(Value, bool), BuildError> {
     let text = text(file, &source.read(file, id)?)?;
-    scalars::kustomization(&text).map_err(|error| invalid(file, &error))
+    scalars::kustomization(&text).map(|it| (it, false)).or_else(|error| {
+        let repeats = error.reason.starts_with("duplicate").then(|| scalars::with_repeats(&text));
+        repeats.flatten().map(|it| (it, true)).ok_or_else(|| invalid(file, &error))
+    })
 }
 
 /// The path in the repository of a file that was copied to another directory.

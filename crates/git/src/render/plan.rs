@@ -29,7 +29,7 @@ impl Plan {
         let (components, reach) = components(&source, tree.path(), options)?;
         let top = kustomization_in(&source, tree.path())?;
         let (file, shown, kustomization) = if let Some((file, id)) = top {
-            (file.clone(), file.clone(), build_files::read(&source, &file, id)?)
+            (file.clone(), file.clone(), build_files::read(&source, &file, id)?.0)
         } else {
             let found = Listing::of(&source, tree)?;
             let objects = plain::read(&source, &found.manifests)?;

@@ -7,6 +7,7 @@
 //! before reading, and the marks by the values afterwards.
 
 use jiff::civil::{Date, DateTime, Time};
+use kogge_goyaml::Version;
 use kogge_model::yaml::{self, Document, Error, Reading};
 use serde_json::{Map, Value};
 
@@ -41,6 +42,11 @@ pub(super) fn kustomization(text: &str) -> Result<Value, Error> {
     let mut value = first.map_or_else(|| Value::Object(Map::new()), |it| it.value);
     marked.restore(&mut value, true);
     Ok(value)
+}
+
+/// Reads a kustomization that repeats a field. The last one counts, as in kustomize.
+pub(super) fn with_repeats(text: &str) -> Option<Value> {
+    kogge_goyaml::read(text, Version::V2).ok()?.first()?.to_json()
 }
 
 /// Checks that a text is valid YAML.

@@ -134,7 +134,7 @@ fn bases_are_found_up_to_the_root() {
         return;
     }
     let project = Project::with(&[
-        ("base/kustomization.yaml", "resources: [a.yaml]\n"),
+        ("base/kustomization.yaml", "resources: [the-last-one-counts]\nresources: [a.yaml]\n"),
         ("base/a.yaml", &object("ConfigMap", "a", "")),
         ("shared.yaml", &object("ConfigMap", "shared", "")),
         ("apps/eu/kustomization.yaml", "resources: [../../base, ../../shared.yaml]\n"),
@@ -226,6 +226,10 @@ fn objects_patches_and_files_of_generators_are_decrypted() {
         render(from, "app").unwrap_err().contains("is encrypted with SOPS; add --decryption-keys")
     );
     assert!(objects(from, "app --keep-encrypted")[1]["sops"].is_object());
+    let file = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: a}\n\
+                spec: {decryption: {provider: sops, secretRef: {name: keys}}}";
+    let error = Project::with(&[("a.yaml", file)]).render("", "-f a.yaml").unwrap_err();
+    assert!(error.contains("has decryption; add --decryption-keys"), "{error}");
     let other = "app --decryption-keys ../../../../sops/tests/files/a.agekey";
     assert!(render(from, other).unwrap_err().contains("no key fits: it is encrypted for age1"));
 }

@@ -8,8 +8,6 @@ use std::fmt;
 
 use kogge_goyaml::{Item, Node, Version};
 
-use crate::Error;
-
 /// The field that holds the content of a binary file.
 pub(crate) const BINARY_KEY: &str = "data";
 
@@ -51,16 +49,15 @@ impl Format {
         String::from_utf8_lossy(file).contains(mark)
     }
 
-    /// Reads the documents of a file. Only YAML can have several.
-    pub(crate) fn read(self, file: &[u8]) -> Result<Vec<Vec<Item>>, Error> {
+    /// Reads the documents of a file. Only YAML can have several. The error is the number of a line.
+    pub(crate) fn read(self, file: &[u8]) -> Result<Vec<Vec<Item>>, usize> {
         let text = String::from_utf8_lossy(file);
         let text = text.trim_start_matches('\u{feff}');
-        let documents = match self {
+        match self {
             Self::Dotenv => dotenv::read(text).map(|it| vec![it]),
             Self::Ini => ini::read(text).map(|it| vec![it]),
             Self::Yaml | Self::Json | Self::Binary => read_yaml(text),
-        };
-        documents.map_err(|line| Error::Malformed(self, line))
+        }
     }
 
     /// Returns `None` if the format cannot represent the documents.
@@ -90,7 +87,6 @@ impl fmt::Display for Format {
     }
 }
 
-/// The error is the number of a line.
 fn read_yaml(text: &str) -> Result<Vec<Vec<Item>>, usize> {
     let items = |document| match document {
         Node::Map(items) => Ok(items),

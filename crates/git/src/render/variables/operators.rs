@@ -1,4 +1,4 @@
-//! The operators of an expression. Where Flux differs from bash, they follow Flux.
+//! The operators of an expression. They follow Flux, which differs from bash in a few cases.
 
 use super::glob;
 

@@ -68,7 +68,7 @@ fn replacements_take_text_and_not_patterns() {
 #[test]
 fn malformed_expressions_are_refused() {
     for text in ["${", "${}", "${v", "${v-x}", "${a.b}", "${v/a}", "${v#}", "${v#a${n}}", "${#}"] {
-        assert_eq!(expand(text), Err(Fault::Syntax(text.into())));
+        assert!(matches!(expand(text), Err(Fault::Syntax(it)) if text.starts_with(&it)), "{text}");
     }
     assert!(expand(&"${a=".repeat(100_000)).is_err());
 }

@@ -58,8 +58,16 @@ impl Inputs {
         Ok(Self { decryption, objects })
     }
 
-    /// Adds the files to `substituteFrom`, and checks that they have its other objects.
+    /// Adds the files to `substituteFrom`, and checks that they have all variables and keys.
     pub fn apply(&self, to: &mut Kustomization) -> anyhow::Result<()> {
+        let needs_keys = to.spec.decryption()?.is_some_and(|it| it.secret_ref.is_some());
+        if needs_keys && self.decryption == Decryption::Refuse {
+            bail!(
+                "the Kustomization has decryption; add --decryption-keys FILE or --keep-encrypted"
+            );
+        }
+        // The keys come from the flags, and not from the Secret that the field names.
+        to.spec.rest.remove("decryption");
         let listed = to.spec.post_build()?.unwrap_or_default().substitute_from;
         let missing =
             listed.iter().find(|it| !it.optional && self.find(&it.kind, &it.name).is_none());
@@ -74,7 +82,7 @@ impl Inputs {
         extend_spec(to, json!({"postBuild": {"substituteFrom": added}}))
     }
 
-    /// Of two objects with the same name, the later one counts.
+    /// Returns the last object with this kind and name.
     pub fn find(&self, kind: &str, name: &str) -> Option<Value> {
         let mut all = self.objects.iter().map(|it| &it.object);
         all.rfind(|it| it["kind"] == kind && it["metadata"]["name"] == name).cloned()

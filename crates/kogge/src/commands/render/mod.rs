@@ -53,8 +53,6 @@ pub fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     args.fields.apply(&mut kustomization)?;
     let inputs = Inputs::read(&args.inputs)?;
     inputs.apply(&mut kustomization)?;
-    // The keys come from the flags, and not from the Secret that the field names.
-    kustomization.spec.rest.remove("decryption");
     let options = Options {
         ignore: args.fields.ignore().or(ignore),
         decryption: inputs.decryption.clone(),

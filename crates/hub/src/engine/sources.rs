@@ -22,6 +22,8 @@ pub(crate) struct SourceFiles {
     pub artifact: Artifact,
     /// The patterns of files that are not part of the source.
     pub ignore: Option<String>,
+    /// If true, the files may change while the revision stays the same.
+    pub has_includes: bool,
 }
 
 /// The reason why the files of a source cannot be read.
@@ -57,6 +59,7 @@ impl SourceFiles {
             url: spec["url"].as_str().unwrap_or_default().to_owned(),
             artifact,
             ignore: spec["ignore"].as_str().filter(|_| !is_copy).map(str::to_owned),
+            has_includes: !spec["include"][0].is_null(),
         })
     }
 

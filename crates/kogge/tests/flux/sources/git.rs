@@ -108,6 +108,40 @@ fn includes_and_submodules_are_applied_planned_and_fetched_again_after_a_loss() 
     hub.restores("shared", "second");
 }
 
+#[test]
+fn object_that_moves_within_an_include_is_handed_over() {
+    let Some(hub) = hub() else { return };
+    let [shop, shared] = ["shop", "shared"].map(|it| Repository::new(&hub, it));
+    for (directory, name) in [("old", "stays"), ("old", "moves"), ("new", "other")] {
+        fs::create_dir_all(shared.0.join(directory)).expect("created");
+        fs::write(shared.0.join(format!("{directory}/{name}.yaml")), config_map(name, "first"))
+            .expect("written");
+    }
+    shared.commit("shared", "second", "");
+    hub.source(KIND, "shared", "1s", &shared.spec(""));
+    hub.source(KIND, "shop", "1h", &shop.spec("include: [{repository: {name: shared}}]"));
+    for name in ["old", "new"] {
+        let object = format!(
+            "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\n\
+             metadata: {{name: {name}, namespace: kogge-system}}\n\
+             spec: {{interval: 1h, path: shared/{name}, prune: true, \
+             sourceRef: {{kind: {KIND}, name: shop}}}}"
+        );
+        hub.kubectl.send("apply", &object);
+        hub.reports(&format!("ks/{name}"), "Ready=True");
+    }
+    let uid = || hub.kubectl.line("get configmap moves -o jsonpath={.metadata.uid}").ok();
+    let before = uid();
+    for (from, to) in [("old", "new"), ("new", "old")] {
+        shared.git(&format!("mv {from}/moves.yaml {to}"));
+        shared.git("commit -qm moved");
+        let inventory = "-n kogge-system -o jsonpath={.status.inventory}";
+        hub.kubectl.shows(&format!("get ks/{to} {inventory}"), "_moves_");
+        hub.has("moves", "first");
+        assert_eq!(uid(), before);
+    }
+}
+
 /// Makes `key` the only trusted key.
 fn trust(hub: &Hub, key: &str) {
     let key = fs::read_to_string(hub.dir.path().join(format!("{key}.pub"))).expect("it exists");

@@ -28,18 +28,36 @@ impl<'a> Bytes<'a> {
         let length = self.number(width)?;
         self.take(length)
     }
+
+    /// Like [`Bytes::sized`], if no bytes follow.
+    pub fn last(mut self, width: usize) -> Option<&'a [u8]> {
+        self.sized(width).filter(|_| self.0.is_empty())
+    }
 }
 
-/// Decodes each block between `-----BEGIN <label>-----` and its end. Skips damaged blocks.
-pub(super) fn unarmor(text: &str, label: &str) -> Vec<Vec<u8>> {
-    let (begin, end) = (format!("-----BEGIN {label}-----"), format!("-----END {label}-----"));
-    let decode = |block: &str| {
-        let lines = block.split_once(&end)?.0.lines().map(str::trim);
-        // OpenPGP has headers with a colon, and a checksum after an equals sign.
-        let encoded: String = lines.filter(|it| !it.contains(':') && !is_checksum(it)).collect();
-        STANDARD.decode(encoded).ok()
-    };
-    text.split(&begin).skip(1).filter_map(decode).collect()
+/// The text after `-----BEGIN <label>-----` up to its end, and the text after that end.
+pub(super) fn armored<'a>(text: &'a str, label: &str) -> Option<(&'a str, &'a str)> {
+    let (_, rest) = text.split_once(&format!("-----BEGIN {label}-----"))?;
+    rest.split_once(&format!("-----END {label}-----"))
+}
+
+/// The text of the only block. No signature covers the text after it, so there must be none.
+pub(super) fn only_block<'a>(text: &'a str, label: &str) -> Option<&'a str> {
+    armored(text, label).filter(|(_, rest)| rest.trim().is_empty()).map(|(block, _)| block)
+}
+
+pub(super) fn decode<'a>(lines: impl Iterator<Item = &'a str>) -> Option<Vec<u8>> {
+    STANDARD.decode(lines.map(str::trim).collect::<String>()).ok()
+}
+
+/// Decodes a block of OpenPGP. It has headers, an empty line, the data, and maybe a checksum, which
+/// must not be checked (RFC 9580, 6.1).
+pub(super) fn decode_openpgp(block: &str) -> Option<Vec<u8>> {
+    let mut lines = block.lines().map(str::trim).skip(1).skip_while(|it| it.contains(": "));
+    lines.next().filter(|it| it.is_empty())?;
+    let mut lines: Vec<&str> = lines.filter(|it| !it.is_empty()).collect();
+    lines.pop_if(|it| is_checksum(it));
+    decode(lines.into_iter())
 }
 
 fn is_checksum(line: &str) -> bool {

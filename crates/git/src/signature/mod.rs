@@ -81,6 +81,10 @@ impl Repository {
     ) -> Result<String, SignatureError> {
         let store = self.store().repository.to_thread_local();
         let commit = store.find_commit(id_of(&revision.commit)?).map_err(unreadable)?;
+        let headers = commit.data.split(|it| *it == b'\n').take_while(|it| !it.is_empty());
+        if headers.filter(|it| it.starts_with(b"gpgsig")).count() > 1 {
+            return Err(invalid("it has several signatures"));
+        }
         let signed = CommitRefIter::signature(&commit.data, store.object_hash());
         let (signature, data) = signed.map_err(unreadable)?.ok_or(SignatureError::Unsigned)?;
         keys.verify(&signature, &data.to_bstring(), now)

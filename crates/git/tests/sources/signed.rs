@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use kogge_git::{Reference, Remote, Revision, SignatureError, TrustedKeys};
 
 use super::repo::http::Server;
@@ -80,6 +82,12 @@ fn weak_expired_and_revoked_keys_are_refused() {
         ("subkey", &["subkey.asc"], "2027-02-01T00:00:00Z", "has expired"),
         ("revoked", &["revoked.asc"], NOW, "is revoked"),
         ("subkey", &["subkey.asc", "subkey-revoked.asc"], NOW, "is revoked"),
+        ("nameless", &["nameless.asc"], NOW, "user ids are revoked"),
+        ("backdated", &["options.asc"], NOW, "newer than its signature"),
+        ("ed25519", &["ed25519.asc"], "2025-12-31T00:00:00Z", "in the future"),
+        ("limited", &["options.asc"], NOW, "for a limited time"),
+        ("notation", &["options.asc"], NOW, "critical subpacket"),
+        ("text", &["options.asc"], NOW, "not one binary signature"),
         ("sha1", &["sha1.asc"], NOW, "another hash"),
         ("nistp521", &["nistp521.asc"], NOW, "kogge supports Ed25519"),
     ] {
@@ -89,6 +97,71 @@ fn weak_expired_and_revoked_keys_are_refused() {
     }
     let early = "2026-01-02T00:00:00Z";
     assert!(verify(&fixture, &file("expired.commit"), &keys(&["expired.asc"]), early).is_ok());
+    assert!(verify(&fixture, &file("limited.commit"), &keys(&["options.asc"]), early).is_ok());
+}
+
+/// The commit of a fixture after a change of the bytes of its signature.
+fn with_signature(name: &str, change: impl FnOnce(&mut Vec<u8>)) -> String {
+    let commit = file(&format!("{name}.commit"));
+    let start =
+        commit.find("-----\n \n").map_or_else(|| commit.find("-----\n").unwrap() + 6, |it| it + 8);
+    let (head, rest) = commit.split_at(start);
+    let (block, tail) = rest.split_once(" -----END").unwrap();
+    let is_data = |it: &&str| it.len() != 5 || !it.starts_with('=');
+    let encoded: String = block.split_whitespace().filter(is_data).collect();
+    let mut bytes = STANDARD.decode(encoded).unwrap();
+    change(&mut bytes);
+    format!("{head} {}\n -----END{tail}", STANDARD.encode(bytes))
+}
+
+/// Adds a subpacket that the signature does not cover. The packet's header has two bytes.
+fn add_unhashed(bytes: &mut Vec<u8>, subpacket: &[u8]) {
+    let (length_at, added) = (9 + usize::from(bytes[7]), u8::try_from(subpacket.len()).unwrap());
+    bytes[1] += added;
+    bytes[length_at] += added;
+    let rest = bytes.split_off(length_at + 1);
+    bytes.extend([subpacket, &rest].concat());
+}
+
+#[test]
+fn valid_signature_with_additions_is_refused() {
+    let Some(fixture) = repository() else { return };
+    let is_valid = |commit: &str| verify(&fixture, commit, &keys(&VALID), NOW).is_ok();
+    for name in ["ed25519", "ssh-ed25519-256"] {
+        let commit = with_signature(name, |_| {});
+        assert!(is_valid(&commit), "{commit}");
+        let (start, end) = (commit.find("-----BEGIN").unwrap(), commit.find("\n\n").unwrap());
+        let (signed, block, message) = (&commit[..end], &commit[start..end], &commit[end..]);
+        for changed in [
+            format!("{signed}\n {block}{message}"),
+            format!("{signed}\ngpgsig {block}{message}"),
+            format!("{signed}\n more{message}"),
+            commit.replace(" -----END", " more: text\n -----END"),
+            with_signature(name, |it| it.extend(it.clone())),
+            with_signature(name, |it| it.push(0)),
+        ] {
+            assert!(!is_valid(&changed), "{changed}");
+        }
+    }
+    let unhashed = |subpacket: &[u8]| with_signature("ed25519", |it| add_unhashed(it, subpacket));
+    assert!(is_valid(&unhashed(&[2, 100, 0])), "an unknown subpacket");
+    assert!(!is_valid(&unhashed(&[2, 0x80 + 100, 0])), "an unknown critical subpacket");
+    assert!(!is_valid(&unhashed(&[9, 16, 1, 2, 3, 4, 5, 6, 7, 8])), "another issuer");
+}
+
+#[test]
+fn signature_that_is_cut_off_or_changed_is_refused() {
+    let Some(fixture) = repository() else { return };
+    let keys = keys(&VALID);
+    for name in ["ed25519", "ssh-ecdsa-256"] {
+        // Byte 49 of the OpenPGP signature is a hint that no signature covers.
+        for at in (0..110).step_by(7).filter(|it| *it != 49) {
+            let cut = with_signature(name, |it| it.truncate(at));
+            for commit in [cut, with_signature(name, |it| it[at] ^= 0xFF)] {
+                assert!(verify(&fixture, &commit, &keys, NOW).is_err(), "{commit}");
+            }
+        }
+    }
 }
 
 #[test]
@@ -106,6 +179,15 @@ fn entry_may_hold_several_keys_and_comments() {
     let commit = file("ssh-ed25519-256.commit");
     assert!(verify(&fixture, &commit, &all, NOW).is_ok());
     assert!(verify(&fixture, &commit, &trusted(format!("# {ssh}")), NOW).is_err());
+    for (option, is_valid) in [
+        ("namespaces=\"git\"", true),
+        ("namespaces=\"file\"", false),
+        ("namespaces=\"git\",valid-before=\"20200101\"", false),
+        ("cert-authority", false),
+    ] {
+        let keys = trusted(format!("a@example.com {option} {ssh}"));
+        assert_eq!(verify(&fixture, &commit, &keys, NOW).is_ok(), is_valid, "{option}");
+    }
 }
 
 #[test]
@@ -124,6 +206,21 @@ fn damaged_key_verifies_nothing() {
     });
     // No signature covers the hints in a signature, such as its issuer and the start of its digest.
     assert!(changed.count() < body.len() / 8);
+}
+
+#[test]
+fn subkey_must_confirm_its_primary_key() {
+    let Some(fixture) = repository() else { return };
+    let key = file("subkey.asc");
+    let encoded = &key[key.find("\n\n").unwrap()..key.rfind("\n=").unwrap()];
+    let mut bytes = STANDARD.decode(encoded.replace('\n', "")).unwrap();
+    // The binding does not cover the subpacket with the confirmation. Give it an unknown type.
+    let at = bytes.windows(3).position(|it| it == [32, 4, 0x19]).unwrap();
+    bytes[at] = 100;
+    let key = key.replace(encoded, &format!("\n\n{}", STANDARD.encode(bytes)));
+    let keys = TrustedKeys::from_secret(&BTreeMap::from([("a".into(), key.into())]));
+    let error = verify(&fixture, &file("subkey.commit"), &keys, NOW).unwrap_err();
+    assert!(error.ends_with("has no valid binding"), "{error}");
 }
 
 #[test]

@@ -68,6 +68,7 @@ pub(super) struct Key<'a> {
     pub hashed: Vec<u8>,
     /// In seconds since 1970.
     pub created: i64,
+    algorithm: u8,
     /// `None` if its algorithm is not supported.
     pub public: Option<PublicKey<'a>>,
 }
@@ -77,7 +78,8 @@ impl<'a> Key<'a> {
         let mut bytes = Bytes(body.strip_prefix(&[4])?);
         let length = u16::try_from(body.len()).ok()?.to_be_bytes();
         let hashed = [&[0x99], length.as_slice(), body].concat();
-        Some(Self { hashed, created: seconds(bytes.take(4)?)?, public: public_key(bytes) })
+        let (created, algorithm) = (seconds(bytes.take(4)?)?, bytes.byte()?);
+        Some(Self { hashed, created, algorithm, public: public_key(algorithm, bytes) })
     }
 
     /// The last eight bytes of the fingerprint.
@@ -86,8 +88,7 @@ impl<'a> Key<'a> {
     }
 }
 
-fn public_key(mut bytes: Bytes<'_>) -> Option<PublicKey<'_>> {
-    let algorithm = bytes.byte()?;
+fn public_key(algorithm: u8, mut bytes: Bytes<'_>) -> Option<PublicKey<'_>> {
     if matches!(algorithm, 1 | 3) {
         return PublicKey::rsa(integer(&mut bytes)?, integer(&mut bytes)?);
     }
@@ -102,6 +103,7 @@ fn public_key(mut bytes: Bytes<'_>) -> Option<PublicKey<'_>> {
 /// A signature (5.2.3).
 pub(super) struct Signature<'a> {
     pub kind: u8,
+    algorithm: u8,
     /// `None` if its algorithm is not supported.
     pub hash: Option<Hash>,
     /// The start of the packet, which the signature covers.
@@ -116,7 +118,7 @@ pub(super) struct Signature<'a> {
 impl<'a> Signature<'a> {
     pub fn read(body: &'a [u8]) -> Option<Self> {
         let mut bytes = Bytes(body);
-        let &[4, kind, _algorithm, hash] = bytes.take(4)? else { return None };
+        let &[4, kind, algorithm, hash] = bytes.take(4)? else { return None };
         let hash = match hash {
             2 => Some(Hash::Sha1),
             8 => Some(Hash::Sha256),
@@ -130,29 +132,43 @@ impl<'a> Signature<'a> {
         // The first two bytes of the digest prove nothing.
         bytes.take(2)?;
         let numbers = std::iter::from_fn(|| integer(&mut bytes)).collect();
-        Some(Self { kind, hash, head, hashed, unhashed, numbers })
+        Some(Self { kind, algorithm, hash, head, hashed, unhashed, numbers })
     }
 
     /// Whether `key` has made this signature of `data` (5.2.4).
     pub fn is_by(&self, key: &Key<'_>, data: &[u8]) -> bool {
-        let is_understood =
-            |kind: u8| kind & CRITICAL == 0 || UNDERSTOOD.contains(&(kind & !CRITICAL));
         let length = u32::try_from(self.head.len());
-        let (Some(key), Some(hash), Ok(length)) = (key.public, self.hash, length) else {
+        let (Some(public), Some(hash), Ok(length)) = (key.public, self.hash, length) else {
             return false;
         };
         let mut message = [data, self.head, &[4, 0xFF], &length.to_be_bytes()].concat();
-        if matches!(key, PublicKey::Ed25519(_)) {
+        if matches!(public, PublicKey::Ed25519(_)) {
             message = hash.of(&message);
         }
-        self.hashed.iter().all(|it| is_understood(it.0))
-            && key.has_signed(&message, hash, &self.numbers)
+        self.algorithm == key.algorithm
+            && self.is_understood()
+            && public.has_signed(&message, hash, &self.numbers)
     }
 
-    /// The id of the key that the signature names.
+    /// Whether it has its time, and no subpacket with a limit that this module would miss.
+    pub fn is_understood(&self) -> bool {
+        let is_known = |(kind, body): &(u8, &[u8])| match kind & !CRITICAL {
+            CREATED | LIFETIME | KEY_LIFETIME => seconds(body).is_some(),
+            other => kind & CRITICAL == 0 || UNDERSTOOD.contains(&other),
+        };
+        field(&self.hashed, CREATED).is_some()
+            && self.hashed.iter().chain(&self.unhashed).all(is_known)
+    }
+
+    /// The id of the key that the signature names. `None` if it names several.
     pub fn issuer(&self) -> Option<&'a [u8]> {
-        let from_fingerprint = || self.any_field(ISSUER_FINGERPRINT)?.get(13..21);
-        self.any_field(ISSUER_ID).or_else(from_fingerprint)
+        let id = |&(kind, body): &(u8, &'a [u8])| match kind & !CRITICAL {
+            ISSUER_ID => Some(body),
+            ISSUER_FINGERPRINT => Some(body.get(13..).unwrap_or_default()),
+            _ => None,
+        };
+        let mut ids = self.hashed.iter().chain(&self.unhashed).filter_map(id);
+        ids.next().filter(|first| first.len() == 8 && ids.all(|it| it == *first))
     }
 
     /// In seconds since 1970.
@@ -177,16 +193,12 @@ impl<'a> Signature<'a> {
 
     /// The signature with which a subkey confirms its primary key.
     pub fn embedded(&self) -> Option<Self> {
-        Self::read(self.any_field(EMBEDDED)?)
+        Self::read(field(&self.hashed, EMBEDDED).or_else(|| field(&self.unhashed, EMBEDDED))?)
     }
 
     fn has_ended(&self, kind: u8, start: i64, now: i64) -> bool {
         let lifetime = field(&self.hashed, kind).and_then(seconds);
         lifetime.is_some_and(|it| it > 0 && start + it < now)
-    }
-
-    fn any_field(&self, kind: u8) -> Option<&'a [u8]> {
-        field(&self.hashed, kind).or_else(|| field(&self.unhashed, kind))
     }
 }
 

@@ -39,6 +39,19 @@ gpg --export --armor "$key" > "$out/subkey-revoked.asc"
 key revoked ed25519 sign never && commit revoked "$key"
 sed 's/^:-/-/' "$GNUPGHOME/openpgp-revocs.d/$key.rev" | gpg --import
 gpg --export --armor "$key" > "$out/revoked.asc"
+key nameless ed25519 sign never && commit nameless "$key"
+gpg --quick-add-uid "$key" other && gpg --quick-revoke-uid "$key" 'nameless <nameless@example.com>'
+gpg --export --armor --export-filter keep-uid='uid=~nameless' "$key" > "$out/nameless.asc"
+key options ed25519 sign never && gpg --export --armor "$key" > "$out/options.asc"
+with() { # NAME OPTION...
+    name=$1 && shift
+    cp "$GNUPGHOME/gpg.conf" gpg.conf && printf '%s\n' "$@" >> "$GNUPGHOME/gpg.conf"
+    commit "$name" "$key" && mv gpg.conf "$GNUPGHOME"
+}
+with backdated 'faked-system-time 20251201T000000!' ignore-time-conflict
+with limited 'default-sig-expire 7d' 'comment a header'
+with notation 'sig-notation !limit@example.com=1'
+with text textmode
 key sha1 rsa2048 sign never && echo 'digest-algo SHA1' >> "$GNUPGHOME/gpg.conf" && finish sha1
 
 git config gpg.format ssh

@@ -65,12 +65,25 @@ pub struct Client {
     tls: Vec<TlsConfig>,
     /// For each proxy in use, an agent for each of `tls`.
     agents: Arc<Mutex<BTreeMap<Option<Proxy>, Vec<Agent>>>>,
+    /// Finds the proxy of a URL if the options have none.
+    default_proxy: fn(&str) -> Option<Proxy>,
 }
 
 impl Client {
     /// Fails if a certificate or a key cannot be read.
     pub fn new(options: &Options) -> Result<Self> {
-        Ok(Self { options: options.clone(), tls: options.tls.configs()?, agents: Arc::default() })
+        Ok(Self {
+            options: options.clone(),
+            tls: options.tls.configs()?,
+            agents: Arc::default(),
+            default_proxy: Proxy::from_environment,
+        })
+    }
+
+    /// Uses `HTTP_PROXY` for https too if no other variable applies, and `HTTPS_PROXY` for http.
+    #[must_use]
+    pub fn with_any_proxy(self) -> Self {
+        Self { default_proxy: Proxy::any_from_environment, ..self }
     }
 
     /// Accepts any certificate of a server, and sends none. Only for a user who asks for that.
@@ -148,7 +161,7 @@ impl Client {
         if is_tenant && host.name().parse().is_ok_and(is_local) {
             return Err(unreachable(url, CLOSED.to_owned()));
         }
-        let proxy = self.options.proxy.clone().or_else(|| Proxy::from_environment(url));
+        let proxy = self.options.proxy.clone().or_else(|| (self.default_proxy)(url));
         let is_hubs_proxy = proxy.is_some() && self.options.proxy.is_none();
         let route = proxy.as_ref().map(Proxy::to_ureq).transpose()?;
         let agent = |tls: &TlsConfig| {

@@ -49,6 +49,22 @@ impl Proxy {
         Self::from_variables(&Host::of(url)?, |name| env::var(name).ok())
     }
 
+    /// Like [`Proxy::from_environment`], but the variable of the other scheme is the last fallback.
+    pub(crate) fn any_from_environment(url: &str) -> Option<Self> {
+        Self::any_from_variables(&Host::of(url)?, |name| env::var(name).ok())
+    }
+
+    fn any_from_variables(host: &Host, variable: impl Fn(&str) -> Option<String>) -> Option<Self> {
+        let swapped = |name: &str| match name {
+            "HTTP_PROXY" => variable("HTTPS_PROXY"),
+            "http_proxy" => variable("https_proxy"),
+            "HTTPS_PROXY" => variable("HTTP_PROXY"),
+            "https_proxy" => variable("http_proxy"),
+            _ => variable(name),
+        };
+        Self::from_variables(host, &variable).or_else(|| Self::from_variables(host, swapped))
+    }
+
     /// The proxy for another protocol than HTTP: `ALL_PROXY`, if it is a SOCKS5 proxy.
     pub fn socks_from_environment((host, port): (&str, u16)) -> Option<Self> {
         let variable =
@@ -98,7 +114,8 @@ fn bad_address() -> Error {
 }
 
 /// Whether an entry of `NO_PROXY` matches: `*`, a network, an address, or a domain. The last two
-/// may have a port. A domain with a leading dot matches only its subdomains.
+/// may have a port. A domain with a leading dot matches only its subdomains. An entry that ends
+/// with `*` or a dot, such as `10.*`, matches the start of a host.
 fn is_exception(entry: &str, host: &Host) -> bool {
     if let Some((network, length)) = entry.split_once('/') {
         return is_in_network(host.name(), network, length).unwrap_or(false);
@@ -107,7 +124,9 @@ fn is_exception(entry: &str, host: &Host) -> bool {
     let domain = entry.trim_start_matches(['*', '.']).trim_matches(['[', ']']);
     let is_below = host.name().strip_suffix(domain).is_some_and(|it| it.ends_with('.'));
     let is_same = host.name() == domain && !entry.starts_with(['*', '.']);
-    entry == "*" || !domain.is_empty() && (is_below || is_same)
+    let has_start =
+        entry.ends_with(['*', '.']) && host.name().starts_with(entry.trim_end_matches('*'));
+    has_start || !domain.is_empty() && (is_below || is_same)
 }
 
 fn is_in_network(address: &str, network: &str, length: &str) -> Option<bool> {
@@ -128,7 +147,7 @@ mod tests {
         let variable = |name: &str| match name {
             "https_proxy" => Some("secure.test:1".to_owned()),
             "HTTP_PROXY" => Some("http://plain.test:2".to_owned()),
-            "NO_PROXY" => Some("a.test, .b.test,c.test:8443,192.0.2.0/28".to_owned()),
+            "NO_PROXY" => Some("a.test, .b.test,c.test:8443,192.0.2.0/28,198.51.*".to_owned()),
             _ => None,
         };
         let (secure, plain) = (Some("http://secure.test:1"), Some("http://plain.test:2"));
@@ -146,9 +165,22 @@ mod tests {
             ("https://c.test", secure),
             ("https://192.0.2.15", None),
             ("https://192.0.2.16", secure),
+            ("https://198.51.100.1", None),
         ] {
             let found = Proxy::from_variables(&Host::of(url).unwrap(), variable);
             assert_eq!(found.as_ref().map(Proxy::address), expected, "{url}");
+        }
+    }
+
+    #[test]
+    fn variable_of_the_other_scheme_is_a_fallback_only_on_request() {
+        for (set, url) in [("http_proxy", "https://a.test"), ("HTTPS_PROXY", "http://a.test")] {
+            let variable = |name: &str| (name == set).then(|| "proxy.test:1".to_owned());
+            let host = Host::of(url).unwrap();
+            assert!(Proxy::from_variables(&host, variable).is_none(), "{url}");
+            assert!(Proxy::any_from_variables(&host, variable).is_some(), "{url}");
+            let all = |name: &str| (name == "NO_PROXY").then(|| "*".into()).or(variable(name));
+            assert!(Proxy::any_from_variables(&host, all).is_none(), "{url}");
         }
     }
 

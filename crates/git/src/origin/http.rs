@@ -45,7 +45,8 @@ impl Connector {
             proxy: remote.proxy.clone(),
             user_agent: concat!("git/kogge-", env!("CARGO_PKG_VERSION")),
         };
-        let http = kogge_fetch::Client::new(&options);
+        // Hubs of earlier releases may rely on one variable for both schemes.
+        let http = kogge_fetch::Client::new(&options).map(kogge_fetch::Client::with_any_proxy);
         let http = http.map_err(|it| FetchError::BadCredentials { reason: it.reason() })?;
         Ok(Self { url, redacted: remote.redacted(), http, authorization })
     }

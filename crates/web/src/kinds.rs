@@ -41,6 +41,10 @@ pub fn repositories() -> Resource {
     Resource::new("source.toolkit.fluxcd.io", "v1", "GitRepository", "gitrepositories", true)
 }
 
+pub fn oci_repositories() -> Resource {
+    Resource::new("source.toolkit.fluxcd.io", "v1", "OCIRepository", "ocirepositories", true)
+}
+
 pub fn kustomizations() -> Resource {
     regular("kustomize.toolkit.fluxcd.io", "v1", "Kustomization")
 }

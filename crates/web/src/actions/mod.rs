@@ -69,7 +69,7 @@ impl Action {
             // A Job or a Pod would run again on its new cluster.
             Self::Move => return kinds::is_workload(key) && !matches!(&*key.kind, "Job" | "Pod"),
             Self::Sync | Self::Suspend | Self::Resume => {
-                vec![kinds::kustomizations(), kinds::repositories()]
+                vec![kinds::kustomizations(), kinds::repositories(), kinds::oci_repositories()]
             }
             Self::Approve => vec![
                 kinds::kustomizations(),

@@ -22,10 +22,13 @@ use crate::{
 };
 
 pub async fn list(visit: &Visit) -> Result<Page> {
-    let (kustomizations, repositories) = tokio::try_join!(
+    let (kustomizations, mut repositories, registries) = tokio::try_join!(
         matching(visit, kinds::kustomizations()),
-        matching(visit, kinds::repositories())
+        matching(visit, kinds::repositories()),
+        matching(visit, kinds::oci_repositories())
     )?;
+    repositories.extend(registries);
+    repositories.sort_by_key(|it| it.status.tone.rank());
     let holds: Vec<Hold> = kustomizations.iter().flat_map(|it| it.holds.clone()).collect();
     let mut latest: Vec<_> = kustomizations
         .iter()
@@ -49,7 +52,7 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     };
     Ok(Page {
         lead,
-        ..Page::of_section(Section::GIT, "kubectl get gitrepositories,kustomizations -A", body)
+        ..Page::of_section(Section::GIT, "kubectl get gitrepo,ocirepo,kustomizations -A", body)
     })
 }
 

@@ -1,4 +1,4 @@
-//! A GitRepository or a Kustomization, and the commits that a Kustomization has applied.
+//! A source or a Kustomization, and the commits that a Kustomization has applied.
 
 use kogge_client::{
     ObjectKey,
@@ -111,10 +111,14 @@ impl Row for GitObject {
             ("False", reason) => Status::new(Tone::Bad, reason),
             _ => Status::new(Tone::Busy, "syncing"),
         };
-        let source = it.pointer("/spec/sourceRef").filter(|it| it["kind"] == "GitRepository");
-        let source = source.map(|source| {
+        let source = it.pointer("/spec/sourceRef").and_then(|source| {
+            let resource = match text(source, "/kind") {
+                "GitRepository" => kinds::repositories(),
+                "OCIRepository" => kinds::oci_repositories(),
+                _ => return None,
+            };
             let namespace = source["namespace"].as_str().unwrap_or(object::namespace(it));
-            kinds::key(&kinds::repositories(), namespace, text(source, "/name"))
+            Some(kinds::key(&resource, namespace, text(source, "/name")))
         });
         let revision = first(["/status/lastAppliedRevision", "/status/artifact/revision"]);
         Self {
@@ -135,10 +139,28 @@ fn inventory_key(id: &str) -> Option<ObjectKey> {
     Some(ObjectKey { group, kind, namespace, name })
 }
 
-/// Shortens `main@sha1:0123456789...` to `main@0123456`.
+/// Shortens `main@sha1:0123456789...` to `main@0123456`, and the digest of an OCI artifact alike.
 pub fn short_revision(revision: &str) -> String {
-    match revision.rsplit_once("sha1:") {
+    match revision.rsplit_once("sha1:").or_else(|| revision.rsplit_once("sha256:")) {
         Some((name, id)) => format!("{name}{}", id.get(..7).unwrap_or(id)),
         None => revision.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn kustomization_of_an_oci_artifact_has_its_source_and_a_short_revision() {
+        let it = GitObject::of(&json!({
+            "metadata": {"name": "shop", "namespace": "team"},
+            "spec": {"sourceRef": {"kind": "OCIRepository", "name": "web"}},
+            "status": {"lastAppliedRevision": "1.0.0@sha256:0123456789abcdef"},
+        }));
+        assert_eq!(it.source, Some(kinds::key(&kinds::oci_repositories(), "team", "web")));
+        assert_eq!(it.revisions(), "1.0.0@0123456");
     }
 }

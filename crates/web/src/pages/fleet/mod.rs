@@ -138,6 +138,7 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
 
 async fn git_failures(visit: &Visit) -> Result<Markup> {
     let mut all = visit.visible::<GitObject>(Query::all(kinds::repositories())).await?;
+    all.extend(visit.visible(Query::all(kinds::oci_repositories())).await?);
     all.extend(visit.visible(Query::all(kinds::kustomizations())).await?);
     all.retain(|it| it.status.tone == Tone::Bad);
     let failure = |it: &GitObject| {

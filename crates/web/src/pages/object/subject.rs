@@ -63,7 +63,9 @@ impl Subject {
 
     pub fn is_git(&self) -> bool {
         self.cluster.is_empty()
-            && (self.is(&kinds::kustomizations()) || self.is(&kinds::repositories()))
+            && [kinds::kustomizations(), kinds::repositories(), kinds::oci_repositories()]
+                .iter()
+                .any(|it| self.is(it))
     }
 
     pub fn section(&self) -> Option<Section> {

@@ -108,7 +108,8 @@ impl Search {
             let Some(below) = path.strip_prefix("charts/") else { continue };
             if below.starts_with(['_', '.']) {
                 continue;
-            } else if let Some((folder, path)) = below.split_once('/') {
+            }
+            if let Some((folder, path)) = below.split_once('/') {
                 folders.entry(folder).or_default().insert(path.to_owned(), content.clone());
             } else if extension(below) == "tgz" {
                 packed.push(self.unpack(content)?);

@@ -1,4 +1,5 @@
 //! HelmReleases on a fleet with tenants. The steps share one hub, and run at the same time.
+#![expect(clippy::unwrap_used, reason = "test helpers")]
 
 use std::{fs, path::Path, thread};
 
@@ -8,7 +9,7 @@ use crate::{
     common::{Kubectl, path_with_helm, up_with},
     scenarios::helm::{
         self,
-        charts::{ALL_KINDS, Charts, apply, namespace, shows_ready},
+        charts::{ALL_KINDS, Charts, apply, namespace, shows_ready, watch},
     },
 };
 
@@ -58,12 +59,12 @@ impl Tenant<'_> {
 
     #[track_caller]
     fn ready(&self, name: &str, text: &str) {
-        shows_ready(self.hub, &format!("-n {} {name}", self.name), text);
+        shows_ready(self.hub, self.name, name, text);
     }
 
     #[track_caller]
     fn shows(&self, object: &str, path: &str, text: &str) {
-        self.hub.shows(&format!("-n {} get {object} -o jsonpath={path}", self.name), text);
+        watch(self.hub, self.name, object, path, |it| it.contains(text));
     }
 }
 

@@ -161,7 +161,7 @@ pub fn blocked(it: &HelmRelease, obstacle: &Obstacle, now: Timestamp) -> Plan {
     let Obstacle { reason, message } = obstacle.clone();
     let is_new = draft.get(READY).is_none_or(|it| it.message != message);
     draft.status.observed_generation = it.metadata.generation;
-    draft.status.last_handled_reconcile_at = annotation(it, REQUESTED_AT).to_owned();
+    annotation(it, REQUESTED_AT).clone_into(&mut draft.status.last_handled_reconcile_at);
     draft.set(READY, false, reason, &message);
     if matches!(reason, "AccessDenied" | "InvalidCELExpression" | "Unsupported") {
         draft.remove(RECONCILING);
@@ -247,7 +247,7 @@ impl Draft<'_> {
     fn acknowledge(&mut self) {
         let (it, status) = (self.release, &mut self.status);
         status.observed_generation = it.metadata.generation;
-        status.last_handled_reconcile_at = annotation(it, REQUESTED_AT).to_owned();
+        annotation(it, REQUESTED_AT).clone_into(&mut status.last_handled_reconcile_at);
         for (key, handled) in [
             (FORCE_AT, &mut status.last_handled_force_at),
             (RESET_AT, &mut status.last_handled_reset_at),

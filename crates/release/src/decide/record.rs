@@ -165,7 +165,7 @@ fn rolled_back(draft: &mut Draft<'_>, done: &Finished, storage: &Storage, versio
     match &done.result {
         Ok(_) => draft.report(REMEDIATED, true, "RollbackSucceeded", format!("{start} succeeded")),
         Err(it) => {
-            draft.report(REMEDIATED, false, "RollbackFailed", format!("{start} failed: {it}"))
+            draft.report(REMEDIATED, false, "RollbackFailed", format!("{start} failed: {it}"));
         }
     }
     false

@@ -1,6 +1,7 @@
 //! Finds the program `helm`, and checks its version.
 
 use std::{
+    ffi::OsString,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -21,7 +22,10 @@ pub struct Program(PathBuf);
 impl Program {
     /// Searches the hub's PATH. The error has the command that installs Helm.
     pub async fn find() -> Result<Self, String> {
-        let path = std::env::var_os("PATH").unwrap_or_default();
+        Self::find_on(std::env::var_os("PATH").unwrap_or_default()).await
+    }
+
+    async fn find_on(path: OsString) -> Result<Self, String> {
         let found = std::env::split_paths(&path).map(|it| it.join("helm")).find(|it| it.is_file());
         let Some(program) = found.and_then(|it| std::path::absolute(it).ok()) else {
             return Err(format!(
@@ -47,5 +51,23 @@ impl Program {
 
     pub(super) fn path(&self) -> &Path {
         &self.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn missing_or_old_helm_is_named_with_the_command_that_installs_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let find = async || Program::find_on(dir.path().into()).await.unwrap_err();
+        assert!(find().await.contains("no helm on its PATH; to install it, run"));
+        std::os::unix::fs::symlink("/bin/echo", dir.path().join("helm")).unwrap();
+        let error = find().await;
+        assert!(
+            error.contains("needs Helm 4, and the version of") && error.ends_with("| bash"),
+            "{error}"
+        );
     }
 }

@@ -3,9 +3,9 @@
 
 use std::{fs, path::PathBuf, process::Command};
 
-use kogge_client::object;
-use kogge_testkit::{TempDir, kubectl, registry::Server, skip, wait_until};
-use serde_json::Value;
+use kogge_testkit::{
+    Process, TempDir, kubectl, process::Leash, registry::Server, skip, wait_until,
+};
 
 use crate::common::{Kubectl, SOON};
 
@@ -92,21 +92,46 @@ pub fn namespace(name: &str, kinds: &[&str]) -> String {
 pub const ALL_KINDS: [&str; 4] = ["Deployment", "Service", "Job", "Pod"];
 
 /// Waits until the condition `Ready` of a HelmRelease's present spec contains a text. The condition
-/// reads `REASON: MESSAGE`. `release` is `-n NAMESPACE NAME`.
+/// reads `REASON: MESSAGE`.
 #[track_caller]
-pub fn shows_ready(hub: &Kubectl, release: &str, text: &str) {
-    let mut last = String::new();
-    wait_until(SOON, &format!("{release} shows {text:?}"), || {
-        let it: Value =
-            serde_json::from_str(&hub.line(&format!("get hr {release} -o json")).ok()).ok()?;
-        let ready = object::condition(&it, "Ready")?;
-        let shown =
-            format!("{}: {}", object::text(ready, "/reason"), object::text(ready, "/message"));
-        if shown != last {
-            eprintln!("{release}: {shown}");
-            last.clone_from(&shown);
-        }
-        (ready["observedGeneration"] == it["metadata"]["generation"] && shown.contains(text))
-            .then_some(())
+pub fn shows_ready(hub: &Kubectl, namespace: &str, name: &str, text: &str) {
+    let ready = |field| format!(r#"{{.status.conditions[?(@.type=="Ready")].{field}}}"#);
+    let [observed, reason, message] = ["observedGeneration", "reason", "message"].map(ready);
+    let path = format!("{{.metadata.generation}},{observed},{reason}: {message}");
+    watch(hub, namespace, &format!("hr/{name}"), &path, |line| {
+        let parts: Vec<&str> = line.splitn(3, ',').collect();
+        matches!(parts[..], [now, observed, shown] if now == observed && shown.contains(text))
     });
+}
+
+/// Waits until a JSONPath of an object is `wanted`. `object` is `KIND/NAME` or `KIND`. Many steps
+/// wait at once, and a kubectl for each poll would leave Helm no processor.
+#[track_caller]
+pub fn watch(
+    hub: &Kubectl,
+    namespace: &str,
+    object: &str,
+    path: &str,
+    wanted: impl Fn(&str) -> bool,
+) {
+    let (kind, name) = object.split_once('/').unwrap_or((object, ""));
+    let mut command = kubectl::command(&hub.binary, &hub.kubeconfig);
+    command.args([
+        "get",
+        kind,
+        "-n",
+        namespace,
+        "--watch",
+        &format!(r#"-ojsonpath={path}{{"\n"}}"#),
+    ]);
+    command.args((!name.is_empty()).then(|| format!("--field-selector=metadata.name={name}")));
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let mut process = Process::spawn("kubectl", command, log.path(), Leash::Watchdog).unwrap();
+    let mut shown = 0;
+    wait_until(SOON, &format!("{object} in {namespace} changes as expected"), || {
+        let lines = process.log();
+        eprint!("{}", &lines[std::mem::replace(&mut shown, lines.len())..]);
+        lines.lines().any(&wanted).then_some(())
+    });
+    process.kill().unwrap();
 }

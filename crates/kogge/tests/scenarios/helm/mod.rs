@@ -6,8 +6,6 @@ pub mod charts;
 use self::charts::{ALL_KINDS, Charts, apply, namespace, shows_ready};
 use crate::common::Kubectl;
 
-const RELEASE: &str = "-n kogge-system shop";
-
 fn release(version: &str, values: &str) -> String {
     format!(
         "
@@ -33,11 +31,12 @@ pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
             .each_ref()
             .map(|it| it.line(&format!("-n helm get {object} -o jsonpath={path}")).ok())
     };
+    let ready = |text| shows_ready(hub, "kogge-system", "shop", text);
     let image = "{..containers[0].image}";
     let password = || hub.line("-n helm get secret shop -o jsonpath={.data.password}").ok();
 
     apply(hub, &(namespace("helm", &ALL_KINDS) + &release("1.0.0", "")));
-    shows_ready(hub, RELEASE, "helm/shop.v1 with chart shop@1.0.0: 1 test hook completed");
+    ready("helm/shop.v1 with chart shop@1.0.0: 1 test hook completed");
     assert_eq!(on_members("job/shop-migration", "{.status.succeeded}"), ["1"; 2]);
     assert_eq!(on_members("deploy/shop", "{.status.readyReplicas}"), ["1"; 2]);
     members[0].shows("-n helm get configmap shop -o jsonpath={.data.isInstall}", "true");
@@ -48,7 +47,7 @@ pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     charts.publish(hub, "2.0.0");
     hub.line("-n kogge-system annotate helmrepository helm reconcile.fluxcd.io/requestedAt=1").ok();
     apply(hub, &release("2.0.0", ""));
-    shows_ready(hub, RELEASE, "TestSucceeded: Helm test succeeded for release helm/shop.v2");
+    ready("TestSucceeded: Helm test succeeded for release helm/shop.v2");
     assert_eq!(on_members("deploy/shop", image), ["shop:2.0.0"; 2]);
     members[0].shows("-n helm get configmap shop -o jsonpath={.data.isInstall}", "false");
     let again = on_members("job/shop-migration", "{.metadata.uid}");
@@ -56,12 +55,12 @@ pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     assert_eq!(password(), first, "the chart finds its Secret with lookup");
 
     apply(hub, &release("1.0.0", "test: 1"));
-    shows_ready(hub, RELEASE, "RollbackSucceeded: Helm rollback to previous release helm/shop.v2");
+    ready("RollbackSucceeded: Helm rollback to previous release helm/shop.v2");
     assert_eq!(on_members("deploy/shop", image), ["shop:2.0.0"; 2]);
     let history = charts.helm(hub, "history shop -n kogge-system");
     assert!(history.ends_with("deployed shop-2.0.0 2.0.0 Rollback to 2"), "{history}");
 
-    hub.line(&format!("delete hr {RELEASE}")).ok();
+    hub.line("-n kogge-system delete hr shop").ok();
     for it in members.iter().chain([hub]) {
         it.wait_gone(&["-n", "helm", "get", "deploy", "shop"]);
     }

@@ -372,7 +372,7 @@ fn errors_never_contain_secrets() {
     );
     check(
         "secretGenerator: [{name: a, literals: {password: hunter2}}]\n",
-        "wrong type for the field SecretArgs.secretGenerator.literals",
+        "wrong type for the field secretGenerator.literals",
     );
     check(
         "resources: [a.yaml]\npatches: [{patch: 'kind: Secret, stringData: hunter2'}]\n",

@@ -134,8 +134,50 @@ fn errors_in_a_kustomization_name_the_file() {
     assert_snapshot!(fail("resources: [a.yaml, a.yaml]\n"), @"k/kustomization.yaml: kustomize: accumulating resources: accumulation err='merging resources from 'a.yaml': may not add resource with an already registered id: Secret.v1.[noGrp]/a.[noNs]': must build at directory: 'k/a.yaml': file is not directory");
     assert_snapshot!(fail("Resources: [../../../etc]\n"), @"k/kustomization.yaml: ../../../etc lies outside of the repository");
     assert_snapshot!(fail("resources: ['file:///etc']\n"), @"k/kustomization.yaml: file:///etc is neither a path of the repository nor an https URL");
-    assert_snapshot!(fail("resources: [a.yaml]\nnamePrefx: x\n"), @r#"k/kustomization.yaml: kustomize: invalid Kustomization: json: unknown field "namePrefx""#);
+    assert_snapshot!(fail("resource: [a.yaml]\n"), @r#"k/kustomization.yaml: kustomize: invalid Kustomization: json: unknown field "resource""#);
     assert_snapshot!(fail("resources: [a.yaml]\npatches: [{path: a.yaml, target: {kind: Secret}}, {patch: 'x'}]\n"), @r#"k/kustomization.yaml: kustomize: trouble configuring builtin PatchTransformer with config: `; patch: x; `: unable to parse SM or JSON patch from [patch: "x"]"#);
+}
+
+#[test]
+fn unknown_fields_are_dropped_only_in_the_top_kustomization() {
+    if !has_kustomize() {
+        return;
+    }
+    let kustomization = "Resources: [a.yaml]\nprune: true\nimages: [{name: a, tag: b}]\n\
+        patches: [{target: {apiVersion: v1, kind: ConfigMap}, \
+        patch: '- {op: replace, path: /metadata/name, value: b}'}]\n";
+    let fixture = Fixture::with(&[
+        ("base/kustomization.yaml", kustomization),
+        ("base/a.yaml", &object("ConfigMap", "a")),
+        ("overlay/kustomization.yaml", "resources: [../base]\n"),
+    ]);
+    assert_eq!(names(&rendered(&fixture, "base", &Options::default())), "ConfigMap b");
+    let error = render(&fixture.tree("overlay"), &Options::default()).unwrap_err().to_string();
+    assert!(error.contains("unknown field"), "{error}");
+}
+
+#[test]
+fn plugins_can_read_files_of_other_directories() {
+    if !has_kustomize() {
+        return;
+    }
+    let plugin = |kind: &str, rest: &str| {
+        format!("{{apiVersion: builtin, kind: {kind}, metadata: {{name: a}}, {rest}}}")
+    };
+    let generator = plugin("ConfigMapGenerator", "files: [b=../shared/b.txt]");
+    let kustomization = format!("generators: ['{generator}']\ntransformers: [../shared/t.yaml]\n");
+    let transformer = |path| plugin("PatchTransformer", &format!("path: {path}"));
+    let fixture = Fixture::with(&[
+        ("k/kustomization.yaml", &kustomization),
+        ("shared/b.txt", "text"),
+        ("shared/t.yaml", &transformer("../shared/patch.yaml")),
+        ("shared/patch.yaml", &(object("ConfigMap", "a") + "data: {c: patched}\n")),
+        ("out/kustomization.yaml", "transformers: [t.yaml]\n"),
+        ("out/t.yaml", &transformer("../../patch.yaml")),
+    ]);
+    let objects = rendered(&fixture, "k", &Options::default());
+    assert_eq!(objects[0].value["data"], json!({"b": "text", "c": "patched"}));
+    assert!(render(&fixture.tree("out"), &Options::default()).unwrap_err().leaves_root());
 }
 
 #[test]

@@ -118,7 +118,7 @@ fn errors_name_the_file_and_the_line() {
     assert_snapshot!(fail("deploy/a.yaml", &format!("{good}---\nkind: ConfigMap\n")), @"deploy/a.yaml:6: document 2: apiVersion is missing; if this is not a Kubernetes object, add the file to .sourceignore");
     assert_snapshot!(fail("deploy/a.yaml", &format!("{good}data: {{}}\ndata: {{}}\n")), @"deploy/a.yaml:6: duplicate mapping key `data` is not allowed here");
     assert_snapshot!(fail("deploy/values.yaml", "replicas: 3\n"), @"deploy/values.yaml:1: document 1: apiVersion is missing; if this is not a Kubernetes object, add the file to .sourceignore");
-    assert_snapshot!(fail("deploy/web/Chart.yaml", "apiVersion: v2\nname: web\n"), @"deploy/web/Chart.yaml:1: it belongs to a Helm chart, and charts are not supported; add its directory to .sourceignore, and commit the output of helm template");
+    assert_snapshot!(fail("deploy/web/Chart.yaml", "apiVersion: v2\nname: web\n"), @"deploy/web/Chart.yaml:1: it belongs to a Helm chart; move the chart out of the path, and install it with a HelmRelease");
     assert_snapshot!(fail("deploy/a.yaml", "version https://git-lfs.github.com/spec/v1\noid sha256:0\n"), @"deploy/a.yaml: its content is in Git LFS, which is not supported");
     assert_snapshot!(fail("deploy/a.yaml", &format!("{good}sops: {{mac: x}}\n")), @"deploy/a.yaml:1: ConfigMap a is encrypted with SOPS. Set spec.decryption, or annotate the object with kustomize.toolkit.fluxcd.io/decrypt: disabled to apply it as it is");
     let fixture = single("deploy/a.yaml", &good);

@@ -13,7 +13,7 @@ use kogge_sops::Format;
 use serde_json::Value;
 
 use super::error::OUTSIDE;
-use super::mentions::{self, Kind, Mention, is_same};
+use super::mentions::{self, Kind, Mention, PLUGINS, is_same};
 use super::plain::{invalid, refuse_pointer, text};
 use super::remote::{Place, may_be_remote, place_of};
 use super::{BuildError, Decryption, KUSTOMIZATIONS, scalars};
@@ -26,8 +26,6 @@ use crate::source::{ChildKind, Node, Source};
 const MAX_SIZE: usize = 64 << 20;
 /// The largest size of a file for plugins. No object can contain more.
 const MAX_PLUGIN_FILE: u64 = 1 << 20;
-/// The fields that load plugins. The configuration of a plugin may refer to files too.
-const PLUGINS: [&str; 3] = ["generators", "transformers", "validators"];
 /// The directory for copies of files from other directories. It is in the directory of the
 /// kustomization that refers to them.
 const ELSEWHERE: &str = ".kogge-elsewhere";
@@ -148,6 +146,9 @@ impl BuildFiles {
     ) -> Result<(), BuildError> {
         let mut changed = kustomization.clone();
         mentions::visit(&mut changed, &mut |it| self.add(file, it))?;
+        for field in PLUGINS {
+            mentions::items(&mut changed, field).try_for_each(|it| self.follow_plugin(file, it))?;
+        }
         if stored.is_none() || changed != *kustomization {
             let content = Content::Written(yaml::to_string(&changed));
             self.files.insert(file.to_owned(), content);
@@ -156,6 +157,41 @@ impl BuildFiles {
         if fields.any(|key| PLUGINS.iter().any(|it| is_same(key, it))) {
             self.has_plugins = true;
             self.add_neighbours(split(file).0)?;
+        }
+        Ok(())
+    }
+
+    /// Adds the files of other directories that the configuration of a plugin refers to. `item` of
+    /// the kustomization `file` is the configuration or its path, and changes to a rewritten copy.
+    fn follow_plugin(&mut self, file: &str, item: &mut Value) -> Result<(), BuildError> {
+        let (directory, given) = (split(file).0, item.as_str().unwrap_or_default());
+        let path = resolve(directory, given).unwrap_or_default();
+        let original = original_path(&path);
+        let content = match self.files.get(&path) {
+            Some(Content::Stored(id, _)) => text(original, &self.source.read(original, *id)?)?,
+            _ => given.to_owned(),
+        };
+        // kustomize reports a configuration that is not valid.
+        let (mut plugins, mut has_changed) =
+            (scalars::objects(&content).unwrap_or_default(), false);
+        for plugin in &mut plugins {
+            mentions::visit_plugin(&mut plugin.value, &mut |it| {
+                let copy = if it.path.contains("../") { self.add(file, it)? } else { None };
+                has_changed |= copy.is_some();
+                Ok(copy)
+            })?;
+        }
+        if !has_changed {
+            return Ok(());
+        }
+        let plugins: Vec<String> = plugins.iter().map(|it| yaml::to_string(&it.value)).collect();
+        if self.files.contains_key(&path) {
+            // The copy has a directory of its own, since the original may be needed again.
+            let copy = join(ELSEWHERE, &join(ELSEWHERE, original));
+            self.files.insert(join(directory, &copy), Content::Written(plugins.join("---\n")));
+            *item = copy.into();
+        } else {
+            *item = plugins.join("---\n").into();
         }
         Ok(())
     }

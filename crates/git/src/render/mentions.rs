@@ -51,6 +51,8 @@ const LISTS: [(&str, Kind); 9] = [
     ("configurations", Kind::Yaml),
     ("patchesStrategicMerge", Kind::Yaml),
 ];
+/// The fields that load plugins. The configuration of a plugin may refer to files too.
+pub(super) const PLUGINS: [&str; 3] = ["generators", "transformers", "validators"];
 /// Fields with lists of objects that have a `path`.
 const WITH_PATH: [&str; 3] = ["patches", "patchesJson6902", "replacements"];
 /// Fields with lists of objects that have `env`, `envs` and `files`, and whether they generate
@@ -83,18 +85,38 @@ pub(super) fn visit(kustomization: &mut Value, visit: &mut Visit<'_>) -> Result<
             visit(Mention { is_secret, format: is_secret.then(|| secret_format(it)), ..it })
         };
         for it in items(kustomization, generator) {
-            for env in named(it, "env") {
-                replace(env, Kind::Env, visit)?;
-            }
-            for env in items(it, "envs") {
-                replace(env, Kind::Env, visit)?;
-            }
-            for file in items(it, "files") {
-                replace_file(file, visit)?;
-            }
+            visit_generator(it, visit)?;
         }
     }
     Ok(())
+}
+
+/// Calls `visit` with each path in the configuration of one of kustomize's own plugins.
+pub(super) fn visit_plugin(plugin: &mut Value, visit: &mut Visit<'_>) -> Result<(), BuildError> {
+    if plugin["apiVersion"] != "builtin" {
+        return Ok(());
+    }
+    let is_secret = plugin["kind"] == "SecretGenerator";
+    let visit = &mut |it: Mention<'_>| visit(Mention { is_secret, format: None, ..it });
+    match plugin["kind"].as_str().unwrap_or_default() {
+        "ConfigMapGenerator" | "SecretGenerator" => visit_generator(plugin, visit),
+        "PatchTransformer" | "PatchJson6902Transformer" => {
+            named(plugin, "path").try_for_each(|it| replace(it, Kind::Yaml, visit))
+        }
+        "PatchStrategicMergeTransformer" => {
+            items(plugin, "paths").try_for_each(|it| replace(it, Kind::Yaml, visit))
+        }
+        "ReplacementTransformer" => items(plugin, "replacements")
+            .flat_map(|it| named(it, "path"))
+            .try_for_each(|it| replace(it, Kind::Yaml, visit)),
+        _ => Ok(()),
+    }
+}
+
+fn visit_generator(generator: &mut Value, visit: &mut Visit<'_>) -> Result<(), BuildError> {
+    named(generator, "env").try_for_each(|it| replace(it, Kind::Env, visit))?;
+    items(generator, "envs").try_for_each(|it| replace(it, Kind::Env, visit))?;
+    items(generator, "files").try_for_each(|it| replace_file(it, visit))
 }
 
 /// The format of a `secretGenerator`'s file. The key of an item of `files` goes before its path.
@@ -134,7 +156,10 @@ fn named<'a>(object: &'a mut Value, name: &'a str) -> impl Iterator<Item = &'a m
 }
 
 /// The items of the lists with this name.
-fn items<'a>(object: &'a mut Value, name: &'a str) -> impl Iterator<Item = &'a mut Value> {
+pub(super) fn items<'a>(
+    object: &'a mut Value,
+    name: &'a str,
+) -> impl Iterator<Item = &'a mut Value> {
     named(object, name).filter_map(Value::as_array_mut).flatten()
 }
 

@@ -7,7 +7,7 @@
 use serde_json::{Map, Value, json};
 
 use super::mentions::is_same;
-use super::{BuildError, Options};
+use super::{BuildError, Options, known};
 
 /// The fields that a Kustomization can change.
 const MERGED: [&str; 7] =
@@ -19,11 +19,12 @@ const TEXTS: [&str; 6] =
 
 /// Merges `options` into the kustomization in `file`. `components` has only those that exist.
 pub(super) fn into(
-    kustomization: Value,
+    mut kustomization: Value,
     file: &str,
     components: &[String],
     options: &Options,
 ) -> Result<Map<String, Value>, BuildError> {
+    known::drop_unknown(&mut kustomization);
     let Value::Object(fields) = kustomization else {
         return Err(BuildError::invalid(file, 0, "it is not a mapping"));
     };

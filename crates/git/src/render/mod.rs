@@ -4,10 +4,10 @@
 //! kustomize's rules. A `kustomization.yaml` at any depth needs one run of kustomize or kubectl. So
 //! do the options that only kustomize supports: prefixes, images, patches and components.
 //!
-//! Reading order: `plan`, `plain` with `scalars`, `merge`, `build_files` with `mentions` and
-//! `remote`, `kustomize` with `process`, `queue`, `confine`, `filter` and `secrets`, then
-//! `namespace`. `finish` follows every build, with `decryption` and `variables`. `spec` reads the
-//! options from a Kustomization.
+//! Reading order: `plan`, `plain` with `scalars`, `merge` with `known`, `build_files` with
+//! `mentions` and `remote`, `kustomize` with `process`, `queue`, `confine`, `filter` and `secrets`,
+//! then `namespace`. `finish` follows every build, with `decryption` and `variables`. `spec` reads
+//! the options from a Kustomization.
 
 mod build_files;
 mod confine;
@@ -16,6 +16,7 @@ mod error;
 #[cfg(target_os = "linux")]
 mod filter;
 mod finish;
+mod known;
 mod kustomize;
 mod memo;
 mod mentions;

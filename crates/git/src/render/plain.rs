@@ -103,8 +103,8 @@ fn for_cluster(mut object: RenderedObject) -> Option<RenderedObject> {
 pub(super) fn invalid(file: &str, error: &yaml::Error) -> BuildError {
     let mut reason = error.reason.clone();
     if split(file).1 == CHART {
-        "it belongs to a Helm chart, and charts are not supported; add its directory to \
-         .sourceignore, and commit the output of helm template"
+        "it belongs to a Helm chart; move the chart out of the path, and install it with a \
+         HelmRelease"
             .clone_into(&mut reason);
     } else if reason.contains("apiVersion is missing") || reason.contains("kind is missing") {
         reason.push_str("; if this is not a Kubernetes object, add the file to .sourceignore");

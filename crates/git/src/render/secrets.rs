@@ -5,11 +5,14 @@
 //! If a build contains secrets, an error therefore has only text from this file, and the names of
 //! kinds, fields and objects.
 
+/// Precedes the path of a field in an error of Go.
+const GO_FIELD: &str = "into Go struct field ";
+
 /// Parts of kustomize's errors that precede the name of an object or a field, and the text that
 /// replaces them.
 const NAMED: [(&str, &str); 4] = [
     ("unknown field \"", "unknown field"),
-    ("into Go struct field ", "wrong type for the field"),
+    (GO_FIELD, "wrong type for the field"),
     ("already registered id: ", "duplicate object"),
     ("no matches for Id ", "there is no object"),
 ];
@@ -32,12 +35,20 @@ pub(super) fn explain(error: &str) -> String {
     let named = NAMED.iter().find_map(|(part, fault)| {
         let (_, rest) = error.split_once(part)?;
         let name = rest.split(|it: char| it.is_whitespace() || "\"';,".contains(it)).next()?;
-        Some(format!("{fault} {name}"))
+        Some(format!(
+            "{fault} {}",
+            if *part == GO_FIELD { without_types(name) } else { name.into() }
+        ))
     });
     let known = || KNOWN.iter().find(|(part, _)| error.contains(part));
     let fault = named
         .unwrap_or_else(|| known().map_or("it cannot be built", |(_, fault)| fault).to_owned());
     format!("{fault}. The full error may contain secrets: run kustomize build to see it")
+}
+
+/// Removes Go's types from the path of a field. They depend on the version of Go.
+fn without_types(path: &str) -> String {
+    path.split('.').filter(|it| !it.starts_with(char::is_uppercase)).collect::<Vec<_>>().join(".")
 }
 
 /// Whether a text may contain a Secret with data, a patch for one, or a generator of Secrets.

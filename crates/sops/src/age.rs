@@ -18,7 +18,7 @@ const UNSUPPORTED: [&str; 2] = ["AGE-SECRET-KEY-PQ-", "AGE-PLUGIN-"];
 const BEGIN: &str = "-----BEGIN AGE ENCRYPTED FILE-----";
 const END: &str = "-----END AGE ENCRYPTED FILE-----";
 const X25519_INFO: &[u8] = b"age-encryption.org/v1/X25519";
-/// The nonce of a payload's only chunk.
+/// The nonce of a payload's only chunk. A data key is far shorter than a chunk.
 const LAST_CHUNK: [u8; 12] = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1];
 
 /// Secret keys of age, by their recipients. `Debug` prints only the recipients.
@@ -52,6 +52,7 @@ impl Keys {
         let body = armored.trim().strip_prefix(BEGIN)?.strip_suffix(END)?;
         let message = STANDARD.decode(body.split_whitespace().collect::<String>()).ok()?;
         let parts = Message::parse(&message)?;
+        // `dh` refuses a shared secret of all zeros, as age requires.
         let shared = PublicKey::from_slice(&parts.share).ok()?.dh(secret).ok()?;
         let salt = [&parts.share[..], &public[..]].concat();
         let file_key = unseal(&derive(&shared[..], &salt, X25519_INFO)?, [0; 12], &parts.file_key)?;
@@ -93,7 +94,7 @@ struct Message<'a> {
     header: &'a [u8],
     share: Vec<u8>,
     /// Encrypted.
-    file_key: Vec<u8>,
+    file_key: [u8; 32],
     mac: Vec<u8>,
     payload: &'a [u8],
 }
@@ -109,7 +110,7 @@ impl<'a> Message<'a> {
         Some(Self {
             header,
             share: decode(lines.next()?.as_bytes())?,
-            file_key: decode(lines.next()?.as_bytes())?,
+            file_key: decode(lines.next()?.as_bytes())?.try_into().ok()?,
             mac: decode(mac)?,
             payload: &payload[1..],
         })
@@ -127,4 +128,48 @@ fn unseal(key: &[u8; 32], nonce: [u8; 12], sealed: &[u8]) -> Option<Vec<u8>> {
     let key = aead::LessSafeKey::new(aead::UnboundKey::new(&aead::CHACHA20_POLY1305, key).ok()?);
     let (nonce, mut buffer) = (aead::Nonce::assume_unique_for_key(nonce), sealed.to_vec());
     key.open_in_place(nonce, aead::Aad::empty(), &mut buffer).ok().map(|it| it.to_vec())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn seal(key: &[u8; 32], nonce: [u8; 12], text: &[u8]) -> Vec<u8> {
+        let key = aead::UnboundKey::new(&aead::CHACHA20_POLY1305, key).unwrap();
+        let (nonce, mut sealed) = (aead::Nonce::assume_unique_for_key(nonce), text.to_vec());
+        let key = aead::LessSafeKey::new(key);
+        key.seal_in_place_append_tag(nonce, aead::Aad::empty(), &mut sealed).unwrap();
+        sealed
+    }
+
+    #[test]
+    fn a_message_that_breaks_a_rule_of_age_is_refused() {
+        let mut keys = Keys::default();
+        keys.add(include_str!("../tests/files/a.agekey")).unwrap();
+        let (recipient, (secret, public)) = keys.0.first_key_value().unwrap();
+        let message = |share: &[u8], shared: &[u8], file_key: &[u8], nonce| {
+            let wrapping = derive(shared, &[share, &public[..]].concat(), X25519_INFO).unwrap();
+            let parts = [share, &seal(&wrapping, [0; 12], file_key)];
+            let [share, sealed] = parts.map(|it| STANDARD_NO_PAD.encode(it));
+            let header = format!("age-encryption.org/v1\n-> X25519 {share}\n{sealed}\n---");
+            let key = hmac::Key::new(hmac::HMAC_SHA256, &derive(file_key, &[], b"header").unwrap());
+            let mac = STANDARD_NO_PAD.encode(hmac::sign(&key, header.as_bytes()));
+            let chunk = seal(&derive(file_key, &[7; 16], b"payload").unwrap(), nonce, b"text");
+            [format!("{header} {mac}\n").as_bytes(), &[7; 16], &chunk].concat()
+        };
+        let open = |it: &[u8]| keys.open(recipient, &[BEGIN, &STANDARD.encode(it), END].concat());
+        let shared = public.dh(secret).unwrap();
+        let valid = message(&public[..], &shared[..], &[1; 16], LAST_CHUNK);
+        assert_eq!(open(&valid).unwrap(), b"text");
+
+        assert_eq!(open(&message(&[0; 32], &[0; 32], &[1; 16], LAST_CHUNK)), None);
+        assert_eq!(open(&message(&public[..], &shared[..], &[1; 15], LAST_CHUNK)), None);
+        assert_eq!(open(&message(&public[..], &shared[..], &[1; 16], [0; 12])), None);
+        assert_eq!(open(&[&valid[..], b"more"].concat()), None);
+        for at in 0..valid.len() {
+            let mut changed = valid.clone();
+            changed[at] ^= 1;
+            assert_eq!((open(&changed), open(&valid[..at])), (None, None), "byte {at}");
+        }
+    }
 }

@@ -28,6 +28,12 @@ const FAILURES: u32 = 2;
 /// Probes between two discoveries. The served kinds rarely change.
 const DISCOVER_EVERY: u32 = 6;
 
+/// Wait between a change of a CustomResourceDefinition and the discovery of its kind.
+const AFTER_DEFINITION: Duration = Duration::from_millis(250);
+
+/// Probes with a discovery after such a change. An API server may list the kind a moment later.
+const EXTRA_DISCOVERIES: u32 = 2;
+
 pub(crate) struct Capacity {
     client: Client,
     link: Arc<dyn HubLink>,
@@ -36,6 +42,8 @@ pub(crate) struct Capacity {
     other_hub: watch::Receiver<Option<String>>,
     /// The number of objects that kogge owns on the cluster.
     owned: watch::Receiver<Option<usize>>,
+    /// Changes of the CustomResourceDefinitions that kogge owns.
+    definitions: watch::Receiver<()>,
 }
 
 impl Capacity {
@@ -44,24 +52,26 @@ impl Capacity {
         view: View,
         other_hub: watch::Receiver<Option<String>>,
         owned: watch::Receiver<Option<usize>>,
+        definitions: watch::Receiver<()>,
     ) -> Self {
-        Self { client: config.client.clone(), link: config.link.clone(), view, other_hub, owned }
+        let (client, link) = (config.client.clone(), config.link.clone());
+        Self { client, link, view, other_hub, owned, definitions }
     }
 
     /// Probes the cluster, and reports each change. Never returns.
     pub async fn run(mut self) {
         let mut state = ClusterState { accepts_slices: true, ..ClusterState::default() };
         let mut reported = None;
-        let (mut failures, mut round) = (0, 0_u32);
+        let (mut failures, mut round, mut extra) = (0, 0_u32, 0_u32);
         let mut changes = self.view.changes();
         let mut probe_at = Instant::now();
         loop {
             if probe_at <= Instant::now() {
                 let full = round.is_multiple_of(DISCOVER_EVERY) || state.api_enablements.is_empty();
-                match self.probe_in_time(&mut state, full).await {
+                match self.probe_in_time(&mut state, full || 0 < extra).await {
                     Ok(()) => {
                         failures = 0;
-                        round = round.wrapping_add(1);
+                        (round, extra) = (round.wrapping_add(1), extra.saturating_sub(1));
                         state.ready = Some(Ok(()));
                     }
                     Err(unready) => {
@@ -88,6 +98,10 @@ impl Capacity {
             tokio::select! {
                 () = tokio::time::sleep_until(probe_at) => {}
                 Ok(()) = self.other_hub.changed() => probe_at = Instant::now(),
+                Ok(()) = self.definitions.changed() => {
+                    extra = EXTRA_DISCOVERIES;
+                    probe_at = probe_at.min(Instant::now() + AFTER_DEFINITION);
+                }
                 Ok(()) = changes.changed() => tokio::time::sleep_until(report_at).await,
                 Ok(()) = self.owned.changed() => tokio::time::sleep_until(report_at).await,
             }

@@ -52,7 +52,8 @@ pub async fn run(config: Config, mut stop: watch::Receiver<()>) {
     let view = View::default();
     let shared = Shared::default();
     let (other_hub, owned) = (shared.other_hub.subscribe(), shared.owned.subscribe());
-    let capacity = Capacity::new(&config, view.clone(), other_hub, owned);
+    let definitions = shared.definitions.subscribe();
+    let capacity = Capacity::new(&config, view.clone(), other_hub, owned, definitions);
     let scaler = NodeScaler::new(&config, view.clone(), shared.autoscalers.subscribe());
     tokio::select! {
         () = stopped => {}
@@ -75,6 +76,8 @@ struct Shared {
     other_hub: watch::Sender<Option<String>>,
     /// The number of objects that kogge owns on the cluster. `None` until all of them are listed.
     owned: watch::Sender<Option<usize>>,
+    /// Changes of the CustomResourceDefinitions that kogge owns.
+    definitions: watch::Sender<()>,
 }
 
 /// Reconciles, and starts over whenever the agent's state no longer fits the cluster. Never
@@ -112,7 +115,12 @@ async fn reconcile(config: &Config, shared: &Shared) {
             Ok(()) = autoscaled.changed() => {
                 state.set_autoscaled(autoscaled.borrow_and_update().clone());
             }
-            Some((kind, event)) = events.recv() => on_kind_event(&mut state, &kind, event),
+            Some((kind, event)) = events.recv() => {
+                if changes_served_kinds(&kind, &event) {
+                    shared.definitions.send_replace(());
+                }
+                on_kind_event(&mut state, &kind, event);
+            }
             Some(Ok((key, done))) = running.join_next() => state.on_result(&key, done),
             () = tokio::time::sleep_until(state.next_retry()) => state.retry(Instant::now()),
         }
@@ -214,6 +222,12 @@ async fn read_inventory(config: &Config, inventory: &Inventory) -> Vec<(String, 
         tokio::time::sleep(wait).await;
         wait = (wait * 2).min(LONGEST_RETRY);
     }
+}
+
+/// The hub places objects of a new kind only after the agent has reported that kind.
+fn changes_served_kinds(kind: &GroupKind, event: &KindEvent) -> bool {
+    kind.0 == "apiextensions.k8s.io"
+        && matches!(event, KindEvent::Watch(it) if !matches!(it, WatchEvent::Broken(_)))
 }
 
 fn on_kind_event(state: &mut State, kind: &GroupKind, event: KindEvent) {

@@ -69,27 +69,23 @@ impl Followed {
         let source = format!(
             "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
              metadata: {{name: repo, namespace: default}}\n\
-             spec: {{url: 'file://{}', interval: 1s, ref: {{branch: main}}}}\n",
+             spec: {{url: 'file://{}', interval: 1h, ref: {{branch: main}}}}\n",
             repository.display()
         );
         hub.send("apply", &source);
         Some(Self { hub, process, repository, _dir: dir })
     }
 
-    pub fn restart_fleet(&mut self) {
-        self.process.terminate().expect("it runs");
-        self.process.wait_exit(SOON).expect("it is a child").expect("it ends");
-        let data = self.hub.kubeconfig.parent().expect("a directory");
-        fs::remove_file(self.process.log_path()).expect("removed");
-        self.process = up(data);
-    }
-
-    /// Returns the id of the commit.
+    /// Commits files and requests a fetch. Returns the id of the commit.
     pub fn commit(&self, files: Files<'_>) -> String {
         for (path, content) in files {
             fs::write(self.repository.join(path), content).expect("written");
         }
-        commit_all(&self.repository, "next", &author(), Timestamp::UNIX_EPOCH).expect("committed")
+        let id = commit_all(&self.repository, "next", &author(), Timestamp::UNIX_EPOCH);
+        let id = id.expect("committed");
+        let request = format!("reconcile.fluxcd.io/requestedAt={id}");
+        self.hub.ok(&["annotate", "--overwrite", "gitrepository", "repo", &request]);
+        id
     }
 
     /// Waits until `Status Reason: message` of a Kustomization's condition contains `text`.

@@ -1,6 +1,11 @@
 //! The rules that users give a Kustomization: for health, for dependencies, and for drift.
 
-use kogge_testkit::manifests::{NAMESPACE, deployment};
+use std::time::Duration;
+
+use kogge_testkit::{
+    manifests::{NAMESPACE, deployment},
+    wait_until,
+};
 
 use crate::followed::{Followed, config_map, file, kustomization};
 
@@ -28,6 +33,9 @@ spec:
   placement: {clusterAffinity: {clusterNames: [member1, member2]}}
 ";
 
+/// Agents discover kinds every 30 seconds, and at once after they have applied a definition.
+const BEFORE_NEXT_DISCOVERY: Duration = Duration::from_secs(20);
+
 const RULE: &str = "healthCheckExprs: [{apiVersion: example.com/v1, kind: Database, \
                     current: \"status.phase == 'Up'\", failed: \"status.phase == 'Lost'\"}]";
 
@@ -38,15 +46,14 @@ fn database(size: u32) -> (String, String) {
 
 #[test]
 fn custom_resource_has_to_pass_its_cel_rule_on_every_cluster() {
-    let Some(mut it) = Followed::by_fleet(&[file("db/crd.yaml", DEFINITION), database(1)]) else {
+    let Some(it) = Followed::by_fleet(&[file("db/crd.yaml", DEFINITION), database(1)]) else {
         return;
     };
     it.hub.send("apply", &kustomization("db", &["wait: true", RULE]));
-    for cluster in ["member1", "member2"] {
-        it.hub.member(cluster).shows("get crd", "databases.example.com");
-    }
-    // Agents discover new kinds at their start, and then only every 30 seconds.
-    it.restart_fleet();
+    it.hub.member("member1").shows("get crd", "databases.example.com");
+    wait_until(BEFORE_NEXT_DISCOVERY, "the first object of the new kind is placed", || {
+        it.hub.member("member1").run(&["get", "database", "main"]).ok()
+    });
     let report = |cluster: &str, phase: &str, generation: u32| {
         let member = it.hub.member(cluster);
         member.shows("get database main -o yaml", &format!("generation: {generation}"));
@@ -106,6 +113,19 @@ fn ready_expr_and_health_checks_decide_when_a_kustomization_goes_on() {
 }
 
 #[test]
+fn health_of_an_object_before_the_apply_does_not_count() {
+    let settings = |value| [file("app/a.yaml", &config_map("a", value))];
+    let Some(it) = Followed::by_hub(&settings("good")) else { return };
+    let rule =
+        "healthCheckExprs: [{apiVersion: v1, kind: ConfigMap, current: \"data.a == 'good'\"}]";
+    it.hub.send("apply", &kustomization("app", &["wait: true", rule]));
+    it.reports("app", "Healthy", "True");
+    let commit = it.commit(&settings("bad"));
+    it.reports("app", "Healthy", "Unknown Progressing");
+    assert!(!it.get("kustomization app", ".status.lastAppliedRevision").contains(&commit));
+}
+
+#[test]
 fn ignored_fields_keep_the_values_of_others() {
     let web = |image| file("app/web.yaml", &deployment("web", 1).replace("1.29", image));
     let files = [file("app/a.yaml", &(config_map("a", "git") + NAMESPACE)), web("1.29")];
@@ -136,6 +156,28 @@ fn ignored_fields_keep_the_values_of_others() {
     let healed = it.hub.line("get events --field-selector=reason=DriftHealed").ok();
     assert!(healed.contains("configmap/a") && !healed.contains("deployment"), "{healed}");
 
-    it.hub.send("apply", &kustomization("app", &[]));
+    it.hub.send("apply", &kustomization("app", &["ignore: [{paths: [/data]}]"]));
     it.hub.shows("-n shop get deploy web -o jsonpath=<{.spec.replicas}>", "<1>");
+    let other_key = config_map("a", "theirs").replace("{a:", "{b:");
+    it.hub.send("apply --server-side --field-manager=other", &other_key);
+    let labelled = config_map("a", "new").replace("name: a", "name: a, labels: {b: c}");
+    it.reports("app", "Ready", &it.commit(&[file("app/a.yaml", &(labelled + NAMESPACE))]));
+    assert_eq!(it.get("configmap a", ".data"), r#"{"a":"git","b":"theirs"}"#);
+}
+
+#[test]
+fn refused_deletion_fails_the_revision_and_forgets_no_object() {
+    let lasting = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: default}\n";
+    let files = [file("app/a.yaml", &(config_map("a", "one") + lasting))];
+    let Some(it) = Followed::by_hub(&files) else { return };
+    it.hub.send("apply", &kustomization("app", &[]));
+    it.reports("app", "Ready", "True");
+    let both = config_map("a", "one") + &config_map("b", "one");
+    let commit = it.commit(&[file("app/a.yaml", &both)]);
+    it.reports("app", "Ready", "False PruneFailed");
+    assert!(!it.get("kustomization app", ".status.lastAppliedRevision").contains(&commit));
+    let inventory = it.get("kustomization app", ".status.inventory.entries[*].id");
+    assert_eq!(inventory, "_default__Namespace default_a__ConfigMap default_b__ConfigMap");
+    it.hub.line("annotate namespace default kustomize.toolkit.fluxcd.io/prune=disabled").ok();
+    it.reports("app", "Ready", &commit);
 }

@@ -20,7 +20,7 @@ use super::{
     inventory::entries,
     prune::Elsewhere,
     source_of,
-    spec::{render_options, unsupported},
+    spec::{inputs, render_options, unsupported},
 };
 use crate::engine::sources::{SourceFiles, Unavailable};
 
@@ -133,9 +133,7 @@ impl KustomizationController {
         let Some(source) = source.filter(|_| applies && key == source_of(it)) else {
             return Contents::Owned;
         };
-        // The inventory equals the render, unless variables or includes have changed since.
-        let is_fixed = !source.has_includes && super::spec::inputs(other).is_empty();
-        if is_fixed && has_applied(other, &source.artifact.revision) {
+        if !source.has_includes && has_current_inventory(other, it, &source.artifact.revision) {
             return Contents::Owned;
         }
         match self.build(other, source).await {
@@ -144,6 +142,14 @@ impl KustomizationController {
             Err(_) => Contents::Owned,
         }
     }
+}
+
+/// Whether the inventory of `other` equals its render, while objects leave `it`.
+fn has_current_inventory(other: &Kustomization, it: &Kustomization, revision: &str) -> bool {
+    // Objects that leave without a commit may have moved by a change of the source's spec.
+    let is_same_revision =
+        it.status.last_applied_revision == revision && it.metadata.deletion_timestamp.is_none();
+    !is_same_revision && has_applied(other, revision) && inputs(other).is_empty()
 }
 
 fn is_entry_of(entry: &InventoryEntry, key: &ObjectKey) -> bool {
@@ -209,6 +215,20 @@ mod tests {
         check("_a__Secret", "ignored", true);
         check("shop_b__Secret", "shop", false);
         check("shop_a_example.com_Secret", "shop", false);
+    }
+
+    #[test]
+    fn objects_that_leave_without_a_commit_are_searched_in_renders() {
+        let applied = |revision: &str| {
+            let mut it = Kustomization::default();
+            let ready = Condition::new("Ready", true, "Any", "");
+            set_condition(&mut it.status.conditions, ready, Timestamp::UNIX_EPOCH);
+            it.status.last_applied_revision = revision.to_owned();
+            it
+        };
+        assert!(has_current_inventory(&applied("2"), &applied("1"), "2"));
+        assert!(!has_current_inventory(&applied("1"), &applied("1"), "2"));
+        assert!(!has_current_inventory(&applied("2"), &applied("2"), "2"));
     }
 
     #[test]

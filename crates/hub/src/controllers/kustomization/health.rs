@@ -6,6 +6,10 @@ use kogge_client::ObjectKey;
 use kogge_sync::health::{self, State};
 use serde_json::Value;
 
+/// The longest quoted message of an object, in characters. Without a limit, two Kustomizations that
+/// wait for each other would quote and trigger each other for ever.
+const MAX_QUOTED: usize = 1_000;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Health {
     /// The Kustomization waits for nothing.
@@ -64,7 +68,7 @@ pub(super) fn of(key: &ObjectKey, live: Option<&Value>, now: Timestamp) -> Healt
 /// Converts the result of a rule. `None` stands for a missing object.
 pub(super) fn by_rule(key: &ObjectKey, found: Option<health::Health>) -> Health {
     let Some(found) = found else { return Health::InProgress(format!("{key} does not exist")) };
-    let why = format!("{key}: {}", found.message);
+    let why = format!("{key}: {}", found.message.chars().take(MAX_QUOTED).collect::<String>());
     match found.state {
         State::Current | State::Pending => Health::Healthy,
         State::Failed => Health::Failed(why),
@@ -139,6 +143,18 @@ mod tests {
         assert!(matches!(found, Health::InProgress(_)), "{found:?}");
         let ready = json!({"conditions": [{"type": "Ready", "status": "True"}]});
         check("kustomize.toolkit.fluxcd.io/v1", key, &json!({}), &ready, &Health::Healthy);
+    }
+
+    #[test]
+    fn message_that_quotes_itself_settles() {
+        let key = ObjectKey::new("", "Kustomization", "b", "a");
+        let quote = |message: String| {
+            let found = by_rule(&key, Some(health::Health::new(State::InProgress, message)));
+            let Health::InProgress(message) = found else { panic!("{found:?}") };
+            message
+        };
+        let settled = (0..100).fold(String::new(), |it, _| quote(it));
+        assert_eq!(quote(settled.clone()), settled);
     }
 
     #[test]

@@ -82,6 +82,8 @@ pub(super) fn sync_state(
     exists: impl Fn(&ObjectKey) -> bool,
     already_applied: bool,
 ) -> SyncState {
+    // Variables and includes change a manifest without a new revision.
+    let already_applied = already_applied && known.is_none();
     let known = known.filter(|it| it.has_manifest(manifest));
     let Some(live) = live else {
         // A finished Job that has expired would run again.
@@ -234,6 +236,17 @@ mod tests {
         let older = LastApply::new(plain(&json!({"a": 0})), &labelled("one", 1, "a"), None);
         check(Some(&older), &labelled("two", 2, "a"), false, &SyncState::HasToBeApplied);
         check(Some(&known), &labelled("gone", 2, "a"), false, &SyncState::HasToBeApplied);
+    }
+
+    #[test]
+    fn manifest_that_changed_at_the_same_revision_is_applied() {
+        let job =
+            |image| json!({"kind": "Job", "spec": {"ttlSecondsAfterFinished": 1, "a": image}});
+        let known = LastApply::new(plain(&job("old")), &labelled("one", 1, "a"), None);
+        let expired = |it| sync_state(plain(&it), None, Some(&known), &key("one"), |_| true, true);
+        assert_eq!(expired(job("old")), SyncState::AsApplied);
+        assert_eq!(expired(job("new")), SyncState::HasToBeApplied);
+        check(Some(&known), &labelled("two", 2, "a"), true, &SyncState::HasToBeApplied);
     }
 
     #[test]

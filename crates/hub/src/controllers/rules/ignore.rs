@@ -73,8 +73,10 @@ pub(crate) fn preserving(manifest: &Value, live: &Value, paths: &[String], owner
         let holders = entries(live).filter(|it| field_keys(it.fields, live, &tokens).is_some());
         let (removable, others): (Vec<Entry<'_>>, Vec<Entry<'_>>) =
             holders.partition(|it| (owner.can_remove)(it.manager));
+        // Another manager may apply a part of a map or a list. Omitting it would remove the rest.
+        let is_shared = |it: &Value| (it.is_object() || it.is_array()) && !removable.is_empty();
         match content.pointer(path) {
-            Some(value) if others.iter().all(|it| it.operation != "Apply") => {
+            Some(value) if is_shared(value) || others.iter().all(|it| it.operation != "Apply") => {
                 if manifest.pointer(path).is_some() || !removable.is_empty() {
                     set(&mut payload, &tokens, value.clone(), &content);
                 }
@@ -86,6 +88,11 @@ pub(crate) fn preserving(manifest: &Value, live: &Value, paths: &[String], owner
     // No rule changes the identity or the owner of an object.
     for field in ["apiVersion", "kind"] {
         payload[field] = manifest[field].clone();
+    }
+    for field in ["name", "namespace"] {
+        if let Some(value) = manifest["metadata"].get(field) {
+            payload["metadata"][field] = value.clone();
+        }
     }
     for label in owner.labels {
         payload["metadata"]["labels"][label] = manifest["metadata"]["labels"][label].clone();
@@ -239,6 +246,18 @@ mod tests {
         check(bare(), pod(2), ("kubectl-edit", "Update"), pod(2));
         check(bare(), pod(2), ("vpa", "Update"), bare());
         check(json!({}), pod(2), ("kubectl-edit", "Update"), json!({}));
+    }
+
+    #[test]
+    fn ignored_map_keeps_all_keys_if_another_manager_applies_one() {
+        let holds = |manager, key: &str| json!({"manager": manager, "operation": "Apply", "fieldsV1": {"f:spec": {key: {}}}});
+        let mut live = object(json!({"ours": 1, "theirs": 2}));
+        live["metadata"]["managedFields"] =
+            json!([holds(MANAGER, "f:ours"), holds("b", "f:theirs")]);
+        for path in ["", "/spec"] {
+            let payload = preserving(&object(json!({"ours": 3})), &live, &[path.into()], &OWNER);
+            assert_eq!(payload["spec"], live["spec"], "{path}");
+        }
     }
 
     #[test]

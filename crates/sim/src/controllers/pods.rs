@@ -77,6 +77,8 @@ pub(super) fn from_template(owner: &Value, template: &Value, name: Option<&str>)
     if !pod["metadata"].is_object() {
         pod["metadata"] = json!({});
     }
+    // Kubernetes ignores a name in the template.
+    pod["metadata"].as_object_mut().map(|it| it.remove("name"));
     pod["metadata"]["namespace"] = object::namespace(owner).into();
     match name {
         Some(name) => pod["metadata"]["name"] = name.into(),

@@ -162,8 +162,12 @@ impl Stored {
 
     /// Whether the hub or Flux made this revision for a HelmRelease.
     pub(crate) fn is_made_for(&self, namespace: &str, name: &str) -> bool {
-        let objects = self.objects();
-        objects.first().is_some_and(|it| origin(it) == Some((namespace, name)))
+        self.maker().is_some_and(|it| it == format!("{namespace}/{name}"))
+    }
+
+    /// The HelmRelease for which this revision was made, as `NAMESPACE/NAME`.
+    pub(crate) fn maker(&self) -> Option<String> {
+        self.objects().first().and_then(origin).map(|it| format!("{}/{}", it.0, it.1))
     }
 
     pub(crate) fn is_pending(&self) -> bool {

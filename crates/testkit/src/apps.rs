@@ -1,6 +1,6 @@
 //! Real applications to test with: `podinfo` (kustomize bases and overlays) and
 //! `microservices-demo` (plain, kustomized, with components), as published. The repository does not
-//! contain them.
+//! contain them. The folder may also have published Helm charts in `charts`.
 
 use std::env;
 use std::path::{Path, PathBuf};

@@ -13,6 +13,10 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
         let why = "exactly one of spec.chart and spec.chartRef must be set";
         causes.push(invalid_value("spec.chartRef".into(), text(spec, "/chartRef/name"), why));
     }
+    if spec.get("values").is_some_and(|it| !it.is_object() && !it.is_null()) {
+        // The message leaves out the values, which may be secret.
+        causes.push(invalid_value("spec.values".into(), "...", "must be a map"));
+    }
     for action in ["install", "upgrade"] {
         let strategy = &spec[action]["strategy"];
         if let Some(interval) = strategy["retryInterval"].as_str()

@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path, thread};
 
-use kogge_testkit::{Process, kubectl, registry::Server, skip};
+use kogge_testkit::{Process, apps, kubectl, registry::Server, skip};
 
 use crate::{
     common::{Kubectl, path_with_helm, up_with},
@@ -84,7 +84,7 @@ fn helm_releases_work_as_in_flux() {
     hub.line("delete clusterpropagationpolicy everywhere").ok();
     let fleet = Fleet { hub, charts };
     tenant_has_only_the_rights_of_its_service_account(&fleet);
-    let steps: [fn(&Fleet); 8] = [
+    let steps: [fn(&Fleet); 9] = [
         |it| helm::run(&it.hub, &["member1", "member2"].map(|name| it.hub.member(name))),
         values_and_post_renderers_shape_the_objects,
         hook_without_a_policy_is_named_and_holds_no_other_release,
@@ -92,6 +92,7 @@ fn helm_releases_work_as_in_flux() {
         drift_is_corrected_except_for_ignored_fields,
         release_of_another_program_is_taken_over,
         schema_of_a_tenant_reads_no_file_and_no_url,
+        chart_has_the_name_in_its_archive_and_one_owner,
         chart_of_an_oci_repository_waits_for_its_health_rule,
     ];
     thread::scope(|scope| {
@@ -113,6 +114,67 @@ fn helm_releases_work_as_in_flux() {
     it.ready("web", "AccessDenied: the chart's source in namespace kogge-system cannot be used");
 }
 
+/// The folders of published charts, and the workload of each.
+const PUBLISHED: [(&str, &str); 5] = [
+    ("charts/ingress-nginx", "deploy/ingress-nginx-controller"),
+    ("charts/kube-state-metrics", "deploy/kube-state-metrics"),
+    ("charts/prometheus-adapter", "deploy/prometheus-adapter"),
+    ("charts/prometheus-node-exporter", "daemonset/prometheus-node-exporter"),
+    ("podinfo/charts/podinfo", "deploy/podinfo"),
+];
+
+#[test]
+fn published_charts_are_installed_upgraded_and_deleted() {
+    let folder = apps::folder().filter(|it| it.join("charts").is_dir());
+    let missing = format!("{} names no folder with charts", apps::FOLDER);
+    let Some(folder) = skip::unless_given(folder, &missing) else { return };
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("data");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let _running = up_with(&data, &["--members=2"], &[("PATH", &path_with_helm())]);
+    let Some(charts) = Charts::or_skip(&hub, "shop") else { return };
+    let members = ["member1", "member2"].map(|name| hub.member(name));
+    let it = Tenant { hub: &hub, name: "kogge-system" };
+    let names = PUBLISHED.map(|it| it.0.rsplit('/').next().unwrap());
+    for (path, _) in PUBLISHED {
+        charts.add(&hub, folder.join(path).to_str().unwrap(), "1.0.0");
+    }
+    it.run("annotate helmrepository shop reconcile.fluxcd.io/requestedAt=1");
+    hub.line("create namespace apps").ok();
+    for step in ["install", "upgrade"] {
+        let values = format!("podAnnotations: {{step: {step}}}");
+        let spec = format!("targetNamespace: apps, values: {{{values}, controller: {{{values}}}}}");
+        for name in names {
+            let chart = CHART.replace("chart: shop", &format!("chart: {name}"));
+            it.release(name, &format!("{chart}, releaseName: {name}, {spec}"));
+        }
+        for name in names {
+            it.ready(name, &format!("Helm {step} succeeded"));
+        }
+        let workloads = PUBLISHED.map(|it| it.1).join(" ");
+        let line = format!("-n apps get {workloads} -o jsonpath={{..template..annotations.step}}");
+        for member in &members {
+            member.shows(&line, &[step; PUBLISHED.len()].join(" "));
+        }
+    }
+    let listed = charts.helm(&hub, "list -n kogge-system");
+    for name in names {
+        assert!(listed.contains(&format!("{name} apps 2 ")), "{listed}");
+        let history = charts.helm(&hub, &format!("history {name} -n kogge-system"));
+        assert!(
+            history.contains("superseded") && history.ends_with("Upgrade complete"),
+            "{history}"
+        );
+    }
+    it.run("delete hr --all");
+    for member in &members {
+        for (_, workload) in PUBLISHED {
+            member.wait_gone(&["-n", "apps", "get", workload]);
+        }
+    }
+    assert_eq!(charts.helm(&hub, "list -q -n kogge-system"), "");
+}
+
 fn tenant_has_only_the_rights_of_its_service_account(fleet: &Fleet) {
     apply(&fleet.hub, &namespace("rights", &ALL_KINDS));
     let it = Tenant { hub: &fleet.hub, name: "rights" };
@@ -132,6 +194,8 @@ fn tenant_has_only_the_rights_of_its_service_account(fleet: &Fleet) {
         .hub
         .line(&format!("-n rights patch hr web --type=merge -p {both}"))
         .fails("exactly one of");
+    let values = r#"-n rights patch hr web --type=merge -p {"spec":{"values":"a"}}"#;
+    fleet.hub.line(values).fails("must be a map");
     let legacy = r#"{"spec":{"waitStrategy":{"name":"legacy"}}}"#;
     let patched = fleet.hub.line(&format!("-n rights patch hr web --type=merge -p {legacy}"));
     patched.warns("spec.waitStrategy.name: \"legacy\" has no effect yet");
@@ -217,6 +281,26 @@ fn release_of_another_program_is_taken_over(fleet: &Fleet) {
     it.shows("events", "{..reason}", "TakenOver");
     it.run("get service web");
     it.shows("configmap/web", "{.data.greeting}", "yes");
+}
+
+fn chart_has_the_name_in_its_archive_and_one_owner(fleet: &Fleet) {
+    let (it, server) = (fleet.tenant("team", &ALL_KINDS), &fleet.charts.server);
+    let entry =
+        format!("{{name: alias, version: 9.0.0, urls: ['{}/shop-1.0.0.tgz']}}", server.url());
+    server.put("/alias/index.yaml", format!("{{apiVersion: v1, entries: {{alias: [{entry}]}}}}"));
+    let repository = format!(
+        "apiVersion: source.toolkit.fluxcd.io/v1\nkind: HelmRepository\n\
+         metadata: {{name: alias, namespace: kogge-system}}\n\
+         spec: {{url: '{}/alias', interval: 1h}}",
+        server.url()
+    );
+    apply(&fleet.hub, &repository);
+    it.release("b-web", &format!("{NO_HOOKS}, {}", CHART.replace("shop", "alias")));
+    it.ready("b-web", "InstallSucceeded");
+    assert_eq!(it.run("get hr b-web -o jsonpath={.status.lastAttemptedRevision}"), "1.0.0");
+    let other = fleet.tenant("team-b", &ALL_KINDS);
+    other.release("web", NO_HOOKS);
+    other.ready("web", "'kogge-system/team-b-web' belongs to HelmRelease team/b-web");
 }
 
 fn chart_of_an_oci_repository_waits_for_its_health_rule(fleet: &Fleet) {

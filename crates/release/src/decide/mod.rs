@@ -65,6 +65,8 @@ pub enum Action {
     UninstallFailed,
     /// Removes a release that is no longer wanted.
     Uninstall,
+    /// Forgets a release that is no longer wanted, and that another HelmRelease has taken over.
+    Leave,
     /// Marks a pending revision as failed. The Helm that wrote it is gone.
     Unlock,
     /// Records a revision that is as wanted, and creates those of its objects that the hub lacks.
@@ -116,6 +118,7 @@ impl Action {
             Self::Test => "test",
             Self::Rollback(_) => "rollback",
             Self::UninstallFailed | Self::Uninstall => "uninstall",
+            Self::Leave => "leave",
             Self::Unlock => "unlock",
             Self::TakeOver => "take over",
             Self::CorrectDrift => "correct cluster drift",
@@ -124,7 +127,7 @@ impl Action {
 
     /// Whether `helm` performs the action. The hub performs the others.
     pub fn needs_helm(self) -> bool {
-        !matches!(self, Self::Unlock | Self::TakeOver | Self::CorrectDrift)
+        !matches!(self, Self::Leave | Self::Unlock | Self::TakeOver | Self::CorrectDrift)
     }
 }
 
@@ -149,6 +152,11 @@ pub fn decide(seen: &Observed<'_>) -> Plan {
             draft.summarize();
             draft.remove(RECONCILING);
             draft.set(STALLED, true, reason, message);
+        }
+        Next::Conflict(message) => {
+            draft.remove(RECONCILING);
+            draft.set(READY, false, "ReleaseConflict", &message);
+            draft.set(STALLED, true, "ReleaseConflict", message);
         }
         Next::Gone => draft.forget_release(),
     }
@@ -201,7 +209,7 @@ pub fn timeout(it: &HelmRelease, action: Action) -> Duration {
         Action::Test => &spec.test.timeout,
         Action::Rollback(_) => &spec.rollback.timeout,
         Action::Uninstall | Action::UninstallFailed => &spec.uninstall.timeout,
-        Action::Unlock | Action::TakeOver | Action::CorrectDrift => &spec.timeout,
+        Action::Leave | Action::Unlock | Action::TakeOver | Action::CorrectDrift => &spec.timeout,
     };
     parse_duration(own).or_else(|| parse_duration(&spec.timeout)).unwrap_or(DEFAULT_TIMEOUT)
 }
@@ -274,7 +282,7 @@ fn start(draft: &mut Draft<'_>, action: Action, seen: &Observed<'_>) {
             draft.summarize();
         }
         Action::CorrectDrift => report_drift(draft, seen.drift),
-        Action::Rollback(_) | Action::UninstallFailed | Action::Unlock => {}
+        Action::Rollback(_) | Action::UninstallFailed | Action::Leave | Action::Unlock => {}
     }
 }
 

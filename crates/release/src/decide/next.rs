@@ -1,6 +1,6 @@
 //! Selects the next action from the state of a release.
 
-use kogge_api::flux::DriftMode;
+use kogge_api::flux::{DriftMode, HelmRelease};
 
 use super::{
     Action, Observed,
@@ -15,6 +15,8 @@ pub(super) enum Next {
     Settled,
     /// Only a change or a request helps. The fields are a reason and a message.
     Stalled(&'static str, String),
+    /// A release with this name belongs to another namespace. The field is a message.
+    Conflict(String),
     /// A deleted HelmRelease has no release any more.
     Gone,
 }
@@ -24,23 +26,21 @@ pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) 
     let it = seen.release;
     let latest = seen.storage.latest.as_ref();
     let installed = latest.filter(|it| it.status != "uninstalled");
-    let is_made_for_it =
-        |stored: &Stored| stored.is_made_for(&it.metadata.namespace, &it.metadata.name);
     let Some(wanted) = seen.wanted else {
-        // The history is empty if the hub stopped during the first install.
-        let is_own = |stored| !it.status.history.is_empty() || is_made_for_it(stored);
-        return if installed.is_some_and(is_own) {
-            Next::Run(Action::Uninstall)
-        } else {
-            Next::Gone
-        };
+        let uninstalls = installed.is_some_and(|stored| is_own(it, stored));
+        return if uninstalls { Next::Run(Action::Uninstall) } else { Next::Gone };
     };
     if is_replaced(draft, wanted) {
-        return Next::Run(Action::Uninstall);
+        let is_left = installed.is_some_and(|stored| !is_own(it, stored));
+        return Next::Run(if is_left { Action::Leave } else { Action::Uninstall });
     }
     let Some(stored) = installed else {
         return attempt(draft, Action::Install, is_forced);
     };
+    // An upgrade would keep the other namespace, and the next step would uninstall the release.
+    if stored.namespace != it.target_namespace() && !is_own(it, stored) {
+        return conflict(it, stored);
+    }
     if stored.is_pending() {
         return Next::Run(Action::Unlock);
     }
@@ -49,7 +49,9 @@ pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) 
     }
     if draft.status.history.first().is_none_or(|it| it.digest != stored.digest()) {
         draft.keep_history_before(stored);
-        let fits = stored.status == "deployed" && wanted.is_like(stored) && is_made_for_it(stored);
+        let fits = stored.status == "deployed"
+            && wanted.is_like(stored)
+            && stored.is_made_for(&it.metadata.namespace, &it.metadata.name);
         return Next::Run(if fits && !is_forced { Action::TakeOver } else { Action::Upgrade });
     }
     if stored.status != "deployed" {
@@ -59,6 +61,26 @@ pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) 
         return attempt(draft, Action::Upgrade, is_forced);
     }
     when_deployed(draft, seen, is_forced)
+}
+
+/// Whether a HelmRelease may uninstall a release. Another one may have taken it over. The history is
+/// empty if the hub stopped during the first install.
+fn is_own(it: &HelmRelease, stored: &Stored) -> bool {
+    let is_known = it.status.history.first().is_some_and(|it| it.namespace == stored.namespace);
+    stored.is_made_for(&it.metadata.namespace, &it.metadata.name)
+        || (is_known && stored.maker().is_none())
+}
+
+fn conflict(it: &HelmRelease, stored: &Stored) -> Next {
+    let maker = stored.maker().map(|it| format!(" of HelmRelease {it}")).unwrap_or_default();
+    let message = format!(
+        "Namespace {} already stores the release {}{maker}, with objects in namespace {}. Set \
+         another spec.releaseName or spec.storageNamespace",
+        it.storage_namespace(),
+        stored.name,
+        stored.namespace
+    );
+    Next::Conflict(message)
 }
 
 /// Whether the spec names another release or chart than the status.

@@ -60,6 +60,7 @@ pub fn record(it: &HelmRelease, done: &Finished, storage: &Storage, now: Timesta
         Action::Rollback(version) => rolled_back(&mut draft, done, storage, version),
         Action::UninstallFailed => remediated(&mut draft, done),
         Action::Uninstall => uninstalled(&mut draft, done),
+        Action::Leave => left(&mut draft, done),
         Action::Unlock => unlocked(&mut draft, done),
         Action::TakeOver => taken_over(&mut draft, done, storage),
         Action::CorrectDrift => corrected(&mut draft, done),
@@ -205,6 +206,16 @@ fn uninstalled(draft: &mut Draft<'_>, done: &Finished) -> bool {
     true
 }
 
+fn left(draft: &mut Draft<'_>, done: &Finished) -> bool {
+    let message = format!("Left release {} to the HelmRelease that took it over", done.names().0);
+    draft.event(false, "ReleaseLeft", message);
+    for it in [RELEASED, TEST_SUCCESS, REMEDIATED] {
+        draft.remove(it);
+    }
+    draft.forget_release();
+    true
+}
+
 fn unlocked(draft: &mut Draft<'_>, done: &Finished) -> bool {
     let (release, chart) = done.names();
     let state = done.before.as_ref().map_or("", |it| &it.status);
@@ -242,7 +253,8 @@ fn taken_over(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool
     }
     add(draft, entry, &done.wanted);
     observe_inputs(draft, &done.wanted);
-    action.name().clone_into(&mut draft.status.last_attempted_release_action);
+    // The remediation of an install would uninstall a running release after a failed test.
+    Action::Upgrade.name().clone_into(&mut draft.status.last_attempted_release_action);
     draft.remove(TEST_SUCCESS);
     draft.remove(REMEDIATED);
     draft.released(action);

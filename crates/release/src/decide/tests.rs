@@ -102,7 +102,7 @@ impl World {
             }
             Uninstall | UninstallFailed => self.revisions.clear(),
             Unlock => self.revisions.last_mut().unwrap().status = "failed".into(),
-            TakeOver | CorrectDrift => {}
+            Leave | TakeOver | CorrectDrift => {}
         }
         Ok(Vec::new())
     }
@@ -257,6 +257,34 @@ fn deletion_leaves_the_release_of_another_owner() {
     assert_eq!(it.decide().action, Some(Uninstall));
     it.revisions[0].manifest = MANIFEST.replace("web", "other");
     assert_eq!(it.decide().action, None);
+}
+
+#[test]
+fn release_that_another_helm_release_took_over_stays() {
+    let mut it = World::installed(&json!({}));
+    it.revisions[0].manifest = MANIFEST.replace("web", "other");
+    it.is_deleted = true;
+    assert_eq!(it.decide().action, None);
+    (it.is_deleted, it.release.spec.release_name) = (false, "new".into());
+    assert_eq!(it.step(true), Some(Leave));
+    assert_eq!(Target::present(&it.release).name, "new");
+}
+
+#[test]
+fn release_with_the_same_name_in_another_namespace_stays() {
+    let mut it = World::new(&json!({"releaseName": "web", "targetNamespace": "production"}));
+    it.revisions = World::installed(&json!({})).revisions;
+    it.revisions[0].manifest = MANIFEST.replace("web", "staging");
+    it.check(&[], "ReleaseConflict", "ReleaseConflict");
+}
+
+#[test]
+fn failed_test_does_not_uninstall_a_release_that_was_taken_over() {
+    let mut it = World::new(&json!({"install": {"remediation": {"retries": 1}}}));
+    it.fault("test").run();
+    it.revisions[0].tests.insert("t".into(), TestHook::default());
+    (it.release.status, it.release.spec.test.enable) = (HelmReleaseStatus::default(), true);
+    it.check(&[TakeOver, Test], "TestFailed", "RetriesExceeded");
 }
 
 fn spec() -> impl Strategy<Value = Value> {

@@ -82,6 +82,10 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
     if job.renders() {
         let answered = timeout(RENDER_TIMEOUT, post_render::answer(&mut helm, place, &job.release));
         answered.await.map_err(|_| too_long(RENDER_TIMEOUT) + " to render the chart")??;
+        // The directory stays if the hub is killed, and Helm may wait for a long time.
+        for it in [VALUES, post_render::RENDERED] {
+            let _ = fs::remove_file(place.join(it));
+        }
     }
     rendered();
     if timeout(limit, ended(&mut helm)).await.map_err(|_| too_long(limit))?.map_err(failed)? {

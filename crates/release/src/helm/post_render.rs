@@ -20,7 +20,7 @@ pub(super) const PLUGINS: &str = "plugins";
 pub(super) const PLUGIN: &str = "kogge";
 
 /// Files in Helm's working directory.
-const RENDERED: &str = "rendered.yaml";
+pub(super) const RENDERED: &str = "rendered.yaml";
 const ANSWER: &str = "answer";
 
 pub(super) fn install_plugin(place: &Path) -> io::Result<()> {

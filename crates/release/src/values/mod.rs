@@ -59,6 +59,8 @@ pub fn compose(
         }
     }
     merge(&mut all, &inline);
+    // A text must be hidden before its parts are.
+    secrets.0.sort_by_key(|it| std::cmp::Reverse(it.len()));
     let Value::Object(values) = all else { return Ok(Composed::default()) };
     Ok(Composed { values, secrets })
 }
@@ -131,8 +133,6 @@ impl Secrets {
                 self.0.extend([STANDARD.encode(text), quoted.trim_matches('"').to_owned()]);
                 let lines = text.lines().map(str::trim).filter(|it| SHORTEST_HIDDEN <= it.len());
                 self.0.extend(lines.map(str::to_owned));
-                // A text must be hidden before its parts are.
-                self.0.sort_by_key(|it| std::cmp::Reverse(it.len()));
             }
             _ => {}
         }

@@ -2,11 +2,12 @@
 
 use serde_json::{Value, json};
 
-/// Helm's limits for a path.
-const LARGEST_INDEX: usize = 65_536;
+/// The limit for the sum of a path's indexes. Each index fills a list in the hub's memory.
+const MOST_ITEMS: usize = 1_000;
+/// Helm's limit for a path.
 const MOST_STEPS: usize = 30;
 
-const INVALID_PATH: &str = "targetPath is not a path such as a.b[0].c";
+const INVALID_PATH: &str = "targetPath is not a path such as a.b[0].c, with indexes up to 1000";
 
 enum Step {
     Key(String),
@@ -44,12 +45,13 @@ fn enter(at: &mut Value, step: Step) -> &mut Value {
 }
 
 fn steps(path: &str) -> Option<Vec<Step>> {
-    let mut steps = Vec::new();
+    let (mut steps, mut room) = (Vec::new(), MOST_ITEMS);
     for part in split(path, '.') {
         let mut pieces = split(part, '[').into_iter();
         steps.push(Step::Key(unescape(pieces.next().filter(|it| !it.is_empty())?)));
         for index in pieces {
-            let index = index.strip_suffix(']')?.parse().ok().filter(|it| *it <= LARGEST_INDEX)?;
+            let index = index.strip_suffix(']')?.parse().ok()?;
+            room = room.checked_sub(index)?;
             steps.push(Step::Index(index));
         }
     }
@@ -129,7 +131,7 @@ mod tests {
 
     #[test]
     fn invalid_paths_are_refused() {
-        for path in ["a..b", "[0]", "a[x]", "a[99999999]", "a[0"] {
+        for path in ["a..b", "[0]", "a[x]", "a[999][999]", "a[0"] {
             assert_eq!(set(&mut json!({}), path, "1", false), Err(INVALID_PATH), "{path}");
         }
     }

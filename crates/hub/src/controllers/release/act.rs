@@ -44,6 +44,7 @@ impl ReleaseController {
             return Ok(None);
         }
         done.result = match (action, &storage.latest, &inputs) {
+            (Action::Leave, ..) => Ok(Vec::new()),
             (Action::TakeOver, Some(stored), _) => self.create_missing(subject, stored).await,
             (Action::CorrectDrift, Some(stored), Some(inputs)) => {
                 self.drift(subject, stored, &inputs.ignored, true).await

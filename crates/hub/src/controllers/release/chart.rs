@@ -1,5 +1,7 @@
 //! The chart of a HelmRelease: its own HelmChart, another one, or an OCIRepository.
 
+use std::fmt::Display;
+
 use kogge_api::{
     find_condition,
     flux::{Artifact, HelmChart, HelmRelease},
@@ -9,7 +11,7 @@ use kogge_client::{Apply, DeleteOptions, Error, ObjectKey, chain, object};
 use kogge_release::{ChartVersion, Obstacle, origin, origin_labels};
 use serde_json::{Value, json};
 
-use super::{ReleaseController, Stop};
+use super::{ReleaseController, Stop, key_of};
 use crate::{
     controllers::{charts::Charts, source},
     engine::{git::Git, sources::SourceFiles},
@@ -80,6 +82,10 @@ fn failed(message: String) -> Obstacle {
     Obstacle::new("ArtifactFailed", message)
 }
 
+fn unloadable(why: impl Display) -> Obstacle {
+    failed(format!("Could not load chart: {why}"))
+}
+
 fn no_source() -> Obstacle {
     failed("spec.chart or spec.chartRef must be set".into())
 }
@@ -125,6 +131,7 @@ impl ReleaseController {
             it.status.helm_chart.clear();
         }
         let Some(chart) = helm_chart(it, &key) else { return Ok(()) };
+        self.check_owner(it, &key)?;
         let resource = self.hub.resource(API_VERSION, HELM_CHART).await?;
         let options = Apply { manager: MANAGER, force: true, dry_run: false };
         let written = self.hub.client.apply(&resource, &chart, options).await;
@@ -164,7 +171,17 @@ impl ReleaseController {
         if key.kind == HELM_CHART {
             let status = serde_json::from_value::<HelmChart>(source).unwrap_or_default().status;
             let artifact = status.artifact.unwrap_or_default();
-            let (name, version) = (status.observed_chart_name, artifact.revision.clone());
+            let named = (status.observed_chart_name, artifact.revision.clone());
+            let latest = it.status.history.first();
+            // A repository's index may differ from Chart.yaml, which Helm stores. With the index's
+            // name, the hub would uninstall and install without end.
+            let (name, version) = if latest
+                .is_some_and(|it| (&it.chart_name, &it.chart_version) == (&named.0, &named.1))
+            {
+                named
+            } else {
+                self.read_name(&key, &artifact).await.map_err(unloadable)?
+            };
             let chart = ChartVersion { name, version, oci_digest: String::new() };
             return Ok((chart, Origin::HelmChart(self.charts.clone(), key, artifact)));
         }
@@ -173,10 +190,36 @@ impl ReleaseController {
         let version =
             move |it: Chart| ChartVersion::of_artifact(it.name(), it.version(), &revision);
         let chart = with_chart(self.git.clone(), snapshot.clone(), version).await;
-        let chart = chart.map_err(|why| failed(format!("Could not load chart: {why}")))?;
+        let chart = chart.map_err(unloadable)?;
         let chart = chart.map_err(|why| Obstacle::new("ChartMutateError", why))?;
         let origin = Origin::Artifact(self.git.clone(), snapshot, chart.version.clone());
         Ok((chart, origin))
+    }
+
+    /// The name and the version in the Chart.yaml of a HelmChart's archive.
+    async fn read_name(
+        &self,
+        key: &ObjectKey,
+        artifact: &Artifact,
+    ) -> Result<(String, String), String> {
+        let archive = self.charts.archive(key, artifact).await?;
+        let read = tokio::task::spawn_blocking(move || Chart::from_archive(archive.as_slice()));
+        let chart = read.await.map_err(|it| it.to_string())?.map_err(|it| chain(&it))?;
+        Ok((chart.name().to_owned(), chart.version().to_owned()))
+    }
+
+    /// The names `a/b-c` and `a-b/c` give the same HelmChart. Neither may choose the other's chart.
+    fn check_owner(&self, it: &HelmRelease, key: &ObjectKey) -> Result<(), Obstacle> {
+        let live = self.hub.cache.value(key).unwrap_or_default();
+        let is_other = |owner: &(&str, &str)| {
+            *owner != (&it.metadata.namespace, &it.metadata.name)
+                && self.hub.cache.get(&key_of(owner.0, owner.1)).is_some()
+        };
+        let Some((namespace, name)) = origin(&live).filter(is_other) else { return Ok(()) };
+        Err(failed(format!(
+            "HelmChart '{}' belongs to HelmRelease {namespace}/{name}; rename this HelmRelease",
+            path(key)
+        )))
     }
 }
 

@@ -165,7 +165,9 @@ impl ReleaseController {
             other => other?,
         };
         let mut plan = kogge_release::record(&subject.it, done, &storage, (self.hub.now)());
-        if let Some(stored) = storage.latest.as_ref().filter(|it| it.status != "uninstalled") {
+        let has_history = !plan.status.history.is_empty();
+        let latest = storage.latest.as_ref().filter(|it| has_history && it.status != "uninstalled");
+        if let Some(stored) = latest {
             plan.status.inventory = Some(self.inventory(&subject.it, stored).await);
         }
         self.write(subject, &plan).await?;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::object;
+use kogge_client::{ObjectKey, object};
 use serde_json::{Value, json};
 
 use super::{
@@ -35,13 +35,13 @@ pub struct Part {
     pub kind: &'static str,
     pub spec: Value,
     pub source: Source,
-    /// The reason why it is suspended.
-    pub obstacle: Option<&'static str>,
+    /// The reasons why it is suspended.
+    pub obstacles: BTreeSet<&'static str>,
 }
 
 impl Part {
     pub fn new(kind: &'static str, source: Source) -> Self {
-        Self { kind, spec: json!({"interval": INTERVAL}), source, obstacle: None }
+        Self { kind, spec: json!({"interval": INTERVAL}), source, obstacles: BTreeSet::new() }
     }
 }
 
@@ -77,9 +77,8 @@ pub fn convert(it: &Application, input: &Input) -> Result<(App, BTreeSet<String>
     let project = spec.text("project");
     let cluster = destination(&mut spec, input);
     let cluster = if it.selector.is_some() { None } else { Some(cluster?) };
-    project::check(input, &it.object, cluster.as_ref())?;
-    let clusters = match cluster {
-        Some(cluster) => Clusters::Named([fleet_name(&cluster, &mut spec, input)?].into()),
+    let clusters = match &cluster {
+        Some(cluster) => Clusters::Named([fleet_name(cluster, &mut spec, input)?].into()),
         None => Clusters::Selected(it.selector.clone().unwrap_or_default()),
     };
     let context = Context {
@@ -90,7 +89,18 @@ pub fn convert(it: &Application, input: &Input) -> Result<(App, BTreeSet<String>
         sync: SyncPolicy::take(&mut spec, &it.object, it.is_staged),
         references: references(&it.object, input),
     };
-    let parts = parts(&mut spec, &context)?;
+    let mut parts = parts(&mut spec, &context)?;
+    // A source may replace the destination's namespace. The project gets roles in each of them.
+    let used = parts.iter().map(|it| object::text(&it.spec, "/targetNamespace"));
+    for namespace in used.chain([context.namespace.as_str()]) {
+        project::check(input, &it.object, cluster.as_ref(), namespace)?;
+        if !kogge_hub::may_run(&ObjectKey::new("", "Pod", namespace, &name)) {
+            return Err(spec.about("destination", &format!("kogge places nothing in {namespace}")));
+        }
+    }
+    for part in parts.iter_mut().filter(|_| project::is_missing(input, &project)) {
+        part.obstacles.insert("its AppProject is not in the input, so it would have no limits");
+    }
     let mut namespace_metadata = json!({});
     for map in ["labels", "annotations"] {
         let field = format!("syncPolicy.managedNamespaceMetadata.{map}");
@@ -150,7 +160,7 @@ fn parts(spec: &mut Fields, context: &Context<'_>) -> Result<Vec<Part>, String> 
         context.sync.check_release(spec);
     }
     for part in parts.iter_mut().filter(|_| !context.sync.is_automated) {
-        part.obstacle.get_or_insert("Argo CD syncs it only by hand");
+        part.obstacles.insert("Argo CD syncs it only by hand");
     }
     if parts.is_empty() {
         Err(spec.about("sources", "none has a path or a chart"))

@@ -45,7 +45,7 @@ pub fn convert(input: &Input) -> Converted {
         let mut selectors = Vec::new();
         for app in &apps {
             selectors.extend(output.add(app, accounts.get(&app.project).map(String::as_str)));
-            let obstacles = app.parts.iter().filter_map(|it| it.obstacle);
+            let obstacles = app.parts.iter().flat_map(|it| &it.obstacles);
             converted
                 .note(&subject, obstacles.map(|it| format!("{} is suspended: {it}", app.name)));
         }
@@ -120,8 +120,6 @@ impl Converted {
                 self.note(&subject, rights.notes);
                 output.rules.extend(rights.objects);
                 accounts.extend(rights.account.map(|it| (name.to_owned(), it)));
-            } else if !["", "default"].contains(&name) {
-                self.note(&subject, ["it is not in the input, so its limits are lost".to_owned()]);
             }
         }
         accounts
@@ -189,7 +187,7 @@ fn suspend_collisions(groups: &mut [Group]) {
     for app in groups.iter_mut().flat_map(|it| &mut it.apps) {
         for part in &mut app.parts {
             if clusters[&identity(part)].iter().any(|it| *it != app.clusters) {
-                part.obstacle = Some(
+                part.obstacles.insert(
                     "an Application for other clusters may have the same objects in its namespace",
                 );
             }

@@ -87,7 +87,7 @@ fn all_values(
         let text = text.replace("$ARGOCD_APP_NAME", &app.name);
         if text.replace("$$", "").contains('$') {
             it.note("value", "kogge does not replace its variables");
-            part.obstacle = Some(MISSING_VALUES);
+            part.obstacles.insert(MISSING_VALUES);
         }
         let (name, is_string) = (it.text("name"), it.flag("forceString"));
         let done = values::set(&mut values, &name, &text.replace("$$", "$"), is_string);
@@ -95,7 +95,7 @@ fn all_values(
     });
     results.into_iter().collect::<Result<(), _>>()?;
     if is_set(source.get("helm.fileParameters")) {
-        part.obstacle = Some(MISSING_VALUES);
+        part.obstacles.insert(MISSING_VALUES);
     }
     Ok(values)
 }
@@ -124,7 +124,7 @@ fn value_files(
             source.note(&field, "is copied to spec.values, so later commits have no effect");
         } else if !(is_optional && from.is_some_and(|it| it.checkout.is_some())) {
             source.note(&field, "not carried over; --checkout can copy a file of a repository");
-            part.obstacle = Some(MISSING_VALUES);
+            part.obstacles.insert(MISSING_VALUES);
         }
     }
     if !own.is_empty() {

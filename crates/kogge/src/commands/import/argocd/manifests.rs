@@ -44,7 +44,7 @@ fn kustomize(source: &mut Fields, part: &mut Part) {
         patch
     });
     if patches.iter().any(|it| it["patch"].is_null()) {
-        part.obstacle = Some("a patch is in a file; write it into spec.patches");
+        part.obstacles.insert("a patch is in a file; write it into spec.patches");
         patches.retain(|it| !it["patch"].is_null());
     }
     patches.extend(source.each("kustomize.replicas", replicas));
@@ -78,7 +78,7 @@ fn common_metadata(source: &mut Fields, part: &mut Part) {
     let labels = source.take("kustomize.commonLabels");
     if is_set(&labels) && (has_selectors || has_pods) {
         source.note("kustomize.commonLabels", "pods and selectors do not get these labels");
-        part.obstacle = Some("selectors could change; move commonLabels to kustomization.yaml");
+        part.obstacles.insert("selectors could change; move commonLabels to kustomization.yaml");
     }
     let annotations = source.take("kustomize.commonAnnotations");
     if is_set(&annotations) {
@@ -109,7 +109,7 @@ fn directory(source: &mut Fields, origin: &Origin<'_>, part: &mut Part) {
     put(&mut part.source.spec, "ignore", rules.join("\n"));
     let is_unread = |name: &str| [".json", ".jsonnet"].iter().any(|it| name.ends_with(it));
     if is_set(source.get("directory.jsonnet")) || origin.files().any(|it| is_unread(it.0)) {
-        part.obstacle = Some("kogge reads neither JSON nor Jsonnet files");
+        part.obstacles.insert("kogge reads neither JSON nor Jsonnet files");
     }
 }
 
@@ -127,14 +127,14 @@ pub fn check_manifests(source: &mut Fields, origin: &Origin<'_>, part: &mut Part
         let names = ["hook", "sync-wave", "sync-options", "compare-options"].into_iter();
         found.extend(names.filter(|it| text.contains(&format!("argocd.argoproj.io/{it}"))));
         if text.lines().any(|it| ["kind: Application", "kind: ApplicationSet"].contains(&it)) {
-            part.obstacle = Some("its path contains Applications; import these instead");
+            part.obstacles.insert("its path contains Applications; import these instead");
         }
     }
     for name in &found {
         source.note("path", &format!("the annotation argocd.argoproj.io/{name} has no effect"));
     }
     if found.contains("hook") {
-        part.obstacle = Some("Argo CD's hooks would run at once, as ordinary objects");
+        part.obstacles.insert("Argo CD's hooks would run at once, as ordinary objects");
     }
 }
 

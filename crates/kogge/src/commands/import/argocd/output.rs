@@ -43,7 +43,7 @@ impl<'a> Output<'a> {
             let name = self.unique(part.kind, &app.name);
             let mut spec = self.with_source(part);
             put(&mut spec, "serviceAccountName", account);
-            put(&mut spec, "suspend", part.obstacle.is_some());
+            put(&mut spec, "suspend", !part.obstacles.is_empty());
             if let Some(namespace) = spec["targetNamespace"].as_str() {
                 let metadata = self.namespaces.entry(namespace.to_owned()).or_default();
                 merge(metadata, app.namespace_metadata.clone());

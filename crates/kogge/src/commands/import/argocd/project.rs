@@ -20,8 +20,18 @@ pub fn find<'a>(input: &'a Input, name: &str) -> Option<&'a Value> {
     input.all("AppProject").find(|it| object::name(it) == name)
 }
 
+/// Argo CD's project `default` starts without limits.
+pub fn is_missing(input: &Input, name: &str) -> bool {
+    !["", "default"].contains(&name) && find(input, name).is_none()
+}
+
 /// Refuses an Application that Argo CD would not sync. `cluster` has its server and its name.
-pub fn check(input: &Input, app: &Value, cluster: Option<&(String, String)>) -> Result<(), String> {
+pub fn check(
+    input: &Input,
+    app: &Value,
+    cluster: Option<&(String, String)>,
+    namespace: &str,
+) -> Result<(), String> {
     let name = text(app, "/spec/project");
     let Some(project) = find(input, name) else { return Ok(()) };
     let sources = items(app, "/spec/sources").iter().chain(app["spec"].get("source"));
@@ -43,7 +53,7 @@ pub fn check(input: &Input, app: &Value, cluster: Option<&(String, String)>) -> 
     };
     let rules = items(project, "/spec/destinations").iter().filter(is_on_cluster);
     let patterns: Vec<String> = rules.map(|it| scalar(&it["namespace"])).collect();
-    if !is_allowed(&patterns, |it| glob::matches(it, text(app, "/spec/destination/namespace"))) {
+    if !is_allowed(&patterns, |it| glob::matches(it, namespace)) {
         return Err(format!("spec.project: {name} does not allow the destination"));
     }
     Ok(())

@@ -60,6 +60,9 @@ impl<'a> Origin<'a> {
             source.note("targetRevision", &format!("HEAD becomes {branch}; see --default-branch"));
             json!({"branch": branch})
         } else {
+            if (7..40).contains(&self.revision.len()) && is_hex(&self.revision) {
+                source.note("targetRevision", "becomes a branch; a commit needs all 40 digits");
+            }
             git_reference(&self.revision)
         };
         let spec = json!({"url": with_scheme(&self.url), "ref": reference});
@@ -116,7 +119,7 @@ fn with_scheme(url: &str) -> String {
 
 /// Argo CD asks the remote whether a name is a branch or a tag. Here a version counts as a tag.
 fn git_reference(revision: &str) -> Value {
-    let field = if revision.len() == 40 && revision.bytes().all(|it| it.is_ascii_hexdigit()) {
+    let field = if revision.len() == 40 && is_hex(revision) {
         "commit"
     } else if revision.starts_with("refs/") {
         "name"
@@ -128,6 +131,10 @@ fn git_reference(revision: &str) -> Value {
         "branch"
     };
     json!({field: revision})
+}
+
+fn is_hex(revision: &str) -> bool {
+    revision.bytes().all(|it| it.is_ascii_hexdigit())
 }
 
 fn oci_reference(revision: &str) -> Value {

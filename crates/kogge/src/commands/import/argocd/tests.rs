@@ -271,3 +271,43 @@ spec: {source: {repoURL: REPO, plugin: {}}, destination: {name: eu}}
       spec.generators[0]: kogge converts only the generators list, clusters, git, matrix, merge; its Applications are converted instead
     ");
 }
+
+#[test]
+fn application_gains_no_namespace_and_gets_each_reason_for_its_suspension() {
+    let objects = "
+kind: AppProject
+metadata: {name: shop}
+spec: {sourceRepos: ['*'], destinations: [{name: '*', namespace: shop}]}
+---
+kind: Application
+metadata: {name: elsewhere}
+spec:
+  project: shop
+  source: {repoURL: REPO, path: web, kustomize: {namespace: billing}}
+  destination: {name: eu, namespace: shop}
+---
+kind: Application
+metadata: {name: metrics}
+spec: {source: {repoURL: REPO, path: web}, destination: {name: eu, namespace: kube-system}}
+---
+kind: Application
+metadata: {name: web}
+spec:
+  project: unknown
+  source: {repoURL: REPO, targetRevision: 53e28ff, path: web, kustomize: {}}
+  destination: {name: eu, namespace: web}
+";
+    assert_snapshot!(converted(objects, &[]), @"
+    ClusterPropagationPolicy argocd-web {clusterNames:[eu]}
+    GitRepository shop {interval:3m,ref:{branch:53e28ff},url:https://git.example.com/shop.git}
+    Kustomization web {deletionPolicy:Orphan,interval:3m,path:./web,prune:false,sourceRef:{kind:GitRepository,name:shop},suspend:true,targetNamespace:web}
+    Application elsewhere:
+      left out: spec.project: shop does not allow the destination
+    Application metrics:
+      left out: spec.destination: kogge places nothing in kube-system
+    Application web:
+      spec.source.targetRevision: becomes a branch; a commit needs all 40 digits
+      web is suspended: Argo CD syncs it only by hand
+      web is suspended: its AppProject is not in the input, so it would have no limits
+    ");
+}

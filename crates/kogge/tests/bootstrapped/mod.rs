@@ -71,6 +71,7 @@ fn components() -> String {
         json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "flux-system"}});
     let all = [namespace].into_iter().chain(definitions).chain(controllers).map(|mut it| {
         it["metadata"]["labels"]["app.kubernetes.io/part-of"] = "flux".into();
+        it["metadata"]["labels"]["app.kubernetes.io/instance"] = "flux-system".into();
         format!("---\n{}", yaml::to_string(&it))
     });
     all.collect()

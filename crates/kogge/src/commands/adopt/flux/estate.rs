@@ -172,7 +172,7 @@ fn keep_substitution(kustomization: &mut Value, found: &Installation) {
     let version =
         found.controllers.iter().find_map(|it| object::label(it, "app.kubernetes.io/version"));
     let minor = version.and_then(|it| it.split('.').nth(1)?.parse::<u32>().ok());
-    let gates = found.flag("--feature-gates").unwrap_or_default();
+    let gates = found.flag(KUSTOMIZATION, "--feature-gates").join(",");
     let has_gate = |value| gates.contains(&format!("StrictPostBuildSubstitutions={value}"));
     let is_strict = has_gate(true) || minor.is_some_and(|it| it > 8) && !has_gate(false);
     if kustomization["spec"]["postBuild"].is_object() && !is_strict {

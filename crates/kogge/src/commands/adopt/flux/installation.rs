@@ -114,11 +114,16 @@ impl Installation {
         Ok(())
     }
 
-    /// Returns the value of a flag of the controllers.
-    pub fn flag(&self, name: &str) -> Option<&str> {
-        let arguments = |it| items(it, "/spec/template/spec/containers/0/args");
-        let mut all = self.controllers.iter().flat_map(arguments);
-        all.find_map(|it| it.as_str()?.strip_prefix(name)?.strip_prefix('='))
+    /// Returns all values of a flag of the controller for a kind.
+    pub fn flag(&self, kind: &str, name: &str) -> Vec<&str> {
+        let own = self.controllers.iter().filter(|it| runs(it, kind));
+        let arguments = own.flat_map(|it| items(it, "/spec/template/spec/containers/0/args"));
+        let arguments: Vec<&str> = arguments.filter_map(Value::as_str).collect();
+        let value = |at: usize| match arguments[at].strip_prefix(name)? {
+            "" => arguments.get(at + 1).copied(),
+            rest => rest.strip_prefix('='),
+        };
+        (0..arguments.len()).filter_map(value).collect()
     }
 }
 
@@ -133,11 +138,13 @@ pub async fn list(
 
 pub async fn controllers(cluster: &Client) -> Result<Vec<Value>, Error> {
     let mut all = cluster.list(&Resource::deployments(), "", COMPONENTS).await?;
-    all.retain(|it| {
-        let image = text(it, "/spec/template/spec/containers/0/image");
-        image.contains("kustomize-controller") || image.contains("helm-controller")
-    });
+    all.retain(|it| runs(it, KUSTOMIZATION) || runs(it, RELEASE));
     Ok(all)
+}
+
+fn runs(deployment: &Value, kind: &str) -> bool {
+    let name = if kind == RELEASE { "helm-controller" } else { "kustomize-controller" };
+    text(deployment, "/spec/template/spec/containers/0/image").contains(name)
 }
 
 /// The names in `managedFields` belong to the version that Flux has applied.

@@ -8,13 +8,14 @@ use kogge_client::object;
 use serde_json::{Map, Value};
 
 use super::marks;
-use crate::commands::adopt::tool::{ADOPTED, is_kogges, without};
+use crate::commands::adopt::tool::{is_kogges, without};
 
-/// Returns Flux's entries of `managedFields`. After a handover kogge's entry has their fields.
+/// Returns Flux's entries of `managedFields`. After a handover kogge's entry has their fields. That
+/// lasts beyond the way back, until Flux applies the object again.
 pub fn entries(live: &Value) -> Vec<&Value> {
     let all = object::items(live, "/metadata/managedFields").iter();
     let own: Vec<&Value> = all.clone().filter(|it| marks::successor(it).is_some()).collect();
-    if !own.is_empty() || object::label(live, ADOPTED).is_none() {
+    if !own.is_empty() {
         return own;
     }
     all.filter(|it| it["manager"] == FIELD_MANAGER).collect()
@@ -44,7 +45,8 @@ pub fn of(live: &Value) -> Value {
         metadata.remove("managedFields");
     }
     // kogge's annotations on a Namespace grant rights, so only its Kustomization may set them.
-    let drops_own = object::label(live, ADOPTED).is_some() || live["kind"] == "Namespace";
+    let is_handed_over = entries(live).iter().any(|it| it["manager"] == FIELD_MANAGER);
+    let drops_own = is_handed_over || live["kind"] == "Namespace";
     without(manifest, |it| drops_own && is_kogges(it))
 }
 

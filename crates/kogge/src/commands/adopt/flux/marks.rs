@@ -12,8 +12,9 @@ use crate::commands::{
 pub const KUSTOMIZATION: &str = "Kustomization";
 pub const RELEASE: &str = "HelmRelease";
 
-/// The label selector for Flux's own controllers, definitions and roles.
-pub const COMPONENTS: &str = "app.kubernetes.io/part-of=flux";
+/// The label selector for Flux's own controllers, definitions and roles. Users give the first label
+/// to their monitors and dashboards too.
+pub const COMPONENTS: &str = "app.kubernetes.io/part-of=flux,app.kubernetes.io/instance";
 
 /// The label of the objects that the takeover has suspended or scaled to zero on a cluster.
 pub const STOPPED: &str = "kogge.dev/stopped";
@@ -95,9 +96,10 @@ pub fn is_stored_release(object: &Value) -> bool {
 }
 
 pub fn is_component(object: &Value) -> bool {
-    COMPONENTS
-        .split_once('=')
-        .is_some_and(|(name, value)| object::label(object, name) == Some(value))
+    COMPONENTS.split(',').all(|rule| match rule.split_once('=') {
+        Some((name, value)) => object::label(object, name) == Some(value),
+        None => object::label(object, rule).is_some(),
+    })
 }
 
 /// Whether a Kustomization neither creates nor changes this object.

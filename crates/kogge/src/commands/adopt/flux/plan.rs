@@ -48,7 +48,8 @@ pub async fn new(hub: &Client, files: &[(String, PathBuf)]) -> anyhow::Result<(P
     ensure!(
         conflicts.is_empty(),
         "a hub stores one object of each name, so nothing was changed:\n  {}\n\
-         Make these objects equal or rename them in Git, or give each cluster its own hub",
+         Start a hub for each environment, and run the command there with only its clusters. \
+         Or make these objects equal in Git",
         Vec::from_iter(conflicts).join("\n  ")
     );
     let mut plan = Plan::new(&FLUX, clusters, items.into_values().map(|it| it.1).collect());
@@ -91,10 +92,12 @@ async fn reach(
 async fn apply_git(rehearsal: &Rehearsal) -> anyhow::Result<Vec<String>> {
     let releases = async || {
         let all = start::owners(&rehearsal.client()).await?.into_iter();
-        let all = all.filter(|it| it["kind"] == RELEASE);
-        anyhow::Ok(
-            all.map(|it| (ObjectKey::of(&it), json!({"spec": it["spec"]}))).collect::<Objects>(),
-        )
+        let specs = all.filter(|it| it["kind"] == RELEASE).map(|mut it| {
+            // The start removes this field, and Git may set it to false.
+            it["spec"]["suspend"] = (it["spec"]["suspend"] == true).into();
+            (ObjectKey::of(&it), json!({"spec": it["spec"]}))
+        });
+        anyhow::Ok(specs.collect::<Objects>())
     };
     let mut before = releases().await?;
     let failed =

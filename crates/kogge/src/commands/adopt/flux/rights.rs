@@ -11,11 +11,9 @@ pub fn add(estate: &mut Estate, edits: &Edits<'_>) {
     for (key, it) in edits.kept().filter(|it| marks::is_owner(it.0)) {
         let namespace = key.namespace.as_str();
         let named = it["spec"]["serviceAccountName"].as_str().filter(|it| !it.is_empty());
-        let Some(name) = named.or(edits.found.flag("--default-service-account")) else {
-            estate.start.trusted.insert(namespace.to_owned());
-            estate.notes.insert(format!(
-                "namespace {namespace} gets the hub's rights, since Flux acts as cluster-admin there"
-            ));
+        let default = edits.found.flag(&key.kind, "--default-service-account").pop();
+        let Some(name) = named.or(default.filter(|it| !it.is_empty())) else {
+            trust(estate, namespace);
             continue;
         };
         if chart_source(it)["namespace"].as_str().is_some_and(|it| it != namespace) {
@@ -36,6 +34,27 @@ pub fn add(estate: &mut Estate, edits: &Edits<'_>) {
         } else if name != "default" && !edits.found.manifests.contains_key(&account) {
             estate.risks.insert(format!(
                 "{account} is not from Flux; create it and its role bindings on the hub"
+            ));
+        }
+    }
+}
+
+/// Flux gave such a namespace one cluster. The hub gives it the whole fleet.
+fn trust(estate: &mut Estate, namespace: &str) {
+    if !estate.start.trusted.insert(namespace.to_owned()) {
+        return;
+    }
+    estate.notes.insert(format!(
+        "namespace {namespace} gets the hub's rights, since Flux acts as cluster-admin there"
+    ));
+    for (key, (_, it)) in &estate.items {
+        let mut subjects = object::items(&it.object, "/subjects").iter();
+        if (key.kind.as_str(), key.namespace.as_str()) == ("RoleBinding", namespace)
+            && subjects.any(|it| it["kind"] != "ServiceAccount")
+        {
+            estate.risks.insert(format!(
+                "{key} may let its users control the whole fleet; set serviceAccountName in each \
+                 Kustomization and HelmRelease of {namespace}"
             ));
         }
     }

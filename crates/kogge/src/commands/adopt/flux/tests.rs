@@ -125,3 +125,57 @@ fn tenant_with_a_service_account_gains_no_rights() {
     let account = ObjectKey::new("", "ServiceAccount", "shop", "deploy").to_string();
     assert!(estate.risks.iter().any(|it| it.starts_with(&account)), "{:?}", estate.risks);
 }
+
+fn controller(name: &str, arguments: &[&str]) -> Value {
+    let container = json!({"image": format!("ghcr.io/fluxcd/{name}:v1"), "args": arguments});
+    json!({"spec": {"template": {"spec": {"containers": [container]}}}})
+}
+
+#[test]
+fn each_controller_has_its_own_flags() {
+    let helm = controller("helm-controller", &["--feature-gates=OOMWatch=true"]);
+    let gate = "--feature-gates=StrictPostBuildSubstitutions=true";
+    let kustomize =
+        controller("kustomize-controller", &[gate, "--default-service-account", "default"]);
+    let release = json!({"apiVersion": "helm.toolkit.fluxcd.io/v2", "kind": "HelmRelease",
+        "metadata": {"namespace": "shop", "name": "cache"}, "spec": {}});
+    let flux = vec![kustomization("a", &json!({"postBuild": {}})), release];
+    let found = Installation { controllers: vec![helm, kustomize], ..Installation::of(flux, &[]) };
+    let estate = Estate::of(&[("eu".to_owned(), found)].into());
+    assert_eq!(Vec::from_iter(&estate.start.trusted), ["shop"]);
+    assert!(!item(&estate, "a").to_string().contains("strict-substitute"));
+}
+
+#[test]
+fn dashboard_of_flux_is_not_one_of_its_components() {
+    let mut dashboard = config_map("a", "red");
+    dashboard["metadata"]["labels"]["app.kubernetes.io/part-of"] = "flux".into();
+    let found = Installation::of(vec![kustomization("a", &json!({}))], &[dashboard]);
+    assert_eq!((found.manifests.len(), found.installers.len()), (1, 0));
+}
+
+#[test]
+fn users_of_a_namespace_with_the_hubs_rights_are_a_risk() {
+    let risks = |subject: &str| {
+        let mut found = Installation::of(vec![kustomization("a", &json!({}))], &[]);
+        let binding = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
+            "metadata": {"namespace": "flux-system", "name": "team", "labels": labels("a")},
+            "subjects": [{"kind": subject, "name": "team"}]});
+        found.manifests.insert(ObjectKey::of(&binding), binding);
+        Vec::from_iter(Estate::of(&[("eu".to_owned(), found)].into()).risks).concat()
+    };
+    assert!(risks("Group").contains("control the whole fleet"));
+    assert_eq!(risks("ServiceAccount"), "");
+}
+
+#[test]
+fn release_keeps_its_objects_after_the_way_back() {
+    let release = json!({"apiVersion": "helm.toolkit.fluxcd.io/v2", "kind": "HelmRelease",
+        "metadata": {"namespace": "shop", "name": "cache"}});
+    let mut live = config_map("a", "red");
+    live["metadata"]["labels"] = json!({"helm.toolkit.fluxcd.io/name": "cache",
+        "helm.toolkit.fluxcd.io/namespace": "shop"});
+    live["metadata"]["managedFields"] = json!([{"manager": "kogge", "fieldsV1": {"f:data": {}}}]);
+    let found = Installation::of(vec![release], &[live]);
+    assert_eq!(Vec::from_iter(found.manifests.values().map(|it| &it["data"]["color"])), ["red"]);
+}

@@ -8,7 +8,7 @@ use semver::{BuildMetadata, Prerelease, Version};
 
 /// Matches versions in any of the intervals.
 #[derive(Debug)]
-pub(crate) struct Range {
+pub struct Range {
     any_of: Vec<Interval>,
 }
 
@@ -31,12 +31,12 @@ enum Bound {
 }
 
 impl Range {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let any_of = text.split("||").map(interval).collect::<Result<_, _>>();
         Ok(Self { any_of: any_of.map_err(|reason| format!("semver {text:?}: {reason}"))? })
     }
 
-    pub(crate) fn matches(&self, version: &Version) -> bool {
+    pub fn matches(&self, version: &Version) -> bool {
         self.any_of.iter().any(|it| it.matches(version))
     }
 }
@@ -181,7 +181,7 @@ impl Partial {
 }
 
 /// The version of a tag such as `v1.2.3` or `1.2.3`. `v1.2` has none, as in Flux.
-pub(crate) fn version_of(tag: &str) -> Option<Version> {
+pub fn version_of(tag: &str) -> Option<Version> {
     Partial::parse(tag).ok().filter(Partial::is_whole).map(|it| it.version)
 }
 

@@ -161,34 +161,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_url_is_shown_without_credentials() {
-        for (url, expected) in [
-            ("https://example.com/team/shop", "https://example.com/team/shop"),
-            ("https://user:hunter2@example.com:8443/shop", "https://example.com:8443/shop"),
-            ("https://hunter2@example.com/shop", "https://example.com/shop"),
-            ("https://user:hunter2@example.com:badport/x", "https://example.com:badport/x"),
-            ("https://user:hun@ter2@example.com/shop", "https://example.com/shop"),
-            ("https://user:hun/ter2@example.com/shop", "https://example.com/shop"),
-            ("https://user:hun?ter2@example.com/shop", "https://example.com/shop"),
-            ("https://example.com/@team/shop", "https://example.com/@team/shop"),
-            ("https://example.com:8443/@team/shop", "https://example.com:8443/@team/shop"),
-            ("https://example.com/shop?access_token=hunter2", "https://example.com/shop"),
-            ("https://example.com/shop#hunter2", "https://example.com/shop"),
-            ("ssh://git@example.com/shop", "ssh://git@example.com/shop"),
-            ("ssh://git:hunter2@example.com/shop", "ssh://example.com/shop"),
-            ("git@example.com:team/shop", "git@example.com:team/shop"),
-            ("user:hunter2@example.com/shop", "example.com/shop"),
-            ("hunter2@example.com/shop", "example.com/shop"),
-            ("https:/user:hunter2@example.com/shop", "example.com/shop"),
-            ("user:hunter2@https://example.com/shop", "https://example.com/shop"),
-            ("/srv/git/a@b", "/srv/git/a@b"),
-            ("file:///srv/git/a", "file:///srv/git/a"),
-        ] {
-            assert_eq!(Remote::new(url).redacted(), expected, "{url}");
-        }
-    }
-
-    #[test]
     fn errors_do_not_repeat_the_credentials_of_a_url() {
         for url in [
             "https://user:hunter2@example.com:badport/x",

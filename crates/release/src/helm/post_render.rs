@@ -23,6 +23,9 @@ pub(super) const PLUGIN: &str = "kogge";
 pub(super) const RENDERED: &str = "rendered.yaml";
 const ANSWER: &str = "answer";
 
+/// The shortest `ttlSecondsAfterFinished` of a hook. Helm fails if it finds a Job already deleted.
+const SHORTEST_HOOK_TTL: i64 = 60;
+
 pub(super) fn install_plugin(place: &Path) -> io::Result<()> {
     let script = format!("cat >{RENDERED} && mkfifo {ANSWER} && cat {ANSWER}");
     let plugin = json!({"apiVersion": "v1", "type": "postrenderer/v1", "name": PLUGIN,
@@ -60,16 +63,29 @@ pub(super) async fn answer(
 fn post_render(it: &HelmRelease, rendered: &str) -> Result<String, String> {
     let strategy = it.spec.post_render_strategy.as_str();
     if !["nohooks", "separate"].contains(&strategy) {
-        return Ok(to_text(&transform(it, rendered.to_owned())?));
+        return Ok(for_helm(transform(it, rendered.to_owned())?));
     }
     let all = yaml::objects(rendered, Reading::Kubectl).map_err(|it| it.to_string())?;
-    let is_hook = |it: &Value| object::annotation(it, "helm.sh/hook").is_some();
     let (mut hooks, others): (Vec<Value>, Vec<Value>) =
         all.into_iter().map(|it| it.value).partition(is_hook);
     if strategy == "separate" {
         hooks = transform(it, to_text(&hooks))?;
     }
-    Ok(to_text(&[transform(it, to_text(&others))?, hooks].concat()))
+    Ok(for_helm([transform(it, to_text(&others))?, hooks].concat()))
+}
+
+fn is_hook(it: &Value) -> bool {
+    object::annotation(it, "helm.sh/hook").is_some()
+}
+
+fn for_helm(mut objects: Vec<Value>) -> String {
+    let jobs = objects.iter_mut().filter(|it| it["kind"] == "Job" && is_hook(it));
+    for ttl in jobs.filter_map(|it| it.pointer_mut("/spec/ttlSecondsAfterFinished")) {
+        if ttl.as_i64().is_some_and(|it| it < SHORTEST_HOOK_TTL) {
+            *ttl = SHORTEST_HOOK_TTL.into();
+        }
+    }
+    to_text(&objects)
 }
 
 fn transform(it: &HelmRelease, mut text: String) -> Result<Vec<Value>, String> {
@@ -117,6 +133,16 @@ mod tests {
         };
         let found = all.iter().map(|it| &it.value).filter(has_labels).map(object::name);
         assert_eq!(found.collect::<Vec<_>>(), labelled);
+    }
+
+    #[test]
+    fn finished_hook_stays_until_helm_has_seen_it() {
+        let job = |annotations| {
+            json!({"kind": "Job", "metadata": {"annotations": annotations},
+                "spec": {"ttlSecondsAfterFinished": 0}})
+        };
+        assert!(for_helm(vec![job(json!({"helm.sh/hook": "test"}))]).contains("Finished: 60"));
+        assert!(for_helm(vec![job(json!({}))]).contains("Finished: 0"));
     }
 
     #[test]

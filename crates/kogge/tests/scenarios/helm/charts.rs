@@ -128,7 +128,8 @@ pub fn watch(
     let log = tempfile::NamedTempFile::new().unwrap();
     let mut process = Process::spawn("kubectl", command, log.path(), Leash::Watchdog).unwrap();
     let mut shown = 0;
-    wait_until(SOON, &format!("{object} in {namespace} changes as expected"), || {
+    // One wait may span several runs of Helm, and those of all steps share the processors.
+    wait_until(3 * SOON, &format!("{object} in {namespace} changes as expected"), || {
         let lines = process.log();
         eprint!("{}", &lines[std::mem::replace(&mut shown, lines.len())..]);
         lines.lines().any(&wanted).then_some(())

@@ -39,7 +39,8 @@ pub use range::{Range, version_of};
 pub use reference::{Reference, Revision};
 pub use remote::{Access, Credentials, Remote};
 pub use render::{
-    BuildError, Decryption, Lookup, Variables, add_keys, Confined, Start, KUSTOMIZATIONS, Options, RenderedObject, Renderer, render, try_system_calls,
+    BuildError, Confined, Decryption, KUSTOMIZATIONS, Lookup, Options, RenderedObject, Renderer,
+    Start, Variables, add_keys, render, try_system_calls,
 };
 pub use repository::{Commit, Repository};
 pub use signature::{SignatureError, TrustedKeys};

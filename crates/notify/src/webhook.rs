@@ -18,7 +18,7 @@ pub struct Request<'a> {
 }
 
 /// The reason why a request triggers nothing. It contains no text of the request.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("the header {0} is missing")]
     Missing(&'static str),

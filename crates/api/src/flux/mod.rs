@@ -12,9 +12,10 @@ mod provider;
 mod receiver;
 mod source;
 
-pub use git_repository::{GitObserved, GitRef, GitRepository, GitRepositorySpec, Include, Verification};
-pub use oci_repository::{LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec};
-pub use source::{Artifact, SourceStatus, VerificationMode};
+pub use alert::{Alert, AlertSpec, NOTIFICATION_GROUP, NotificationStatus, ObjectSelector};
+pub use git_repository::{
+    GitObserved, GitRef, GitRepository, GitRepositorySpec, Include, Verification,
+};
 pub use helm_chart::{ChartSourceRef, HelmChart, HelmChartSpec, HelmChartStatus};
 pub use helm_release::{
     Action, ChartTemplate, ChartTemplateSpec, DriftDetection, DriftMode, HelmRelease,
@@ -31,12 +32,23 @@ pub use kustomization_fields::{
     Decryption, HealthCheckExpr, IgnoreRule, InvalidField, PostBuild, Selector,
     SubstituteReference, SubstituteStrategy,
 };
-pub use alert::{Alert, AlertSpec, NOTIFICATION_GROUP, NotificationStatus, ObjectSelector};
+pub use oci_repository::{LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec};
 pub use provider::{Provider, ProviderSpec};
 pub use receiver::{Receiver, ReceiverResource, ReceiverSpec, ReceiverStatus};
+pub use source::{Artifact, SourceStatus, VerificationMode};
 
 use crate::Row;
 
 pub(crate) fn rows() -> Vec<Row> {
-    vec![git_repository::row(), oci_repository::row(), helm_repository::row(), helm_chart::row(), kustomization::row(), helm_release::row(), receiver::row(), provider::row(), alert::row()]
+    vec![
+        git_repository::row(),
+        oci_repository::row(),
+        helm_repository::row(),
+        helm_chart::row(),
+        kustomization::row(),
+        helm_release::row(),
+        receiver::row(),
+        provider::row(),
+        alert::row(),
+    ]
 }

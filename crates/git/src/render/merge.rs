@@ -121,9 +121,9 @@ mod tests {
     use super::*;
 
     #[track_caller]
-    fn check(kustomization: Value, options: &Options, expected: Value) {
+    fn check(kustomization: Value, options: &Options, expected: &Value) {
         let merged = into(kustomization, "k", &options.components, options).unwrap();
-        assert_eq!(Value::Object(merged), expected);
+        assert_eq!(Value::Object(merged), *expected);
     }
 
     #[test]
@@ -139,10 +139,10 @@ mod tests {
         check(
             json!({"namespace": "a", "NamePrefix": "prod-", "nameSuffix": "-1", "patches": [{"patch": "a"}], "components": null}),
             &options,
-            json!({"namespace": "shop", "namePrefix": "eu-", "nameSuffix": "-1",
+            &json!({"namespace": "shop", "namePrefix": "eu-", "nameSuffix": "-1",
                 "patches": [{"patch": "a"}, {"patch": "b"}], "components": ["../c"]}),
         );
-        check(json!({"resources": []}), &Options::default(), json!({"resources": []}));
+        check(json!({"resources": []}), &Options::default(), &json!({"resources": []}));
     }
 
     #[test]
@@ -150,7 +150,7 @@ mod tests {
         check(
             json!({"images": [{"newTag": 1.25}], "labels": [{"pairs": {"a": 1}, "includeSelectors": true}]}),
             &Options::default(),
-            json!({"images": [{"newTag": "1.25"}], "labels": [{"pairs": {"a": "1"}, "includeSelectors": true}]}),
+            &json!({"images": [{"newTag": "1.25"}], "labels": [{"pairs": {"a": "1"}, "includeSelectors": true}]}),
         );
     }
 
@@ -158,7 +158,7 @@ mod tests {
     fn images_with_the_same_name_are_merged() {
         let merged = |file: Value, given: Value, expected: Value| {
             let options = Options { images: vec![given], ..Options::default() };
-            check(json!({"images": [file]}), &options, json!({"images": expected}));
+            check(json!({"images": [file]}), &options, &json!({"images": expected}));
         };
         merged(
             json!({"name": "a", "newName": "r/a", "newTag": "1"}),

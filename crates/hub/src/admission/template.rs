@@ -71,10 +71,7 @@ pub(super) fn advise(
     let mut warnings = ignored_marks(object);
     let is_new = request.operation == Operation::Create;
     warnings.extend(runs_nowhere(&key).filter(|_| is_new));
-    if cache.may_be_template(&key)
-        && key.kind != "Namespace"
-        && policies.select(object).is_none()
-    {
+    if cache.may_be_template(&key) && key.kind != "Namespace" && policies.select(object).is_none() {
         let binding = cache.value(&bindings::key_for(&key)).filter(|_| !is_new);
         warnings.push(unselected(&key.kind, binding.as_ref()));
     }

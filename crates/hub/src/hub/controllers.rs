@@ -122,7 +122,8 @@ impl Controllers {
         start.add(RepositoryController(charts.clone()));
         start.add(ChartController(charts.clone()));
         let queue = Arc::default();
-        let releases = ReleaseController::new(hub(), git.clone(), charts, reports(), Arc::clone(&queue));
+        let releases =
+            ReleaseController::new(hub(), git.clone(), charts, reports(), Arc::clone(&queue));
         queue.get_or_init(|| start.add(releases));
         start.add(SourceController::new(hub(), git.clone()));
         start.add(KustomizationController::new(hub(), git, reports()));

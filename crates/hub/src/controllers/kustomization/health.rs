@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     fn assess<const N: usize>(objects: [(ObjectKey, Option<Value>); N], now: Timestamp) -> Health {
-        combine(objects.iter().map(|(key, live)| of(key, live.as_ref(), now)))
+        combine(objects.into_iter().map(|(key, live)| of(&key, live.as_ref(), now)))
     }
 
     #[track_caller]

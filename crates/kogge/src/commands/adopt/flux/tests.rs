@@ -69,7 +69,7 @@ fn object_needs_the_label_and_the_inventory_of_its_owner() {
     ignored["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/ssa"] = "Ignore".into();
     let flux = ["a", "b"].map(|it| kustomization(it, &json!({}))).into();
     let found = Installation::of(flux, &[config_map("a", "red"), unlisted, ignored]);
-    assert_eq!(Vec::from_iter(found.manifests.keys().map(|it| it.name.as_str())), ["a"]);
+    assert_eq!(found.manifests.keys().map(|it| it.name.as_str()).collect::<Vec<_>>(), ["a"]);
 }
 
 #[test]
@@ -177,5 +177,6 @@ fn release_keeps_its_objects_after_the_way_back() {
         "helm.toolkit.fluxcd.io/namespace": "shop"});
     live["metadata"]["managedFields"] = json!([{"manager": "kogge", "fieldsV1": {"f:data": {}}}]);
     let found = Installation::of(vec![release], &[live]);
-    assert_eq!(Vec::from_iter(found.manifests.values().map(|it| &it["data"]["color"])), ["red"]);
+    let colors: Vec<_> = found.manifests.values().map(|it| &it["data"]["color"]).collect();
+    assert_eq!(colors, ["red"]);
 }

@@ -173,7 +173,7 @@ mod tests {
     /// Returns the arguments of an example, from `kogge` on. Two spaces separate the comment.
     fn arguments(line: &str) -> Option<Vec<&str>> {
         let command = &line[line.find("kogge ").filter(|at| !line[..*at].contains('`'))?..];
-        let command = command.split("  ").next()?.split([')', '>']).next()?;
+        let command = command.split("  ").next()?.split([')', '>', '|']).next()?;
         Some(command.split_whitespace().map(|it| it.trim_matches('\'')).collect())
     }
 

@@ -54,7 +54,13 @@ fn retain(value: &mut Value, path: &str, known: &str) {
     let (first, rest) = path.split_once('.').unwrap_or((path, ""));
     match value {
         Value::Array(items) => items.iter_mut().for_each(|it| retain(it, path, known)),
-        Value::Object(fields) if path.is_empty() => fields.retain(|key, _| is_among(key, known)),
+        Value::Object(fields) if path.is_empty() => {
+            // A generator without data may have a misspelled `literals`, and would empty its object.
+            let is_generator = is_among("literals", known);
+            if !is_generator || fields.keys().any(|it| is_among(it, "literals files envs env")) {
+                fields.retain(|key, _| is_among(key, known));
+            }
+        }
         Value::Object(fields) => {
             let below = fields.iter_mut().filter(|(key, _)| is_same(key, first));
             below.for_each(|(_, it)| retain(it, rest, known));

@@ -112,7 +112,7 @@ pub(crate) fn switch_kustomization(
 ) -> String {
     let (namespace, account) = identity.service_account().unwrap_or_default();
     let why = format!(
-        "namespace {namespace} is in the ConfigMap trusted-namespaces, so this one still \
+        "namespace {namespace} is trusted, so this one still \
          has the hub's own rights"
     );
     let switch = format!(
@@ -141,7 +141,7 @@ pub(crate) fn switch_kustomization(
 
 pub(super) fn switch_source(namespace: &str) -> String {
     format!(
-        "namespace {namespace} is in the ConfigMap trusted-namespaces, so this GitRepository may \
+        "namespace {namespace} is trusted, so this GitRepository may \
          still use the files and the SSH keys of the hub's machine; to end that, use a URL with \
          https, or with ssh and a Secret, and then run: {}",
         switch(namespace)
@@ -210,9 +210,9 @@ mod tests {
     fn warning_grants_missing_rights_before_the_switch() {
         let maps = Resource::config_maps();
         let refused = actions(&[("patch", &maps, "bank"), ("delete", &maps, "bank")]);
-        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &refused), @r#"namespace shop is in the ConfigMap trusted-namespaces, so this one still has the hub's own rights; to end that, follow these steps: (1) ServiceAccount shop/default may not delete or patch configmaps in namespace bank; to allow it, run: kubectl create role shop-default -n bank --verb=get,create,patch,delete --resource=configmaps && kubectl create rolebinding shop-default -n bank --role=shop-default --serviceaccount=shop:default; (2) when no Kustomization in namespace shop lacks a right, run: kubectl patch configmap trusted-namespaces -n kogge-system --type=merge -p '{"data":{"shop":null}}'"#);
-        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &[]), @r#"namespace shop is in the ConfigMap trusted-namespaces, so this one still has the hub's own rights; ServiceAccount shop/default has the rights that this one needs; to end that, when no Kustomization in namespace shop lacks a right, run: kubectl patch configmap trusted-namespaces -n kogge-system --type=merge -p '{"data":{"shop":null}}'"#);
-        insta::assert_snapshot!(switch_source("shop"), @r#"namespace shop is in the ConfigMap trusted-namespaces, so this GitRepository may still use the files and the SSH keys of the hub's machine; to end that, use a URL with https, or with ssh and a Secret, and then run: kubectl patch configmap trusted-namespaces -n kogge-system --type=merge -p '{"data":{"shop":null}}'"#);
+        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &refused), @r#"namespace shop is trusted, so this one still has the hub's own rights; to end that, follow these steps: (1) ServiceAccount shop/default may not delete or patch configmaps in namespace bank; to allow it, run: kubectl create role shop-default -n bank --verb=get,create,patch,delete --resource=configmaps && kubectl create rolebinding shop-default -n bank --role=shop-default --serviceaccount=shop:default; (2) when no Kustomization in namespace shop lacks a right, run: kubectl patch configmap trusted-namespaces -n kogge-system --type=merge -p '{"data":{"shop":null}}'"#);
+        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &[]), @r#"namespace shop is trusted, so this one still has the hub's own rights; ServiceAccount shop/default has the rights that this one needs; to end that, when no Kustomization in namespace shop lacks a right, run: kubectl patch configmap trusted-namespaces -n kogge-system --type=merge -p '{"data":{"shop":null}}'"#);
+        insta::assert_snapshot!(switch_source("shop"), @r#"namespace shop is trusted, so this GitRepository may still use the files and the SSH keys of the hub's machine; to end that, use a URL with https, or with ssh and a Secret, and then run: kubectl patch configmap trusted-namespaces -n kogge-system --type=merge -p '{"data":{"shop":null}}'"#);
     }
 
     #[test]

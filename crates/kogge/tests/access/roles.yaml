@@ -12,6 +12,10 @@ rules:
 - {apiGroups: [autoscaling.karmada.io], resources: [cronfederatedhpas, federatedhpas], verbs: [get, list, watch]}
 - {apiGroups: [policy.karmada.io], resources: [federatedresourcequotas], verbs: [get, list, watch]}
 - {apiGroups: [kogge.dev], resources: [stagedrollouts], verbs: [get, list, watch]}
+- apiGroups:
+    [helm.toolkit.fluxcd.io, kustomize.toolkit.fluxcd.io, notification.toolkit.fluxcd.io, source.toolkit.fluxcd.io]
+  resources: [alerts, gitrepositories, helmcharts, helmreleases, helmrepositories, kustomizations, ocirepositories]
+  verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

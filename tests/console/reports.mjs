@@ -7,7 +7,7 @@ import { audit } from "./support/audit.mjs";
 import { launch, open, shows } from "./support/browser.mjs";
 import { Fleet, deployment, run, until } from "./support/fleet.mjs";
 
-const BROKEN = fileURLToPath(import.meta.resolve("../../crates/kogge/tests/audit/broken.yaml"));
+const BROKEN = fileURLToPath(import.meta.resolve("../../crates/kogge/tests/e2e/audit/broken.yaml"));
 /** The start of a line in a terminal, such as `mend: ` or `1. `. */
 const LABEL = /^([a-z]+|not assessable)( \(.*?\))?: +|^\d+\. /;
 const LOST = "ConfigMap broken/lost";

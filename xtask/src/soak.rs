@@ -38,12 +38,12 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     if args.check != Some(Check::Console) {
         let binary = crate::kube::build()?
             .context("Go is not installed: there is no real Kubernetes to test on")?;
-        let mut idle = test("kube_rest", "idle_cluster");
+        let mut idle = test("kube", "idle_cluster");
         test::run_tests(idle.env(kube::BINARY, binary).env("KOGGE_REST_SECONDS", &seconds))?;
     }
     if args.check != Some(Check::Idle) {
         browser::script("live.mjs", "kogge".as_ref()).context(browser::MISSING)?;
-        test::run_tests(test("console", "open_pages").env("KOGGE_CHURN_SECONDS", &seconds))?;
+        test::run_tests(test("e2e", "open_pages").env("KOGGE_CHURN_SECONDS", &seconds))?;
     }
     Ok(ExitCode::SUCCESS)
 }

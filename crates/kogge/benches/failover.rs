@@ -8,7 +8,7 @@
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
 #[allow(dead_code, reason = "tests use the rest of it")]
-#[path = "../tests/faults/wire.rs"]
+#[path = "../tests/support/wire.rs"]
 mod wire;
 
 use std::{

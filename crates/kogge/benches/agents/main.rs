@@ -8,11 +8,11 @@
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
 mod alone;
-#[path = "../../tests/common/mod.rs"]
+#[path = "../../tests/support/common/mod.rs"]
 mod common;
-#[path = "../../tests/hosts/mod.rs"]
+#[path = "../../tests/support/hosts/mod.rs"]
 mod hosts;
-#[path = "../../tests/pulled/mod.rs"]
+#[path = "../../tests/support/pulled/mod.rs"]
 mod pulled;
 
 use std::{

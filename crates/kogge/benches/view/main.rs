@@ -5,12 +5,12 @@
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
-#[path = "../../tests/clusters/mod.rs"]
+#[path = "../../tests/support/clusters/mod.rs"]
 mod clusters;
-#[path = "../../tests/common/mod.rs"]
+#[path = "../../tests/support/common/mod.rs"]
 mod common;
 mod large;
-#[path = "../../tests/pulled/mod.rs"]
+#[path = "../../tests/support/pulled/mod.rs"]
 mod pulled;
 mod real;
 

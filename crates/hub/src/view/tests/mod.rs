@@ -1,4 +1,4 @@
-//! The view in virtual time. `crates/kogge/tests/kube_view.rs` has the tests with real clusters.
+//! The view in virtual time. `crates/kogge/tests/kube/view.rs` has the tests with real clusters.
 
 mod fleet;
 

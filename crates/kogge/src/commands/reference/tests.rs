@@ -1,4 +1,4 @@
-//! Compares the page with the code. `tests/watch/doctor` compares it with real data directories.
+//! Compares the page with the code. `tests/e2e/watch/doctor` compares it with real data directories.
 
 use std::{
     collections::BTreeSet,

@@ -1,0 +1,13 @@
+//! The API server through its clients.
+#![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
+
+mod authorization;
+mod common;
+mod controllers;
+mod depth;
+mod examples;
+mod kubectl;
+mod ordinary;
+mod sockets;
+mod verbs;
+mod watch;

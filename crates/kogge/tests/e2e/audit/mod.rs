@@ -1,0 +1,9 @@
+//! The audit of a fleet: `kogge check`, `kogge upgrade plan` and `kogge cost`.
+
+mod access;
+mod check;
+mod cost;
+mod health;
+mod performance;
+mod security;
+mod upgrade;

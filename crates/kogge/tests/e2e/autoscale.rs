@@ -1,0 +1,66 @@
+//! The autoscaler on simulated members: it adds nodes for pending pods, and removes unneeded nodes.
+
+use kogge_testkit::wait_until;
+
+use crate::common::{Kubectl, SOON, up};
+
+const WEB: &str = r#"{"apiVersion": "apps/v1", "kind": "Deployment",
+"metadata": {"name": "web", "namespace": "shop"},
+"spec": {"replicas": 40, "selector": {"matchLabels": {"app": "web"}}, "template": {
+    "metadata": {"labels": {"app": "web"}},
+    "spec": {"containers": [{"name": "web", "image": "nginx",
+        "resources": {"requests": {"cpu": "500m", "memory": "64Mi"}}}]}}}}"#;
+
+/// Prints the name and the four node counts of each cluster.
+const COUNTS: [&str; 4] = [
+    "get",
+    "clusterautoscalers",
+    "-o",
+    "jsonpath={range .items[*].status.clusters[*]}{.name} {.currentNodeCount} \
+     {.desiredScaleUpCount} {.desiredScaleDownCount} {.newNodeCount}\n{end}",
+];
+
+/// Returns the number of nodes of each cluster. Checks the invariants of the counts.
+fn nodes(fleet: &Kubectl) -> Vec<usize> {
+    let output = fleet.ok(&COUNTS);
+    let read = |line: &str| -> Vec<usize> {
+        line.split(' ').skip(1).map(|it| it.parse().expect("a number")).collect()
+    };
+    let counts: Vec<Vec<usize>> = output.lines().map(read).collect();
+    for it in &counts {
+        assert_eq!(it[3] + it[2], it[0] + it[1], "new = current + up - down: {output}");
+        assert!(it[1] == 0 || it[2] == 0, "up and down at once: {output}");
+        assert!((1..=10).contains(&it[3]), "minAvailable to maxAvailable: {output}");
+    }
+    counts.iter().map(|it| it[0]).collect()
+}
+
+#[test]
+fn nodes_follow_the_demand_of_pods() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("data");
+    let Some(fleet) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let process = up(&data);
+    let web = dir.path().join("web.json");
+    std::fs::write(&web, WEB).expect("written");
+    fleet.ok(&["create", "namespace", "shop"]);
+    fleet.ok(&["apply", "-f", web.to_str().expect("text")]);
+    // Seven pods of 500m fit a node of 4 CPU beside the sample's.
+    let grown = |it: &Vec<usize>| it.len() == 3 && it.iter().all(|size| 5 < *size);
+    wait_until(SOON, "every cluster has grown", || Some(nodes(&fleet)).filter(grown));
+    fleet.ok(&["rollout", "status", "deploy/web", "-n", "shop", "--timeout=60s"]);
+    fleet.wait(&["get", "deploy", "web", "-n", "shop"], "40/40");
+    fleet.wait(&["get", "events"], "TriggeredScaleUp");
+
+    fleet.ok(&["scale", "deploy", "web", "-n", "shop", "--replicas=2"]);
+    wait_until(SOON, "every cluster has one node again", || {
+        Some(nodes(&fleet)).filter(|it| *it == [1, 1, 1])
+    });
+    fleet.wait(&["get", "deploy", "web", "-n", "shop"], "2/2");
+    fleet.wait(&["get", "events"], "NodeRemoved");
+
+    // Above maxPods (50), pending pods get no nodes, and an event reports it.
+    fleet.ok(&["scale", "deploy", "web", "-n", "shop", "--replicas=60"]);
+    fleet.wait(&["get", "events"], "MaxPodsReached");
+    assert!(nodes(&fleet).iter().all(|it| *it <= 10), "{}", process.log_tail(20));
+}

@@ -1,0 +1,126 @@
+//! The hub's controllers of Velero's kinds, with kubectl and real processes.
+
+mod faults;
+mod fleet;
+mod locations;
+mod templates;
+mod valve;
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use kogge_testkit::{TempDir, wait_until};
+use serde_json::{Value, json};
+
+use crate::{
+    common::{Kubectl, SOON},
+    lines::Printed,
+    pulled::{Hub, Member},
+};
+
+/// A hub with the location `disk`, which it lists every second.
+struct Setup {
+    hub: Hub,
+    dir: TempDir,
+}
+
+impl Setup {
+    fn or_skip() -> Option<Self> {
+        Self::or_skip_in(tempfile::tempdir().unwrap())
+    }
+
+    fn or_skip_in(dir: TempDir) -> Option<Self> {
+        let this = Self { hub: Hub::or_skip(dir.path(), "24h")?, dir };
+        let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: kogge-system}}";
+        this.hub.kubectl.send("apply", namespace);
+        let disk = this.dir.path().join("disk");
+        fs::create_dir(&disk).unwrap();
+        let mut spec = directory(&disk);
+        spec["default"] = true.into();
+        this.apply("BackupStorageLocation disk", &json!({}), &spec).ok();
+        Some(this)
+    }
+
+    /// Runs kubectl in `kogge-system`.
+    fn line(&self, line: &str) -> Printed {
+        self.hub.kubectl.line(&format!("-n kogge-system {line}"))
+    }
+
+    /// Applies `KIND NAME`.
+    fn apply(&self, object: &str, annotations: &Value, spec: &Value) -> Printed {
+        let (kind, name) = object.split_once(' ').unwrap();
+        let object = json!({"apiVersion": "velero.io/v1", "kind": kind, "spec": spec,
+            "metadata": {"name": name, "annotations": annotations}});
+        let file = self.dir.path().join("object.json");
+        fs::write(&file, object.to_string()).unwrap();
+        self.line(&format!("apply -f {}", file.display()))
+    }
+
+    /// Waits until `KIND NAME` has a status that `is_wanted` accepts, and returns it.
+    #[track_caller]
+    fn status_when(&self, object: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
+        wait_until(SOON, &format!("{object} has its status"), || {
+            let line = format!("-n kogge-system get {object} -o json");
+            let found = self.hub.kubectl.run(&line.split(' ').collect::<Vec<_>>()).ok()?;
+            Some(serde_json::from_str::<Value>(&found).unwrap()["status"].take()).filter(&is_wanted)
+        })
+    }
+
+    /// Waits for the end of a Backup or a Restore, and checks its phase.
+    #[track_caller]
+    fn ends(&self, object: &str, phase: &str) -> Value {
+        let has_ended =
+            |it: &Value| !matches!(it["phase"].as_str(), None | Some("Queued" | "InProgress"));
+        let status = self.status_when(object, has_ended);
+        assert_eq!(status["phase"], phase, "{object}: {status}");
+        status
+    }
+
+    #[track_caller]
+    fn wait_gone(&self, kind: &str, name: &str) {
+        self.hub.kubectl.wait_gone(&["-n", "kogge-system", "get", kind, name]);
+    }
+
+    fn folder(&self, backup: &str) -> PathBuf {
+        self.dir.path().join("disk/backups").join(backup)
+    }
+
+    fn is_complete(&self, backup: &str) -> bool {
+        self.folder(backup).join("velero-backup.json").exists()
+    }
+
+    fn member(&self, name: &str) -> Member {
+        Member::start(self.dir.path(), name, &self.hub.kubectl)
+    }
+
+    /// Starts a cluster that the hub dials.
+    fn join(&self, name: &str) -> Member {
+        let member = self.member(name);
+        let kubeconfig = member.kubectl.kubeconfig.to_str().unwrap();
+        self.hub.ok(&["join", name, "--cluster-kubeconfig", kubeconfig]);
+        member
+    }
+}
+
+fn directory(path: &Path) -> Value {
+    json!({"provider": "kogge.dev/filesystem", "objectStorage": {"bucket": path},
+        "backupSyncPeriod": "1s"})
+}
+
+fn on(cluster: &str) -> Value {
+    json!({"kogge.dev/cluster": cluster})
+}
+
+/// Binds `kogge:backup` or `kogge:restore` on a cluster, as its owner would.
+fn grant(cluster: &Kubectl, purpose: &str) {
+    let binding = format!("--clusterrole=cluster-admin --user=kogge:{purpose}");
+    cluster.line(&format!("create clusterrolebinding {purpose} {binding}")).ok();
+    cluster.shows(&format!("auth can-i list secrets --as=kogge:{purpose}"), "yes");
+}
+
+#[track_caller]
+fn assert_has(text: &Value, part: &str) {
+    assert!(text.to_string().contains(part), "{text} lacks {part:?}");
+}

@@ -1,0 +1,321 @@
+//! Faults and invalid input: each causes a clear error, and no object is lost or pruned.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use jiff::Timestamp;
+use kogge_git::{Author, commit_all, init_with};
+
+use crate::{
+    common::{self, Kubectl, kogge, up},
+    wire::Wire,
+};
+
+/// The reason and message of the condition Ready.
+const READY: &str = "jsonpath={.status.conditions[?(@.type=='Ready')].reason}: \
+                     {.status.conditions[?(@.type=='Ready')].message}";
+
+const WEB: [&str; 5] = ["get", "deploy", "web", "-n", "my-project"];
+
+#[test]
+fn unreachable_member_keeps_its_workloads_and_catches_up() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("fleet");
+    let Some(fleet) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let process = up(&data);
+    let ready = |name: &'static str| ["get", "cluster", name, "-o", READY];
+    let endpoint = ["get", "cluster", "member2", "-o", "jsonpath={.spec.apiEndpoint}"];
+    let server = fleet.ok(&endpoint);
+    let wire = Wire::to(server.trim_start_matches("https://"));
+    fleet.move_cluster("member2", &wire.address);
+    fleet.wait(&ready("member2"), "ClusterReady");
+    fleet.member("member2").wait(&WEB, "1/1");
+
+    wire.cut();
+    let output = fleet.wait(&ready("member2"), "ClusterNotReachable");
+    assert!(output.contains("cannot be reached") || output.contains("did not answer"), "{output}");
+    // Meanwhile objects change on the member, and the rest of the fleet works.
+    let patch = r#"{"spec":{"template":{"spec":{"containers":[{"name":"web","image":"evil"}]}}}}"#;
+    fleet.member("member2").ok(&["patch", "deploy", "web", "-n", "my-project", "-p", patch]);
+    fleet.member("member2").ok(&["delete", "service", "web", "-n", "my-project"]);
+    fleet.ok(&["create", "configmap", "new", "-n", "my-project", "--from-literal=a=b"]);
+    fleet.member("member1").wait(&["get", "configmap", "new", "-n", "my-project"], "new");
+
+    wire.mend();
+    fleet.wait(&ready("member2"), "ClusterReady");
+    let image = ["-o", "jsonpath={.spec.template.spec.containers[0].image}"];
+    fleet.member("member2").wait(&[&WEB[..], &image].concat(), "nginx:1.29");
+    fleet.member("member2").wait(&["get", "service", "web", "-n", "my-project"], "web");
+    fleet.member("member2").wait(&["get", "configmap", "new", "-n", "my-project"], "new");
+    fleet.wait(&["get", "events", "-n", "my-project"], "on member2: ");
+
+    // Connections that fall silent delay nothing once the member answers again.
+    wire.fall_silent();
+    fleet.wait(&ready("member2"), "did not answer within");
+    fleet.member("member2").ok(&["delete", "service", "web", "-n", "my-project"]);
+    wire.mend();
+    fleet.wait(&ready("member2"), "ClusterReady");
+    fleet.member("member2").wait(&["get", "service", "web", "-n", "my-project"], "web");
+
+    // The credentials are refused, then empty, invalid, and missing.
+    let secret = ["get", "secret", "cluster-member3", "-n", "kogge-system", "-o"];
+    let good = fleet.ok(&[&secret[..], &["jsonpath={.data.token}"]].concat());
+    let patch_secret = |data: &str| {
+        let patch = format!(r#"{{"data":{data}}}"#);
+        let args = ["patch", "secret", "cluster-member3", "-n", "kogge-system", "--type=merge"];
+        fleet.ok(&[&args[..], &["-p", &patch]].concat());
+    };
+    patch_secret(r#"{"token":"YmFk"}"#);
+    let output = fleet.wait(&ready("member3"), "CredentialsRefused");
+    assert!(output.contains("kogge join member3 --cluster-kubeconfig FILE"), "{output}");
+    patch_secret(r#"{"token":null}"#);
+    let output = fleet.wait(&ready("member3"), "NoCredentials");
+    assert!(output.contains("holds neither token nor kubeconfig"), "{output}");
+    patch_secret(r#"{"token":null,"kubeconfig":"YTogWzE="}"#);
+    let output = fleet.wait(&ready("member3"), "BadCredentials");
+    assert!(output.contains("Secret kogge-system/cluster-member3: line 1"), "{output}");
+    patch_secret(&format!(r#"{{"token":"{good}","kubeconfig":null}}"#));
+    fleet.wait(&ready("member3"), "ClusterReady");
+    fleet.ok(&["delete", "secret", "cluster-member3", "-n", "kogge-system"]);
+    let output = fleet.wait(&ready("member3"), "NoCredentials");
+    assert!(output.contains("Secret kogge-system/cluster-member3 does not exist"), "{output}");
+    fleet.member("member3").wait(&WEB, "1/1");
+    assert!(!process.log().contains("panicked"), "{}", process.log_tail(20));
+}
+
+/// A hub that follows a repository.
+struct Followed {
+    hub: Kubectl,
+    repository: PathBuf,
+    _process: kogge_testkit::Process,
+    dir: tempfile::TempDir,
+}
+
+const SOURCE: [&str; 6] = ["get", "gitrepository", "app", "-n", "kogge-system", "-o"];
+const APP: [&str; 6] = ["get", "kustomization", "app", "-n", "kogge-system", "-o"];
+const KEPT: [&str; 5] = ["get", "configmap", "kept", "-n", "default"];
+
+const KEPT_YAML: &str =
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kept, namespace: default}\n";
+
+impl Followed {
+    fn or_skip() -> Option<Self> {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let data = dir.path().join("data");
+        let hub = Kubectl::or_skip(data.join("kubeconfig"))?;
+        let mut command = kogge();
+        command.args(["hub", "--port", "0", "--data-dir"]).arg(&data);
+        let leash = kogge_testkit::process::Leash::Watchdog;
+        let log = dir.path().join("hub.log");
+        let mut process =
+            kogge_testkit::Process::spawn("hub", command, &log, leash).expect("started");
+        process.wait_log("kogge join", common::SOON);
+        let repository = dir.path().join("repository");
+        let files = [("manifests/kept.yaml", KEPT_YAML)];
+        init_with(&repository, &files, "first", &author(), time()).expect("made");
+        let it = Self { hub, repository, _process: process, dir };
+        it.apply(&format!(
+            "apiVersion: v1\nkind: Namespace\nmetadata: {{name: kogge-system}}\n---\n\
+             apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
+             metadata: {{name: app, namespace: kogge-system}}\n\
+             spec: {{url: 'file://{}', interval: 1s, ref: {{branch: main}}}}\n---\n\
+             apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\n\
+             metadata: {{name: app, namespace: kogge-system}}\n\
+             spec: {{interval: 1s, path: ./manifests, prune: true, \
+             sourceRef: {{kind: GitRepository, name: app}}}}\n",
+            it.repository.display()
+        ));
+        it.wait(&SOURCE, "Succeeded: ");
+        it.wait(&APP, "ReconciliationSucceeded: ");
+        it.hub.ok(&KEPT);
+        Some(it)
+    }
+
+    fn apply(&self, text: &str) -> String {
+        let path = self.dir.path().join("object.yaml");
+        fs::write(&path, text).expect("written");
+        self.hub.ok(&["apply", "-f", path.to_str().expect("text")])
+    }
+
+    /// Waits until the condition Ready contains `text`. Checks that the applied object still
+    /// exists.
+    #[track_caller]
+    fn wait(&self, args: &[&str], text: &str) -> String {
+        let output = self.hub.wait(&[args, &[READY]].concat(), text);
+        self.hub.wait(&KEPT, "kept");
+        output
+    }
+
+    fn uid(&self) -> String {
+        self.hub.ok(&[&KEPT[..], &["-o", "jsonpath={.metadata.uid}"]].concat())
+    }
+
+    #[track_caller]
+    fn patch(&self, kind: &str, patch: &str) {
+        let args = ["patch", kind, "app", "-n", "kogge-system", "--type=merge", "-p", patch];
+        self.hub.ok(&args);
+    }
+
+    fn write(&self, file: &str, content: &str) {
+        fs::write(self.repository.join("manifests").join(file), content).expect("written");
+        self.commit();
+    }
+
+    fn remove(&self, file: &str) {
+        fs::remove_file(self.repository.join("manifests").join(file)).expect("removed");
+        self.commit();
+    }
+
+    fn commit(&self) {
+        commit_all(&self.repository, "more", &author(), time()).expect("committed");
+    }
+
+    /// Commits a file that cannot be applied, and checks its error. Then removes the file again.
+    #[track_caller]
+    fn check_refused(&self, content: &str, args: &[&str]) {
+        self.write("bad.yaml", content);
+        let output = self.wait(&APP, args[0]);
+        for it in args {
+            assert!(output.contains(it), "{it} is not in {output}");
+        }
+        self.remove("bad.yaml");
+        self.wait(&APP, "ReconciliationSucceeded: ");
+    }
+}
+
+fn author() -> Author {
+    Author { name: "test".into(), email: "test@localhost".into() }
+}
+
+fn time() -> Timestamp {
+    Timestamp::from_second(1_800_000_000).expect("a time")
+}
+
+fn swap(from: &Path, to: &Path) {
+    fs::rename(from, to).expect("renamed");
+}
+
+#[test]
+fn broken_repository_is_reported_and_changes_nothing() {
+    let Some(it) = Followed::or_skip() else { return };
+    let uid = it.uid();
+    let digest = it.hub.ok(&[&SOURCE[..], &["jsonpath={.status.artifact.digest}"]].concat());
+    assert!(digest.starts_with("sha1:") && digest.len() == 45, "{digest}");
+
+    let away = it.dir.path().join("away");
+    swap(&it.repository, &away);
+    let output = it.wait(&SOURCE, "GitOperationFailed: ");
+    assert!(output.contains("is not a Git repository or no longer exists"), "{output}");
+    swap(&away, &it.repository);
+    it.wait(&SOURCE, "Succeeded: ");
+
+    it.patch("gitrepository", r#"{"spec":{"ref":{"branch":"nope"}}}"#);
+    let output = it.wait(&SOURCE, "GitOperationFailed: ");
+    assert!(output.contains("has no branch nope; it has main"), "{output}");
+    it.patch("gitrepository", r#"{"spec":{"ref":{"branch":"main"}}}"#);
+    it.wait(&SOURCE, "Succeeded: ");
+
+    it.patch("kustomization", r#"{"spec":{"path":"./nope"}}"#);
+    let output = it.wait(&APP, "BuildFailed: ");
+    assert!(output.contains("path ./nope is not in commit"), "{output}");
+    it.patch("kustomization", r#"{"spec":{"path":"./manifests"}}"#);
+    it.wait(&APP, "ReconciliationSucceeded: ");
+
+    let link = it.repository.join("manifests/out.yaml");
+    std::os::unix::fs::symlink("../../../etc/passwd", &link).expect("linked");
+    it.commit();
+    let output = it.wait(&APP, "BuildFailed: ");
+    let want = "manifests/out.yaml is a symlink to ../../../etc/passwd, which is outside";
+    assert!(output.contains(want), "{output}");
+    it.remove("out.yaml");
+    it.wait(&APP, "ReconciliationSucceeded: ");
+
+    it.check_refused("a: [1\n", &["BuildFailed: ", "manifests/bad.yaml:1"]);
+    let object = |kind: &str, rest: &str| {
+        format!("apiVersion: {kind}\nmetadata: {{name: bad, namespace: default}}\n{rest}\n")
+    };
+    it.check_refused(
+        &object("apps/v1\nkind: Deployment", "spec: {replicas: many}"),
+        &["ReconciliationFailed: ", "Deployment default/bad (manifests/bad.yaml:1)", "replicas"],
+    );
+    it.check_refused(
+        &object("nowhere.example.com/v1\nkind: Thing", ""),
+        &["ReconciliationFailed: ", "manifests/bad.yaml:1", "does not serve kind Thing"],
+    );
+    assert_eq!(it.uid(), uid, "the object was never recreated");
+}
+
+/// A valid definition, and an invalid object of its kind.
+const HALF: &str = "\
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: things.example.com}
+spec:
+  group: example.com
+  names: {kind: Thing, plural: things, singular: thing}
+  scope: Namespaced
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    schema: {openAPIV3Schema: {type: object, properties: {spec: {type: integer}}}}
+---
+apiVersion: example.com/v1
+kind: Thing
+metadata: {name: bad, namespace: default}
+spec: many
+";
+
+#[test]
+fn large_pruning_waits_for_approval() {
+    let Some(it) = Followed::or_skip() else { return };
+    it.write("half.yaml", HALF);
+    let output = it.wait(&APP, "ReconciliationFailed: ");
+    assert!(output.contains("Thing default/bad") && output.contains("spec"), "{output}");
+    let crd = ["get", "crd", "things.example.com"];
+    it.hub.ok(&crd);
+    it.remove("half.yaml");
+    it.wait(&APP, "ReconciliationSucceeded: ");
+    it.hub.wait_gone(&crd);
+
+    let many: String = (0..20).fold(String::new(), |text, n| {
+        text + "---\n" + &KEPT_YAML.replace("name: kept", &format!("name: many-{n:02}"))
+    });
+    it.write("many.yaml", &many);
+    it.hub.wait(&["get", "configmaps"], "many-19");
+    it.wait(&APP, "ReconciliationSucceeded: ");
+    it.remove("many.yaml");
+    let output = it.wait(&APP, "PruneHeld: ");
+    let command =
+        "kubectl annotate kustomization -n kogge-system app kogge.dev/approve-deletions=true";
+    assert!(output.contains(command), "{output}");
+    it.hub.ok(&["get", "configmap", "many-19"]);
+    let args: Vec<&str> = command.split(' ').skip(1).collect();
+    it.hub.ok(&args);
+    it.wait(&APP, "ReconciliationSucceeded: ");
+    it.hub.wait_gone(&["get", "configmap", "many-19"]);
+    // An approval is valid once.
+    let annotations = [&APP[..], &["jsonpath={.metadata.annotations}"]].concat();
+    assert!(!it.hub.ok(&annotations).contains("approve-deletions"));
+
+    // A policy that selects no object is accepted with a warning.
+    let policy = "apiVersion: policy.karmada.io/v1alpha1\nkind: PropagationPolicy\n\
+                  metadata: {name: none, namespace: default}\n\
+                  spec: {placement: {}, resourceSelectors: SELECTORS}\n";
+    let path = it.dir.path().join("policy.yaml");
+    let warn = |selectors: &str| {
+        fs::write(&path, policy.replace("SELECTORS", selectors)).expect("written");
+        let mut command = kogge_testkit::kubectl::command(&it.hub.binary, &it.hub.kubeconfig);
+        let path = path.to_str().expect("text");
+        let output = command.args(["apply", "-f", path]).output().expect("kubectl runs");
+        (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+    };
+    let (taken, output) = warn("[]");
+    assert!(!taken && output.contains("spec.resourceSelectors"), "{output}");
+    let (taken, output) = warn("[{apiVersion: apps/v1, kind: Deployment, name: nope}]");
+    assert!(taken && output.contains("selects no object that is on the hub yet"), "{output}");
+    let (taken, output) = warn("[{apiVersion: v1, kind: ConfigMap, name: kept}]");
+    assert!(taken && !output.contains("selects nothing"), "{output}");
+}

@@ -1,0 +1,12 @@
+//! Flux's kinds on simulated clusters, with the built binary, kubectl, git and helm.
+
+mod argocd;
+mod charts;
+mod complaints;
+mod followed;
+mod health;
+mod notify;
+mod releases;
+mod render;
+mod sources;
+mod variables;

@@ -1,0 +1,160 @@
+//! The encrypted store and the audit log of a hub without clusters.
+
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_testkit::{Process, process::Leash};
+use serde_json::{Value, json};
+
+use crate::common::{Kubectl, SOON, kogge};
+
+/// The value of a Secret; its base64 has no padding.
+const MARK: &str = "hunter2-in-the-store-abcdef";
+
+const POLICY: &str = "
+apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [RequestReceived]
+rules:
+- level: RequestResponse
+  resources: [{group: '', resources: [secrets]}]
+- level: Metadata
+";
+
+fn text(it: &Path) -> &str {
+    it.to_str().expect("temporary paths are text")
+}
+
+fn start(data: &Path, args: &[&str]) -> Process {
+    let mut command = kogge();
+    command.args(["hub", "--port", "0", "--data-dir"]).arg(data).args(args);
+    Process::spawn("hub", command, &data.with_extension("log"), Leash::Watchdog).expect("starts")
+}
+
+fn serve(data: &Path, args: &[&str]) -> Process {
+    let mut hub = start(data, args);
+    hub.wait_log("kogge join", SOON);
+    hub
+}
+
+#[track_caller]
+fn stop(mut hub: Process) {
+    hub.terminate().expect("it runs");
+    assert!(hub.wait_exit(SOON).expect("a child").is_some_and(|it| it.success()));
+}
+
+/// Starts a hub that must fail. Returns its output.
+#[track_caller]
+fn failure(data: &Path, args: &[&str]) -> String {
+    let mut hub = start(data, args);
+    let status = hub.wait_exit(SOON).expect("a child").expect("it ends");
+    assert!(!status.success(), "{}", hub.log());
+    hub.log()
+}
+
+#[track_caller]
+fn shows_no_secret(directory: &Path) {
+    for file in fs::read_dir(directory).expect("there") {
+        let bytes = fs::read(file.expect("read").path()).expect("read");
+        for mark in [MARK, &STANDARD.encode(MARK)] {
+            assert!(!bytes.windows(mark.len()).any(|it| it == mark.as_bytes()), "{mark}");
+        }
+    }
+}
+
+#[test]
+fn store_is_encrypted_and_opens_with_an_exported_identity() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let data = dir.path().join("data");
+    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let hub = serve(&data, &[]);
+    kubectl.ok(&["create", "secret", "generic", "db", &format!("--from-literal=password={MARK}")]);
+    stop(hub);
+    shows_no_secret(&data.join("hub/store"));
+    let keys = data.join("hub/encryption.yaml");
+    let mode = keys.metadata().expect("there").permissions().mode();
+    assert_eq!(mode & 0o777, 0o600);
+
+    let exported = dir.path().join("identity.json");
+    let mut export = kogge();
+    export.args(["identity", "export", text(&exported), "--data-dir", text(&data)]);
+    assert!(export.status().expect("kogge runs").success());
+    let old = dir.path().join("old.yaml");
+    fs::rename(&keys, &old).expect("moved");
+    let output = failure(&data, &[]);
+    assert!(output.contains("hub/encryption.yaml is missing"), "{output}");
+    assert!(!keys.exists(), "new keys are of no use");
+
+    let newer = fs::read_to_string(&old).expect("read").replace("name: key1", "name: key2");
+    let given = dir.path().join("given.yaml");
+    fs::write(&given, newer).expect("written");
+    let output = failure(&data, &["--encryption-provider-config", text(&given)]);
+    assert!(
+        output.contains("/core/secrets/") && output.contains(r#"the key "key1" of aesgcm"#),
+        "{output}"
+    );
+
+    let hub = serve(&data, &["--identity", text(&exported)]);
+    let value = kubectl.ok(&["get", "secret", "db", "-o", "jsonpath={.data.password}"]);
+    assert_eq!(value, STANDARD.encode(MARK));
+    stop(hub);
+}
+
+/// Returns kubectl for the same server, with an invalid token.
+fn invalid_user(kubectl: &Kubectl, dir: &Path) -> Kubectl {
+    let server = kubectl.ok(&["config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"]);
+    let config = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "a",
+        "clusters": [{"name": "a", "cluster": {"server": server, "insecure-skip-tls-verify": true}}],
+        "users": [{"name": "a", "user": {"token": "unknown"}}],
+        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+    });
+    let kubeconfig = dir.join("stranger");
+    fs::write(&kubeconfig, config.to_string()).expect("written");
+    Kubectl { binary: kubectl.binary.clone(), kubeconfig }
+}
+
+#[track_caller]
+fn find<'a>(events: &'a [Value], what: &str, is: impl Fn(&Value) -> bool) -> &'a Value {
+    events.iter().find(|it| is(it)).unwrap_or_else(|| panic!("no event of {what}"))
+}
+
+#[test]
+fn audit_log_has_every_request_and_no_secret() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let (data, policy, log) =
+        (dir.path().join("data"), dir.path().join("policy.yaml"), dir.path().join("audit.log"));
+    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    fs::write(&policy, POLICY).expect("written");
+    let args = ["--audit-policy-file", text(&policy), "--audit-log-path", text(&log)];
+    let hub = serve(&data, &args);
+    kubectl.ok(&["create", "secret", "generic", "db", &format!("--from-literal=password={MARK}")]);
+    kubectl.ok(&["get", "secret", "db", "-o", "yaml"]);
+    kubectl.run(&["get", "pods", "--as", "ada"]).expect_err("ada may not");
+    kubectl.ok(&["get", "--raw", "/kogge/v1/recovery"]);
+    invalid_user(&kubectl, dir.path()).run(&["get", "pods"]).expect_err("nobody knows it");
+    stop(hub);
+
+    let written = fs::read_to_string(&log).expect("read");
+    assert!(!written.contains(MARK) && !written.contains(&STANDARD.encode(MARK)));
+    let events: Vec<Value> =
+        written.lines().map(|it| serde_json::from_str(it).expect("a line is JSON")).collect();
+    let created = find(&events, "the creation", |it| {
+        it["verb"] == "create"
+            && it["objectRef"]["name"] == "db"
+            && it["objectRef"]["resource"] == "secrets"
+    });
+    assert_eq!(created["requestObject"]["data"]["password"], "REDACTED");
+    assert_eq!(created["responseStatus"]["code"], 201);
+    assert_eq!(created["sourceIPs"], json!(["127.0.0.1"]));
+    assert_eq!(created["annotations"]["authorization.k8s.io/decision"], "allow");
+    let denied = find(&events, "the refusal", |it| it["impersonatedUser"]["username"] == "ada");
+    assert_eq!(denied["responseStatus"]["reason"], "Forbidden");
+    assert_eq!(denied["annotations"]["authorization.k8s.io/decision"], "forbid");
+    assert_ne!(denied["user"]["username"], "ada");
+    find(&events, "a route beside the API", |it| it["requestURI"] == "/kogge/v1/recovery");
+    find(&events, "the stranger", |it| it["responseStatus"]["code"] == 401);
+    let own = |it: &&Value| it["sourceIPs"].is_null();
+    assert!(events.iter().filter(own).count() > 0, "the log has the hub's own writes");
+    assert!(events.iter().filter(own).all(|it| it["verb"] != "get" && it["verb"] != "list"));
+}

@@ -1,0 +1,13 @@
+//! Policies and Karmada's other kinds on simulated clusters, with the built binary and kubectl.
+
+mod complaints;
+mod overrides;
+mod placement;
+mod plan;
+mod quotas;
+mod recorded;
+mod scaling;
+mod service_faults;
+mod shop;
+mod stages;
+mod taints;

@@ -1,0 +1,44 @@
+//! The built binary with simulated clusters.
+#![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod admins;
+mod apply;
+mod apps;
+mod audit;
+mod autoscale;
+mod backups;
+mod commands;
+mod console;
+mod failover;
+mod faults;
+mod federation;
+mod fleet;
+mod flux;
+mod gossip;
+mod guide;
+mod hub_alone;
+mod join;
+mod karmada;
+mod kustomizations;
+mod leaks;
+mod people;
+mod pull;
+mod push_cluster;
+mod recovery;
+mod relay;
+mod reported_status;
+mod rollouts;
+mod secrets;
+mod single_clusters;
+mod tenants;
+mod up;
+mod view;
+mod watch;
+mod works;
+
+#[cfg(target_os = "linux")]
+use support::hosts;
+use support::{applications, common, lines, pulled, scenarios, tour, wire};

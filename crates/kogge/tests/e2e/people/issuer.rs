@@ -1,0 +1,170 @@
+//! An OpenID Connect issuer on loopback. It uses the HTTPS server of `apiserver`.
+
+use std::{fs, net::TcpListener, path::Path, sync::Arc, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
+use futures::future::{self, BoxFuture};
+use http::{Request, Response};
+use kogge_apiserver::{
+    ApiServer, Authorization, Body, Config, User,
+    pki::Authority,
+    serve::{Extensions, ExtraRoutes, Incoming, Serving, TlsConfig, listen_with},
+};
+use kogge_store::Embedded;
+use ring::{
+    rand::SystemRandom,
+    signature::{ECDSA_P256_SHA256_FIXED_SIGNING as P256, EcdsaKeyPair, KeyPair as _},
+};
+use serde_json::{Value, json};
+use tokio::runtime::Runtime;
+
+use super::openssl;
+use crate::pulled::{Hub, now};
+
+/// A signing key: a file for openssl, or a key in memory.
+pub enum Key {
+    Rsa(String),
+    P256(Box<EcdsaKeyPair>),
+}
+
+impl Key {
+    pub fn rsa_or_skip(dir: &Path) -> Option<Self> {
+        let file = dir.join("rsa.key").display().to_string();
+        openssl(&["genrsa", "-out", &file, "2048"]).map(|_| Self::Rsa(file))
+    }
+
+    pub fn p256() -> Self {
+        let random = SystemRandom::new();
+        let der = EcdsaKeyPair::generate_pkcs8(&P256, &random).unwrap();
+        Self::P256(EcdsaKeyPair::from_pkcs8(&P256, der.as_ref(), &random).unwrap().into())
+    }
+
+    pub fn jwk(&self) -> Value {
+        match self {
+            Self::Rsa(file) => {
+                let der = openssl(&["rsa", "-in", file, "-RSAPublicKey_out", "-outform", "DER"]);
+                // The modulus follows two headers of four bytes, and has a leading zero.
+                json!({"kty": "RSA", "kid": "1", "e": "AQAB", "n": BASE64.encode(&der.unwrap()[8..265])})
+            }
+            Self::P256(key) => {
+                let (x, y) = key.public_key().as_ref()[1..].split_at(32);
+                json!({"kty": "EC", "kid": "1", "crv": "P-256", "x": BASE64.encode(x), "y": BASE64.encode(y)})
+            }
+        }
+    }
+
+    pub fn sign(&self, algorithm: &str, claims: &Value) -> String {
+        let parts = [&json!({"alg": algorithm, "kid": "1"}), claims];
+        let signed = parts.map(|it| BASE64.encode(it.to_string())).join(".");
+        let signature = match self {
+            Self::Rsa(file) => {
+                let (input, digest) = (format!("{file}.input"), format!("-sha{}", &algorithm[2..]));
+                fs::write(&input, &signed).unwrap();
+                let mut args = vec!["dgst", &digest, "-sign", file];
+                if algorithm.starts_with("PS") {
+                    args.extend([
+                        "-sigopt",
+                        "rsa_padding_mode:pss",
+                        "-sigopt",
+                        "rsa_pss_saltlen:-1",
+                    ]);
+                }
+                args.push(&input);
+                BASE64.encode(openssl(&args).unwrap())
+            }
+            Self::P256(key) => {
+                BASE64.encode(key.sign(&SystemRandom::new(), signed.as_bytes()).unwrap())
+            }
+        };
+        format!("{signed}.{signature}")
+    }
+}
+
+/// Its port accepts connections from the start, but responds only after [`Issuer::serve`].
+pub struct Issuer {
+    pub url: String,
+    pub authority: Authority,
+    listener: TcpListener,
+    serving: Option<(Serving, Runtime)>,
+}
+
+impl Issuer {
+    pub fn bind() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let url = format!("https://{}/realm", listener.local_addr().unwrap());
+        Self {
+            url,
+            authority: Authority::create("issuer", now()).unwrap(),
+            listener,
+            serving: None,
+        }
+    }
+
+    /// Starts a hub that trusts this issuer. `flags` are separated by spaces.
+    pub fn hub_or_skip(&self, dir: &Path, flags: &str) -> Option<Hub> {
+        let ca = dir.join("issuer.crt");
+        fs::write(&ca, self.authority.certificate_pem()).unwrap();
+        let mut args = vec!["--oidc-issuer-url", &self.url, "--oidc-client-id=fleet"];
+        args.extend(["--oidc-ca-file", ca.to_str().unwrap()]);
+        args.extend(flags.split_whitespace());
+        Hub::or_skip_with(dir, "24h", &args)
+    }
+
+    /// Valid claims with some changes.
+    pub fn claims(&self, changes: &Value) -> Value {
+        let mut claims = json!({"iss": self.url, "aud": "fleet", "sub": "ada",
+            "exp": now().as_second() + 600, "tenant": "ours"});
+        claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        claims
+    }
+
+    /// Serves this key only, beside one of an unknown type.
+    pub fn serve(&mut self, key: &Key) {
+        self.serving = None;
+        let documents = Documents { url: self.url.clone(), jwk: key.jwk() };
+        let extensions =
+            Extensions { extra_routes: Some(Arc::new(documents)), ..Extensions::default() };
+        let identity = self.authority.server(&["127.0.0.1".into()], now()).unwrap();
+        let tls = TlsConfig { identity, client_authority_pem: None, expiry_grace_group: None };
+        let config = Config {
+            kinds: Vec::new(),
+            admission: Vec::new(),
+            authorization: Authorization::Rbac,
+            now,
+            git_version: String::new(),
+            event_ttl: Duration::from_hours(1),
+            audit: None,
+        };
+        let runtime = Runtime::new().unwrap();
+        let serving = runtime.block_on(async {
+            let server = ApiServer::start(Arc::new(Embedded::in_memory()), config).await.unwrap();
+            let listener = self.listener.try_clone().unwrap().try_into().unwrap();
+            listen_with(server, listener, &tls, extensions).unwrap()
+        });
+        self.serving = Some((serving, runtime));
+    }
+}
+
+struct Documents {
+    url: String,
+    jwk: Value,
+}
+
+impl ExtraRoutes for Documents {
+    fn owns_path(&self, path: &str) -> bool {
+        ["/realm/keys", "/realm/.well-known/openid-configuration"].contains(&path)
+    }
+
+    fn answer(
+        &self,
+        _: Arc<User>,
+        request: Request<Incoming>,
+    ) -> BoxFuture<'static, Response<Body>> {
+        let document = match request.uri().path() {
+            "/realm/keys" => json!({"keys": [{"kty": "OKP"}, self.jwk]}),
+            _ => json!({"issuer": self.url, "jwks_uri": format!("{}/keys", self.url)}),
+        };
+        Box::pin(future::ready(Response::new(Body::whole(document.to_string()))))
+    }
+}

@@ -1,0 +1,82 @@
+//! Users with credentials of their own, with the built binary and kubectl.
+
+mod certificates;
+mod guide;
+mod issuer;
+mod oidc;
+mod tokens;
+
+use std::{fs, process::Command};
+
+use kogge_testkit::skip;
+use serde_json::{Value, json};
+
+use crate::common::Kubectl;
+
+impl Kubectl {
+    /// Runs arguments that are separated by spaces.
+    fn try_line(&self, line: &str) -> Result<String, String> {
+        self.run(&line.split(' ').collect::<Vec<_>>())
+    }
+
+    #[track_caller]
+    fn ok_line(&self, line: &str) -> String {
+        self.ok(&line.split(' ').collect::<Vec<_>>())
+    }
+
+    #[track_caller]
+    fn refuses(&self, line: &str, reason: &str) {
+        assert_error(self.try_line(line), reason);
+    }
+
+    fn create(&self, object: &Value) -> Result<Value, String> {
+        let file = self.kubeconfig.with_file_name("object.json");
+        fs::write(&file, object.to_string()).unwrap();
+        let created =
+            self.run(&["create", "--validate=false", "-ojson", "-f", file.to_str().unwrap()]);
+        Ok(serde_json::from_str(&created?).unwrap())
+    }
+
+    /// The same server with other credentials. Replaces the result of the previous call.
+    fn with(&self, credentials: &Value) -> Self {
+        let config = self.ok_line("config view --raw --minify -ojson");
+        let mut config: Value = serde_json::from_str(&config).unwrap();
+        config["users"][0]["user"] = credentials.clone();
+        let kubeconfig = self.kubeconfig.with_file_name("user.kubeconfig");
+        fs::write(&kubeconfig, config.to_string()).unwrap();
+        Self { binary: self.binary.clone(), kubeconfig }
+    }
+
+    fn with_token(&self, token: &str) -> Self {
+        self.with(&json!({"token": token}))
+    }
+
+    #[track_caller]
+    fn whoami(&self) -> Value {
+        serde_json::from_str(&self.ok_line("auth whoami -ojsonpath={.status.userInfo}")).unwrap()
+    }
+
+    /// The user or the error of a TokenReview.
+    fn review(&self, token: &str, audiences: &[&str]) -> Result<Value, String> {
+        let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview",
+            "spec": {"token": token, "audiences": audiences}});
+        let status = self.create(&review).unwrap()["status"].take();
+        assert_eq!(status["authenticated"] == true, status["error"].is_null(), "{status}");
+        status["error"].as_str().map_or(Ok(status["user"].clone()), |it| Err(it.to_owned()))
+    }
+}
+
+#[track_caller]
+fn assert_error<T: std::fmt::Debug>(result: Result<T, String>, reason: &str) {
+    let error = result.expect_err(reason);
+    assert!(error.contains(reason), "{error} lacks {reason:?}");
+}
+
+/// The output of openssl. On `None` the test returns.
+#[track_caller]
+fn openssl(args: &[&str]) -> Option<Vec<u8>> {
+    let output =
+        skip::unless(Command::new("openssl").args(args).output().ok(), "openssl is missing")?;
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Some(output.stdout)
+}

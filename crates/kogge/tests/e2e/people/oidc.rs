@@ -1,0 +1,121 @@
+//! ID tokens of an OpenID Connect issuer.
+
+use kogge_apiserver::pki::Authority;
+use kogge_testkit::{Process, process::Leash, wait_until};
+use serde_json::json;
+
+use super::{
+    assert_error,
+    issuer::{Issuer, Key},
+};
+use crate::{
+    common::{SOON, kogge},
+    pulled::now,
+};
+
+#[test]
+fn flags_map_claims_to_a_user() {
+    let (dir, mut issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
+    let Some(key) = Key::rsa_or_skip(dir.path()) else { return };
+    issuer.serve(&key);
+    let more = json!({"aud": ["other", "fleet"], "email": "ada@example.com", "teams": ["a", "b"]});
+    let email = "--oidc-username-claim=email --oidc-groups-claim=teams --oidc-groups-prefix=sso:";
+    let prefixed =
+        "--oidc-username-prefix=sso: --oidc-groups-claim=tenant --oidc-signing-algs=ES256,PS512";
+    for (flags, algorithm, name, groups) in [
+        ("", "RS256", format!("{}#ada", issuer.url).as_str(), &[][..]),
+        (email, "RS256", "ada@example.com", &["sso:a", "sso:b"]),
+        (prefixed, "PS512", "sso:ada", &["ours"]),
+    ] {
+        let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
+        let mut claims = issuer.claims(&more);
+        let user = hub.kubectl.with_token(&key.sign(algorithm, &claims)).whoami();
+        let groups = [groups, &["system:authenticated"]].concat();
+        assert_eq!(user, json!({"username": name, "groups": groups}));
+        claims["email_verified"] = false.into();
+        assert_eq!(hub.kubectl.review(&key.sign(algorithm, &claims), &[]).is_err(), flags == email);
+    }
+}
+
+#[test]
+fn invalid_claims_and_reserved_names_are_refused() {
+    let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
+    issuer.serve(&key);
+    let flags = "--oidc-signing-algs=ES256 --oidc-username-prefix - --oidc-groups-claim=groups \
+                 --oidc-required-claim=tenant=ours";
+    let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
+    let review = |algorithm, changes| {
+        hub.kubectl.review(&key.sign(algorithm, &issuer.claims(&changes)), &[])
+    };
+    assert_eq!(review("ES256", json!({})).unwrap()["username"], "ada");
+    for (changes, reason) in [
+        (json!({"iss": "other"}), "claim iss"),
+        (json!({"aud": ["other"]}), "claim aud"),
+        (json!({"exp": null}), "exp is missing"),
+        (json!({"exp": "never"}), "exp is not a number"),
+        (json!({"exp": now().as_second()}), "has expired"),
+        (json!({"nbf": now().as_second() + 500}), "not valid yet"),
+        (json!({"tenant": "theirs"}), "claim tenant"),
+        (json!({"sub": ""}), "claim sub"),
+        (json!({"groups": [1]}), "claim groups"),
+        (json!({"_claim_names": {"groups": "a"}}), "distributed claim"),
+        (json!({"sub": "system:kogge:hub"}), "is reserved"),
+        (json!({"groups": ["a", "system:masters"]}), "is reserved"),
+        (json!({"groups": "system:clusters"}), "is reserved"),
+    ] {
+        assert_error(review("ES256", changes), reason);
+    }
+    for algorithm in ["none", "HS256", "RS256"] {
+        assert_error(review(algorithm, json!({})), "algorithm is not allowed");
+    }
+}
+
+#[test]
+fn rotated_key_is_accepted_at_once_and_kept_while_fetches_fail() {
+    let (dir, mut issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
+    let (old, new, claims) = (Key::p256(), Key::p256(), issuer.claims(&json!({})));
+    issuer.serve(&old);
+    let Some(hub) = issuer.hub_or_skip(dir.path(), "--oidc-signing-algs=ES256") else { return };
+    let review = |key: &Key| hub.kubectl.review(&key.sign("ES256", &claims), &[]);
+    review(&old).unwrap();
+    issuer.serve(&new);
+    review(&new).unwrap();
+    assert_error(review(&old), "no key of the issuer has signed");
+    issuer.authority = Authority::create("untrusted", now()).unwrap();
+    issuer.serve(&old);
+    assert_error(review(&old), "certificate");
+    review(&new).unwrap();
+}
+
+#[test]
+fn hub_starts_while_its_issuer_is_silent() {
+    let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
+    let Some(hub) = issuer.hub_or_skip(dir.path(), "--oidc-signing-algs=ES256") else { return };
+    let token = key.sign("ES256", &issuer.claims(&json!({})));
+    assert_error(hub.kubectl.review(&token, &[]), "did not send its keys in time");
+    issuer.serve(&key);
+    wait_until(SOON, "the token is accepted", || hub.kubectl.review(&token, &[]).ok());
+}
+
+#[test]
+fn invalid_flags_stop_the_start() {
+    let (dir, issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
+    let url = format!("--oidc-issuer-url={}", issuer.url);
+    let both = format!("--oidc-client-id=fleet {url}");
+    for (flags, reason) in [
+        (url, "--oidc-client-id"),
+        ("--oidc-groups-claim=groups".into(), "--oidc-issuer-url"),
+        (both.replace("https", "http"), "--oidc-issuer-url: the URL must start with https://"),
+        (format!("{both} --oidc-ca-file=/dev/null"), "contains no certificate"),
+        (format!("{both} --oidc-signing-algs=ES512"), "ES512 is not supported"),
+        (format!("{both} --oidc-required-claim=a"), "write CLAIM=VALUE"),
+        (format!("{both} --oidc-groups-prefix=system:"), "are reserved"),
+    ] {
+        let mut command = kogge();
+        command.args(["hub", "--port=0", "--data-dir"]).arg(dir.path()).args(flags.split(' '));
+        let mut hub =
+            Process::spawn("hub", command, &dir.path().join("log"), Leash::Watchdog).unwrap();
+        assert!(hub.wait_exit(SOON).unwrap().is_some_and(|it| !it.success()), "{flags}");
+        assert!(hub.log().contains(reason), "{flags}: {}", hub.log());
+    }
+}

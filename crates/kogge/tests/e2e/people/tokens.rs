@@ -1,0 +1,187 @@
+//! Tokens of ServiceAccounts.
+
+use std::fs;
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use jiff::Timestamp;
+use kogge_testkit::wait_until;
+use serde_json::{Value, json};
+
+use super::assert_error;
+use crate::{
+    common::{Kubectl, SOON, kogge, up_with},
+    pulled::{Hub, now},
+};
+
+const JANE: &str = "system:serviceaccount:default:jane";
+
+fn secret(name: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/service-account-token",
+        "metadata": {"name": name, "annotations": {"kubernetes.io/service-account.name": "jane"}}})
+}
+
+/// Waits until a Secret has another token than `old`.
+fn token_in(kubectl: &Kubectl, secret: &str, old: &str) -> String {
+    let line = format!("get secret {secret} --template={{{{.data.token|base64decode}}}}");
+    wait_until(SOON, "the Secret has a token", || {
+        kubectl.try_line(&line).ok().filter(|it| it != old)
+    })
+}
+
+#[test]
+fn token_ends_with_its_service_account_or_its_bound_object() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let admin = &hub.kubectl;
+    admin.ok_line("create serviceaccount jane");
+    admin.ok_line("create secret generic laptop");
+    let bound =
+        admin.ok_line("create token jane --bound-object-kind=Secret --bound-object-name=laptop");
+    assert_eq!(admin.review(&bound, &[]).unwrap()["username"], JANE);
+    admin.ok_line("delete secret laptop");
+    assert_error(admin.review(&bound, &[]), "Secret laptop was deleted");
+
+    let jane = admin.with_token(&admin.ok_line("create token jane"));
+    let groups =
+        ["system:serviceaccounts", "system:serviceaccounts:default", "system:authenticated"];
+    assert_eq!(jane.whoami()["groups"], json!(groups));
+    jane.refuses("create token jane", "cannot create resource");
+    admin.ok_line(
+        r#"patch serviceaccount jane -p {"metadata":{"finalizers":["example.com/keep"]}}"#,
+    );
+    admin.ok_line("delete serviceaccount jane --wait=false");
+    jane.refuses("auth whoami", "Unauthorized");
+    admin.ok_line(r#"patch serviceaccount jane -p {"metadata":{"finalizers":null}}"#);
+    admin.ok_line("create serviceaccount jane");
+    jane.refuses("auth whoami", "Unauthorized");
+}
+
+#[test]
+fn token_has_the_requested_audience_and_life() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let admin = &hub.kubectl;
+    admin.ok_line("create serviceaccount jane");
+    let token = admin.ok_line("create token jane --audience=vault --duration=2h");
+    assert_eq!(admin.review(&token, &["other", "vault"]).unwrap()["username"], JANE);
+    admin.with_token(&token).refuses("auth whoami", "Unauthorized");
+    assert_error(admin.review(&admin.ok_line("create token jane"), &["vault"]), "audience vault");
+
+    let encoded = token.split('.').nth(1).unwrap();
+    let mut claims: Value =
+        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(encoded).unwrap()).unwrap();
+    let expires = Timestamp::from_second(claims["exp"].as_i64().unwrap()).unwrap();
+    assert!((115..=120).contains(&expires.duration_since(now()).as_mins()), "{expires}");
+    claims["exp"] = (expires.as_second() + 1).into();
+    let changed = token.replace(encoded, &URL_SAFE_NO_PAD.encode(claims.to_string()));
+    assert_error(admin.review(&changed, &["vault"]), "the token is unknown");
+}
+
+#[test]
+fn invalid_token_request_is_refused_with_its_field() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    hub.kubectl.ok_line("create serviceaccount jane");
+    hub.kubectl.ok_line("run web --image=nginx");
+    hub.kubectl.refuses("create token nobody", "not found");
+    let bound =
+        |kind, name, uid| json!({"boundObjectRef": {"kind": kind, "name": name, "uid": uid}});
+    let file = dir.path().join("request.json");
+    for (spec, reason) in [
+        (json!({"expirationSeconds": 599}), "spec.expirationSeconds"),
+        (json!({"expirationSeconds": i64::MAX}), "spec.expirationSeconds"),
+        (json!({"audiences": "vault"}), "audiences"),
+        (json!({"attestations": {"a": ["b"]}}), "spec.attestations"),
+        (json!([]), "spec"),
+        (bound("ConfigMap", "web", ""), "cannot be bound to \"ConfigMap\""),
+        (bound("Node", "node-1.eu", ""), "stores no Node"),
+        (bound("Pod", "web", "1"), "spec.boundObjectRef.uid"),
+        (bound("Pod", "web", ""), "uses another ServiceAccount"),
+    ] {
+        fs::write(&file, json!({"spec": spec}).to_string()).unwrap();
+        let path = "/api/v1/namespaces/default/serviceaccounts/jane/token";
+        assert_error(
+            hub.kubectl.run(&["create", "--raw", path, "-f", file.to_str().unwrap()]),
+            reason,
+        );
+    }
+}
+
+#[test]
+fn token_survives_a_recovery_from_the_identity_and_the_store() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    hub.kubectl.ok_line("create serviceaccount jane");
+    let token = hub.kubectl.ok_line("create token jane");
+    let [data, identity] = ["hub-data", "identity.json"].map(|it| dir.path().join(it));
+    let exported =
+        kogge().args(["identity", "export", "--data-dir"]).args([&data, &identity]).output();
+    assert!(exported.unwrap().status.success());
+    hub.process.kill().unwrap();
+    fs::remove_dir_all(data.join("hub/pki")).unwrap();
+    hub.args.push(format!("--identity={}", identity.display()));
+    hub.start_at("0");
+    assert_eq!(hub.kubectl.with_token(&token).whoami()["username"], JANE);
+}
+
+#[test]
+fn secret_gets_a_token_of_the_current_service_account() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let admin = &hub.kubectl;
+    let mut copied = secret("copied");
+    copied["stringData"] = json!({"token": "of-a-cluster"});
+    admin.create(&copied).unwrap();
+    admin.create(&secret("own")).unwrap();
+    admin.ok_line("create serviceaccount jane");
+    let first = token_in(admin, "own", "");
+    assert_eq!(admin.review(&first, &[]).unwrap()["username"], JANE);
+    admin.ok_line(r#"patch secret own -p {"data":{"token":null}}"#);
+    assert_error(admin.review(&first, &[]), "removed from its Secret");
+    let second = token_in(admin, "own", &first);
+    admin.ok_line("delete serviceaccount jane");
+    admin.ok_line("create serviceaccount jane");
+    admin.review(&token_in(admin, "own", &second), &[]).unwrap();
+    assert_eq!(token_in(admin, "copied", ""), "of-a-cluster");
+}
+
+#[test]
+fn placed_secret_has_the_token_of_its_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("fleet");
+    let Some(admin) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let _fleet = up_with(&data, &["--members", "1"], &[]);
+    admin.ok_line("create serviceaccount jane");
+    admin.create(&secret("own")).unwrap();
+    let on_hub = token_in(&admin, "own", "");
+    // The label proves that the cluster has the Secret as it is after the hub filled it.
+    admin.ok_line("label secret own filled=yes");
+    admin.ok_line("config use-context member1");
+    admin.wait(&["get", "secrets", "-l", "filled"], "own");
+    assert_eq!(admin.review(&token_in(&admin, "own", ""), &[]).unwrap()["username"], JANE);
+    assert_error(admin.review(&on_hub, &[]), "the token is unknown");
+}
+
+#[test]
+fn logs_contain_no_token() {
+    let dir = tempfile::tempdir().unwrap();
+    let [policy, log] =
+        ["policy.json", "audit.log"].map(|it| dir.path().join(it).display().to_string());
+    let all = json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "RequestResponse"}]});
+    fs::write(&policy, all.to_string()).unwrap();
+    let args = ["-vv", "--audit-policy-file", &policy, "--audit-log-path", &log];
+    let Some(hub) = Hub::or_skip_with(dir.path(), "24h", &args) else { return };
+    let admin = &hub.kubectl;
+    admin.ok_line("create serviceaccount jane");
+    admin.create(&secret("own")).unwrap();
+    let (stored, token) = (token_in(admin, "own", ""), admin.ok_line("create token jane"));
+    let encoded = admin.ok_line("get secret own -ojsonpath={.data.token}");
+    admin.review(&token, &[]).unwrap();
+    admin.with_token(&format!("{token}x")).refuses("auth whoami", "Unauthorized");
+    admin.with_token(&token).whoami();
+    let audit = wait_until(SOON, "the last request is logged", || {
+        fs::read_to_string(&log).ok().filter(|it| it.contains("JTI="))
+    });
+    let logs = audit + &hub.process.log();
+    assert!([stored, token, encoded].iter().all(|it| !logs.contains(it)));
+}

@@ -1,0 +1,30 @@
+//! The built binary with real Kubernetes control planes, which `cargo xtask kube` builds.
+#![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod access;
+mod adopt;
+mod apps;
+mod bootstrapped;
+mod control_plane;
+mod estate;
+mod examples;
+mod fleet;
+mod install;
+mod karmada;
+mod pod_security;
+mod pull;
+mod rest;
+mod sim_nodes;
+mod templates;
+mod token;
+mod velero;
+mod view;
+mod workloads;
+mod writes;
+
+#[cfg(target_os = "linux")]
+use support::hosts;
+use support::{applications, clusters, common, pulled, scenarios, tour};

@@ -1,0 +1,76 @@
+//! ServiceExport and ServiceImport, on simulated and on real clusters.
+
+use kogge_testkit::wait_until;
+
+use crate::common::{Kubectl, SOON};
+
+const GUIDE: &str = include_str!("../../../../../docs/guide/services.md");
+
+pub const DEFINITIONS: &str = "
+apiVersion: policy.karmada.io/v1alpha1
+kind: ClusterPropagationPolicy
+metadata: {name: service-definitions}
+spec:
+  placement: {}
+  resourceSelectors:
+  - apiVersion: apiextensions.k8s.io/v1
+    kind: CustomResourceDefinition
+    name: serviceexports.multicluster.x-k8s.io
+  - apiVersion: apiextensions.k8s.io/v1
+    kind: CustomResourceDefinition
+    name: serviceimports.multicluster.x-k8s.io";
+
+/// Services of the same name go in opposite directions, in two namespaces.
+pub fn run(hub: &Kubectl, [one, two]: &[Kubectl; 2]) {
+    follow_guide(hub, "east", block("yaml\n"));
+    let reversed =
+        block("yaml\n").replace("[member2]", "[ member1 ]").replace("[member1]", "[member2]");
+    follow_guide(hub, "west", &reversed.replace("ClusterSetIP", "Headless"));
+    two.shows("-n east get service derived-cart", "ClusterIP 10.");
+    one.shows("-n west get service derived-cart", "ClusterIP None");
+    one.shows("-n west get endpointslices -l service.kubernetes.io/headless", "imported-member2-");
+    for (namespace, from, to) in [("east", one, two), ("west", two, one)] {
+        for pods in [2, 0, 3] {
+            hub.line(&format!("-n {namespace} scale deployment cart --replicas={pods}")).ok();
+            wait_copied(namespace, from, to, pods);
+        }
+    }
+    hub.line("-n east wait resourcebindings --all --for=condition=FullyApplied").ok();
+
+    hub.send("apply", DEFINITIONS);
+    one.shows("get crds", "serviceexports");
+    two.shows("get crds", "serviceimports");
+    hub.line("-n west delete serviceexport cart").ok();
+    hub.shows("-n west get serviceimports", "False no ServiceExport cart");
+    one.shows("-n west get endpointslices -o jsonpath={.items}", "[]");
+    assert!(hub.kogge("why serviceimport/cart -n west").out.contains("NoExport"));
+    hub.line("delete namespace west --wait=false").ok();
+    one.wait_gone(&["-n", "west", "get", "service", "derived-cart"]);
+    wait_copied("east", one, two, 3);
+}
+
+pub fn block(tag: &str) -> &'static str {
+    GUIDE.split("```").find_map(|it| it.strip_prefix(tag)).expect("a block")
+}
+
+pub fn follow_guide(hub: &Kubectl, namespace: &str, manifests: &str) {
+    hub.line(&format!("create namespace {namespace}")).ok();
+    hub.send(&format!("-n {namespace} apply"), manifests);
+    for line in block("sh\n").lines().skip(1) {
+        hub.line(&line.replace("kubectl", &format!("-n {namespace}"))).ok();
+    }
+}
+
+/// Waits until the importer has the exporter's endpoints, and no others.
+#[track_caller]
+pub fn wait_copied(namespace: &str, from: &Kubectl, to: &Kubectl, count: usize) {
+    let endpoints = |cluster: &Kubectl, service: &str| {
+        let get = format!("get endpointslices -l kubernetes.io/service-name={service}");
+        cluster.line(&format!("-n {namespace} {get} -o jsonpath={{..endpoints[*]}}")).ok()
+    };
+    wait_until(SOON, &format!("{count} endpoints are imported in {namespace}"), || {
+        let copied = endpoints(to, "derived-cart");
+        (copied.matches("addresses").count() == count && copied == endpoints(from, "cart"))
+            .then_some(())
+    });
+}

@@ -1,0 +1,10 @@
+//! A simulated cluster through its API.
+#![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
+
+mod batch;
+mod common;
+mod deployments;
+mod kubectl;
+mod member;
+mod services;
+mod sets;

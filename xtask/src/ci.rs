@@ -2,12 +2,12 @@
 
 use std::process::ExitCode;
 
-use anyhow::{Context as _, ensure};
-use kogge_testkit::{kube, skip};
+use anyhow::ensure;
+use serde_json::Value;
 
-use crate::{dist, run, test, tidy, tools};
+use crate::{dist, run, test, tidy};
 
-/// Check format, lints, dependencies, tidiness and packages, then run the tests on real Kubernetes
+/// Check format, lints, dependencies, tidiness and packages
 #[derive(clap::Args)]
 pub struct Args {}
 
@@ -23,22 +23,17 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
         eprintln!("cargo-machete is not installed: unused dependencies are not checked");
     }
     ensure!(tidy::check(&run::root())?, "the repository is not tidy");
-    // The README's first command finds the binary.
-    run::checked(&mut run::cargo(&["run", "--quiet", "--", "--version"]))?;
-    dist::check()?;
-    real_kubernetes()?;
+    check_default_member()?;
+    dist::check(&test::build()?)?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs the test targets named `kube...` of all crates on real control planes. None may be skipped.
-fn real_kubernetes() -> anyhow::Result<()> {
-    let missing = tools::fetch();
-    ensure!(missing.is_empty(), "could not fetch {}", missing.join(", "));
-    let binary = crate::kube::build()?
-        .context("Go is not installed: the tests on real Kubernetes cannot run")?;
-    run::checked(&mut run::cargo(&["build", "--package", "kogge"]))?;
-    let second_try = test::second_try()?;
-    let mut tests =
-        run::cargo(&["test", "--workspace", "--config", &second_try, "--test", "kube*"]);
-    test::run_tests(tests.env(skip::REQUIRE, "1").env(kube::BINARY, binary))
+/// The README's first command must find the binary. `cargo run` itself would build it a second
+/// time, without the features of the tests.
+fn check_default_member() -> anyhow::Result<()> {
+    let metadata = run::output(&mut run::cargo(&["metadata", "--no-deps", "--format-version=1"]))?;
+    let members = serde_json::from_str::<Value>(&metadata)?["workspace_default_members"].take();
+    let is_kogge = members[0].as_str().is_some_and(|it| it.contains("/crates/kogge#"));
+    ensure!(is_kogge && members[1].is_null(), "`cargo run` would run {members}, and not kogge");
+    Ok(())
 }

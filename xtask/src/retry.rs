@@ -1,8 +1,8 @@
 //! Runs one test binary, and gives failed tests a second try, alone.
 //!
-//! `cargo xtask test` sets this as cargo's runner. Many tests start servers and wait for them with a
-//! deadline, which a busy machine can miss. A test that fails alone as well fails the run. One that
-//! passes alone is listed at the end of the run, so that its cause is found.
+//! Without cargo-nextest, `cargo xtask test` sets this as cargo's runner. Many tests start servers
+//! and wait for them with a deadline, which a busy machine can miss. A test that fails alone as well
+//! fails the run. One that passes alone is listed at the end of the run, so that its cause is found.
 
 use std::fs::OpenOptions;
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -12,9 +12,6 @@ use anyhow::Context as _;
 
 /// A file to which each test that passed at its second try adds a line.
 pub const RETRIED: &str = "KOGGE_RETRIED";
-
-/// If this is set, the test targets named `kube*` do not run.
-pub const WITHOUT_KUBE: &str = "KOGGE_WITHOUT_KUBE";
 
 /// More failures than this are a fault of the code and not of a busy machine.
 const MOST: usize = 5;
@@ -29,11 +26,6 @@ pub struct Args {
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let (binary, arguments) = args.command.split_first().context("no binary is given")?;
-    let is_kube = binary.rsplit('/').next().is_some_and(|it| it.starts_with("kube"));
-    if is_kube && std::env::var_os(WITHOUT_KUBE).is_some() {
-        eprintln!("left to cargo xtask ci");
-        return Ok(ExitCode::SUCCESS);
-    }
     let (passed, failed) = first_try(Command::new(binary).args(arguments), &mut io::stdout())?;
     if passed {
         return Ok(ExitCode::SUCCESS);

@@ -1,6 +1,10 @@
 //! `cargo xtask test`: runs every test that can run on this machine.
+//!
+//! Every selection of tests builds with the features of the whole workspace, so no crate is
+//! compiled twice. Cargo builds the binary for the integration tests of its own package.
 
 use std::fs;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
 use anyhow::Context as _;
@@ -8,16 +12,16 @@ use kogge_testkit::{kube, skip};
 
 use crate::{retry, run, tools};
 
-/// Run every test that can run here, after fetching kubectl and building kogge
+/// Run every test that can run here, after fetching kubectl and other tools
 ///
 /// Tests on real Kubernetes run where `cargo xtask kube` has built it. Elsewhere they are skipped
-/// and counted. A failed test gets a second try, alone: see CONTRIBUTING.md.
+/// and counted. With cargo-nextest, the tests of all binaries run at the same time.
 #[derive(clap::Args)]
 pub struct Args {
-    /// Leave out the test targets named kube*, which `cargo xtask ci` runs
-    #[arg(long)]
-    without_kube: bool,
-    /// Passed on to `cargo test --workspace`
+    /// Run only the unit tests of this crate, such as hub
+    #[arg(long, value_name = "CRATE")]
+    unit: Option<String>,
+    /// Passed on to cargo: a part of the tests' names, `--test e2e`, `--no-fail-fast`
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     cargo: Vec<String>,
 }
@@ -29,23 +33,60 @@ const KOGGE: &str = "KOGGE_BINARY";
 /// another seed, or more `PROPTEST_CASES`, to search for new failures.
 const SEED: (&str, &str) = ("PROPTEST_RNG_SEED", "20261128");
 
+/// The number of tests that run at a time for each core, since most of them wait.
+const TESTS_PER_CORE: usize = 2;
+
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
+    let mut tests = runner()?;
+    match args.unit.as_deref() {
+        Some("kogge") => tests.args(["--package", "kogge", "--bins"]),
+        // The package `kogge` has no library. Its dependencies have the features of the workspace.
+        Some(unit) => tests.args(["--package", "kogge", "--lib", "--package", &format!("kogge-{unit}")]),
+        None => tests.arg("--workspace"),
+    };
     tools::fetch();
-    if kube::binary().is_none() {
+    if args.unit.is_none() && kube::binary().is_none() {
         eprintln!("real Kubernetes is not built here (cargo xtask kube): its tests are skipped");
     }
-    run::checked(&mut run::cargo(&["build", "--package", "kogge"]))?;
-    let mut tests = run::cargo(&["test", "--workspace", "--config", &second_try()?]);
-    tests.envs(args.without_kube.then_some((retry::WITHOUT_KUBE, "1")));
     run_tests(tests.args(&args.cargo))?;
+    let is_all = args.unit.is_none() && args.cargo.iter().all(|it| it == "--no-fail-fast");
+    if is_all && has_nextest() {
+        run::checked(&mut run::cargo(&["test", "--workspace", "--doc"]))?;
+    }
     Ok(ExitCode::SUCCESS)
 }
 
-/// A setting of cargo that gives failed tests a second try.
-pub fn second_try() -> anyhow::Result<String> {
-    let program = std::env::current_exe().context("could not find this program")?;
-    let program = program.to_str().context("the path of this program is not UTF-8")?;
-    Ok(format!("target.'cfg(all())'.runner = [{program:?}, \"retry\"]"))
+fn has_nextest() -> bool {
+    run::exists("cargo-nextest", "--version")
+}
+
+/// Returns `cargo nextest run` where it is installed, and else `cargo test`. With both, a failed
+/// test gets a second try.
+fn runner() -> anyhow::Result<Command> {
+    let mut runner = if has_nextest() {
+        run::cargo(&["nextest", "run"])
+    } else {
+        let program = std::env::current_exe().context("could not find this program")?;
+        let program = program.to_str().context("the path of this program is not UTF-8")?;
+        let second_try = format!("target.'cfg(all())'.runner = [{program:?}, \"retry\"]");
+        run::cargo(&["test", "--config", &second_try])
+    };
+    let threads = TESTS_PER_CORE * std::thread::available_parallelism().map_or(1, usize::from);
+    for name in ["NEXTEST_TEST_THREADS", "RUST_TEST_THREADS"] {
+        runner.envs(std::env::var_os(name).is_none().then(|| (name, threads.to_string())));
+    }
+    Ok(runner)
+}
+
+/// Builds the binary as the tests do, and returns its path.
+pub fn build() -> anyhow::Result<PathBuf> {
+    run::checked(&mut run::cargo(&["test", "--workspace", "--no-run", "--test", "e2e"]))?;
+    Ok(binary())
+}
+
+fn binary() -> PathBuf {
+    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    run::root().join(target).join("debug/kogge")
 }
 
 /// Runs a test command of cargo, then lists the tests that were skipped and those that passed only
@@ -53,8 +94,7 @@ pub fn second_try() -> anyhow::Result<String> {
 pub fn run_tests(command: &mut Command) -> anyhow::Result<()> {
     let (skipped, retried) = (tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?);
     command.env(skip::SKIPPED, skipped.path()).env(retry::RETRIED, retried.path());
-    let target = std::env::var("CARGO_TARGET_DIR").unwrap_or_else(|_| "target".to_owned());
-    command.env(KOGGE, run::root().join(target).join("debug/kogge"));
+    command.env(KOGGE, binary());
     if std::env::var_os(SEED.0).is_none() {
         command.env(SEED.0, SEED.1);
     }

@@ -40,29 +40,30 @@ pub struct Args {
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let platforms = Platform::select(&args.platforms)?;
     let out = args.out.clone().unwrap_or_else(|| run::root().join("dist"));
-    for file in build(&platforms, &args.profile, &std::path::absolute(out)?)? {
+    let host = Platform::host()?;
+    let native = host.build(if platforms.contains(&host) { &args.profile } else { "dev" })?;
+    for file in build(&platforms, &args.profile, &native, &std::path::absolute(out)?)? {
         run::print(file.display())?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Packs the binary of the tests and tries the packages. This takes seconds, and a release minutes.
-pub fn check() -> anyhow::Result<()> {
+pub fn check(binary: &Path) -> anyhow::Result<()> {
     let out = tempfile::tempdir()?;
-    build(&[Platform::host()?], "dev", out.path()).map(drop)
+    build(&[Platform::host()?], "dev", binary, out.path()).map(drop)
 }
 
-/// Returns the files that it wrote to `out`.
-fn build(platforms: &[Platform], profile: &str, out: &Path) -> anyhow::Result<Vec<PathBuf>> {
+/// Returns the files that it wrote to `out`. `native` is the binary for this machine. It prints the
+/// manual pages and completions of all packages.
+fn build(platforms: &[Platform], profile: &str, native: &Path, out: &Path) -> anyhow::Result<Vec<PathBuf>> {
     fs::create_dir_all(out).with_context(|| format!("could not create {}", out.display()))?;
     let host = Platform::host()?;
-    // This binary prints the manual pages and completions of all packages.
-    let native = host.build(if platforms.contains(&host) { profile } else { "dev" })?;
     let mut files = Vec::new();
     for &platform in platforms {
-        let binary = if platform == host { native.clone() } else { platform.build(profile)? };
+        let binary = if platform == host { native.to_owned() } else { platform.build(profile)? };
         let crates = Crates::of(platform)?;
-        let contents = Contents { platform, binary: &binary, native: &native, crates: &crates };
+        let contents = Contents { platform, binary: &binary, native, crates: &crates };
         files.extend(pack(&contents, out)?);
     }
     files.push(write_checksums(&files, out)?);

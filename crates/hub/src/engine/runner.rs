@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use futures::future::BoxFuture;
 use kogge_client::{Fault, ObjectKey};
 use kogge_metrics::{ControllerMetrics, Outcome, Reconcile, Registry};
 use tokio::{
@@ -99,8 +100,41 @@ pub(crate) fn start<C: Controller>(
     metrics: &Registry,
     tasks: &mut JoinSet<()>,
 ) -> Handle {
+    let reconcile = Box::new(move |key: ObjectKey| -> BoxFuture<'static, Finished> {
+        let controller = controller.clone();
+        Box::pin(async move { controller.reconcile(&key).await })
+    });
+    let erased = Erased {
+        name: C::NAME,
+        concurrency: C::CONCURRENCY,
+        debounce: C::DEBOUNCE,
+        paused_in_recovery: C::PAUSED_IN_RECOVERY,
+        follows_requests: C::FOLLOWS_REQUESTS,
+        reconcile,
+    };
+    start_queue(erased, recovering, metrics, tasks)
+}
+
+/// A [`Controller`] without its type. A generic queue and its tasks would be compiled once for each
+/// controller.
+struct Erased {
+    name: &'static str,
+    concurrency: usize,
+    debounce: Duration,
+    paused_in_recovery: bool,
+    follows_requests: bool,
+    reconcile: Box<dyn Fn(ObjectKey) -> BoxFuture<'static, Finished> + Send>,
+}
+
+fn start_queue(
+    controller: Erased,
+    recovering: watch::Receiver<Option<Recovering>>,
+    metrics: &Registry,
+    tasks: &mut JoinSet<()>,
+) -> Handle {
     let (send, receive) = mpsc::unbounded_channel();
     let queue = Queue {
+        metrics: metrics.controller(controller.name, controller.concurrency),
         controller,
         receive,
         recovering,
@@ -112,14 +146,13 @@ pub(crate) fn start<C: Controller>(
         causes: BTreeMap::new(),
         busy_causes: BTreeMap::new(),
         waiting: Vec::new(),
-        metrics: metrics.controller(C::NAME, C::CONCURRENCY),
     };
     tasks.spawn(queue.run());
     Handle(send)
 }
 
-struct Queue<C> {
-    controller: Arc<C>,
+struct Queue {
+    controller: Erased,
     receive: mpsc::UnboundedReceiver<Message>,
     recovering: watch::Receiver<Option<Recovering>>,
     /// The time at which each waiting key is due, and the same in the order of time.
@@ -149,11 +182,12 @@ fn log_failure(controller: &str, key: &ObjectKey, request: Option<&str>, error: 
     tracing::warn!(controller, object = %key, %key, request, error, "reconcile failed");
 }
 
-impl<C: Controller> Queue<C> {
+impl Queue {
     async fn run(mut self) {
         let mut running: JoinSet<Finished> = JoinSet::new();
         loop {
-            let is_paused = C::PAUSED_IN_RECOVERY && self.recovering.borrow_and_update().is_some();
+            let is_paused =
+                self.controller.paused_in_recovery && self.recovering.borrow_and_update().is_some();
             if !is_paused {
                 self.start_due(&mut running);
             }
@@ -177,14 +211,14 @@ impl<C: Controller> Queue<C> {
                     }
                 }
                 Ok(()) = self.recovering.changed() => {}
-                () = tokio::time::sleep_until(next), if running.len() < C::CONCURRENCY && !is_paused => {}
+                () = tokio::time::sleep_until(next), if running.len() < self.controller.concurrency && !is_paused => {}
             }
         }
     }
 
     fn start_due(&mut self, running: &mut JoinSet<Finished>) {
         let now = Instant::now();
-        while running.len() < C::CONCURRENCY {
+        while running.len() < self.controller.concurrency {
             let Some((at, key)) = self.order.first().cloned() else { break };
             if now < at {
                 break;
@@ -192,13 +226,9 @@ impl<C: Controller> Queue<C> {
             self.order.pop_first();
             self.due.remove(&key);
             self.busy.insert(key.clone(), false);
-            let controller = self.controller.clone();
             let causes = self.causes.remove(&key).unwrap_or_default();
             self.busy_causes.insert(key.clone(), causes.clone());
-            let task = running.spawn({
-                let key = key.clone();
-                causes.scope(async move { controller.reconcile(&key).await })
-            });
+            let task = running.spawn(causes.scope((self.controller.reconcile)(key.clone())));
             self.tasks.insert(task.id(), (key, self.metrics.start(at)));
         }
     }
@@ -212,13 +242,13 @@ impl<C: Controller> Queue<C> {
     }
 
     fn enqueue(&mut self, key: ObjectKey, causes: Causes) {
-        if C::FOLLOWS_REQUESTS {
+        if self.controller.follows_requests {
             self.causes.entry(key.clone()).or_default().extend(causes);
         }
         if let Some(again) = self.busy.get_mut(&key) {
             *again = true;
         } else {
-            self.schedule(key, Instant::now() + C::DEBOUNCE);
+            self.schedule(key, Instant::now() + self.controller.debounce);
         }
     }
 
@@ -269,7 +299,12 @@ impl<C: Controller> Queue<C> {
                 *failures += 1;
                 // A first conflict is normal with two writers.
                 if 1 < *failures || !error.is_conflict() {
-                    log_failure(C::NAME, key, causes.request(key).as_deref(), &error.chain());
+                    log_failure(
+                        self.controller.name,
+                        key,
+                        causes.request(key).as_deref(),
+                        &error.chain(),
+                    );
                 }
                 self.keep_causes(key, causes);
                 self.schedule(key.clone(), now + wait);

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use futures::{FutureExt as _, future::BoxFuture};
 use http::{Method, Request, Response, header};
 use serde_json::{Value, json};
 
@@ -29,7 +30,11 @@ pub struct Client {
     /// `None` if `kube` has no timeouts, and so can forward requests itself.
     forwarder: Option<Arc<Forwarder>>,
     request_id: Option<header::HeaderValue>,
+    write_check: Option<WriteCheck>,
 }
+
+/// Returns the reason why a client may not write now, if there is one.
+pub type WriteCheck = Arc<dyn Fn() -> Option<&'static str> + Send + Sync>;
 
 /// Options of a server-side apply.
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +57,15 @@ pub struct DeleteOptions {
 impl Client {
     pub fn new(kube: kube::Client) -> Self {
         let reconnects = tokio::sync::watch::Sender::new(());
-        Self { kube, kinds: Arc::default(), reconnects, forwarder: None, request_id: None }
+        let (forwarder, request_id, write_check) = (None, None, None);
+        Self { kube, kinds: Arc::default(), reconnects, forwarder, request_id, write_check }
+    }
+
+    /// Returns a client whose verbs call `check` before each write. A refused write fails as
+    /// unreachable. Forwarded requests are not checked.
+    #[must_use]
+    pub fn with_write_check(&self, check: WriteCheck) -> Self {
+        Self { write_check: Some(check), ..self.clone() }
     }
 
     /// Returns a client whose verbs and forwarded requests carry `id` in the header `Audit-ID`. A
@@ -78,8 +91,8 @@ impl Client {
     pub async fn forward(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Error> {
         let (path, request) = (request.uri().path().to_owned(), self.with_id(request));
         let response = match &self.forwarder {
-            Some(forwarder) => forwarder.send(request).await,
-            None => forward::send(&self.kube, request).await,
+            Some(forwarder) => forwarder.send(request).boxed().await,
+            None => forward::send(&self.kube, request).boxed().await,
         };
         response.map_err(|fault| Error::new("request", path, fault))
     }
@@ -274,20 +287,27 @@ impl Client {
         self.send(verb, path, request(Method::PATCH, path, content_type, Some(body))).await
     }
 
-    async fn send(
-        &self,
+    /// The future is boxed. Every caller's future would otherwise contain it, and be slow to compile.
+    fn send<'a>(
+        &'a self,
         verb: &'static str,
-        path: &str,
+        path: &'a str,
         request: Request<Vec<u8>>,
-    ) -> Result<Value, Error> {
-        let target = path.split('?').next().unwrap_or(path);
-        let timed_out = || Fault::Unreachable("no answer within a minute".to_owned());
-        let response = tokio::select! {
-            response = self.kube.request(self.with_id(request)) => response.map_err(Fault::from),
-            () = self.aborted() => Err(Fault::Aborted),
-            () = tokio::time::sleep(REQUEST_TIMEOUT) => Err(timed_out()),
-        };
-        response.map_err(|fault| Error::new(verb, target, fault))
+    ) -> BoxFuture<'a, Result<Value, Error>> {
+        Box::pin(async move {
+            let target = path.split('?').next().unwrap_or(path);
+            let check = self.write_check.as_ref().filter(|_| !request.method().is_safe());
+            if let Some(why) = check.and_then(|it| it()) {
+                return Err(Error::new(verb, target, Fault::Unreachable(why.to_owned())));
+            }
+            let timed_out = || Fault::Unreachable("no answer within a minute".to_owned());
+            let response = tokio::select! {
+                response = self.kube.request(self.with_id(request)) => response.map_err(Fault::from),
+                () = self.aborted() => Err(Fault::Aborted),
+                () = tokio::time::sleep(REQUEST_TIMEOUT) => Err(timed_out()),
+            };
+            response.map_err(|fault| Error::new(verb, target, fault))
+        })
     }
 }
 

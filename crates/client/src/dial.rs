@@ -1,6 +1,7 @@
 //! A client over streams that its caller opens, for servers that may need a relay.
 
 use std::{
+    error::Error as _,
     io,
     pin::Pin,
     sync::Arc,
@@ -14,7 +15,7 @@ use hyper_timeout::TimeoutConnector;
 use hyper_util::{
     client::legacy::{
         self,
-        connect::{Connected, Connection},
+        connect::{Connected, Connection, HttpConnector},
     },
     rt::{TokioExecutor, TokioIo, TokioTimer},
 };
@@ -22,12 +23,11 @@ use kube::{
     Config,
     client::{Body, ConfigExt as _, middleware::BaseUriLayer},
 };
-use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
 };
-use tower::{BoxError, Service, ServiceBuilder};
+use tower::{BoxError, Service, ServiceBuilder, ServiceExt as _};
 
 /// A stream to a server, which can be read and written. The client speaks TLS inside it.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -37,17 +37,15 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 /// Opens a stream to one server.
 pub type Dial = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
 
-/// Creates the same client as `kube::Client::try_from`, except that `dial` opens its connections.
+/// Creates a client without credentials. `dial` opens its connections, with TLS if they need it.
 pub(crate) fn client(config: &Config, dial: Dial) -> kube::Result<kube::Client> {
-    let connector = config.rustls_https_connector_with_connector(Connector(dial))?;
-    let mut connector = TimeoutConnector::new(connector);
+    let mut connector = TimeoutConnector::new(Connector(dial));
     connector.set_connect_timeout(config.connect_timeout);
     connector.set_read_timeout(config.read_timeout);
     connector.set_write_timeout(config.write_timeout);
     let http = pool().build::<_, Body>(connector);
     let service = ServiceBuilder::new()
         .layer(config.base_uri_layer())
-        .option_layer(config.auth_layer()?)
         .layer(config.extra_headers_layer()?)
         .map_err(BoxError::from)
         .service(http);
@@ -71,12 +69,19 @@ pub(crate) fn tcp(address: String) -> Dial {
 
 /// Opens a TCP connection that sends small writes at once.
 pub(crate) async fn connect(address: &str) -> io::Result<TcpStream> {
-    let stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
+    // This connector tries IPv4 while an address of IPv6 is silent.
+    let mut connector = HttpConnector::new();
+    connector.set_nodelay(true);
     // A NAT would otherwise forget the connection of a silent log.
-    let keepalive = TcpKeepalive::new().with_time(Duration::from_secs(30));
-    SockRef::from(&stream).set_tcp_keepalive(&keepalive)?;
-    Ok(stream)
+    connector.set_keepalive(Some(Duration::from_secs(30)));
+    let url: Uri = format!("http://{address}").parse().map_err(io::Error::other)?;
+    let stream = connector.oneshot(url).await.map_err(|error| {
+        match error.source().and_then(|it| it.downcast_ref::<io::Error>()) {
+            Some(cause) => io::Error::new(cause.kind(), cause.to_string()),
+            None => io::Error::other(error),
+        }
+    })?;
+    Ok(stream.into_inner())
 }
 
 fn pool() -> legacy::Builder {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use http::{Method, header};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -12,7 +13,11 @@ use crate::{
     resource::Resource,
 };
 
-const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+/// The formats of discovery that have all resources in one response. Kubernetes 1.29 has only the
+/// second one.
+const AGGREGATED: &str = "\
+    application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,\
+    application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
 
 /// The shortest time between discoveries. An unknown kind may belong to a new CRD, so discovery is
 /// repeated. But a thousand objects of a missing kind must not cause a thousand requests.
@@ -65,7 +70,7 @@ impl Client {
             let mut request = request(Method::GET, root, JSON, None);
             let accept = header::HeaderValue::from_static(AGGREGATED);
             request.headers_mut().insert(header::ACCEPT, accept);
-            let response = self.kube.request::<Value>(request).await;
+            let response = self.kube.request::<Value>(request).boxed().await;
             let groups =
                 response.map_err(|error| Error::new("discover", root, Fault::from(error)))?;
             read_groups(&groups, &mut found);
@@ -130,6 +135,16 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_server_with_only_v2beta1_is_discovered() {
+        let server = async |request: http::Request<kube::client::Body>| {
+            let accept = request.headers()[header::ACCEPT].to_str().unwrap();
+            let status = if accept.contains("v=v2beta1;") { 200 } else { 406 };
+            http::Response::builder().status(status).body(kube::client::Body::from(b"{}".to_vec()))
+        };
+        crate::from_service(tower::service_fn(server)).discover().await.unwrap();
+    }
 
     #[test]
     fn aggregated_discovery_is_read_in_the_servers_order() {

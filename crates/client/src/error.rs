@@ -4,6 +4,8 @@ use std::{error::Error as StdError, io};
 
 use rustls::CertificateError;
 
+use crate::login::NoLogin;
+
 /// A failed request and its fault.
 #[derive(Debug, thiserror::Error)]
 #[error("could not {verb} {target}")]
@@ -64,8 +66,11 @@ pub enum ConnectError {
 }
 
 impl Error {
+    /// Leaves out the query of `target`, which may have hundreds of characters.
     pub(crate) fn new(verb: &'static str, target: impl Into<String>, fault: Fault) -> Self {
-        Self { verb, target: target.into(), fault }
+        let mut target = target.into();
+        target.truncate(target.find('?').unwrap_or(target.len()));
+        Self { verb, target, fault }
     }
 
     pub fn is_not_found(&self) -> bool {
@@ -97,10 +102,10 @@ impl Error {
 
 /// Returns an error and its causes in one line. Leaves out causes that the text has already.
 pub fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
+    let mut text = describe(error);
     let mut source = error.source();
     while let Some(cause) = source {
-        let message = cause.to_string();
+        let message = describe(cause);
         if !text.contains(&message) {
             text.push_str(": ");
             text.push_str(&message);
@@ -112,6 +117,11 @@ pub fn chain(error: &dyn std::error::Error) -> String {
 
 impl From<kube::Error> for Fault {
     fn from(error: kube::Error) -> Self {
+        if let kube::Error::Service(cause) = &error
+            && let Some(NoLogin(why)) = cause.downcast_ref()
+        {
+            return Self::Unauthorized(why.clone());
+        }
         let kube::Error::Api(status) = error else {
             let cause = innermost(&error);
             let untrusted = is_untrusted(&error);
@@ -153,7 +163,16 @@ fn innermost(error: &dyn StdError) -> String {
     while let Some(source) = cause.source() {
         cause = source;
     }
-    cause.to_string()
+    describe(cause)
+}
+
+/// Returns the text of one error. rustls explains a closed connection with a link to its manual.
+pub(crate) fn describe(error: &dyn StdError) -> String {
+    let text = error.to_string();
+    match text.split_once("peer closed connection without sending TLS close_notify") {
+        Some((before, _)) => format!("{before}the connection was closed"),
+        None => text,
+    }
 }
 
 #[cfg(test)]
@@ -177,5 +196,29 @@ mod tests {
         // A trusted authority signed it, but it is invalid for another reason.
         check(CertificateError::NotValidForName, false);
         check(CertificateError::Expired, false);
+    }
+
+    #[test]
+    fn message_has_neither_a_query_nor_a_link_to_a_library() {
+        let mut reader = rustls::ServerConnection::new(std::sync::Arc::new(
+            rustls::ServerConfig::builder_with_provider(
+                rustls::crypto::ring::default_provider().into(),
+            )
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_cert_resolver(std::sync::Arc::new(
+                rustls::server::ResolvesServerCertUsingSni::new(),
+            )),
+        ))
+        .unwrap();
+        reader.read_tls(&mut io::empty()).unwrap();
+        let closed = io::Read::read(&mut reader.reader(), &mut [0]).unwrap_err();
+        assert_eq!(chain(&closed), "the connection was closed");
+        let fault = Fault::from(kube::Error::Service(closed.into()));
+        assert_eq!(
+            Error::new("get", "/desired?position=abc", fault).chain(),
+            "could not get /desired: the API server cannot be reached: the connection was closed"
+        );
     }
 }

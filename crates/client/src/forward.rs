@@ -1,24 +1,19 @@
 //! Forwards HTTP requests unchanged, with streamed responses and upgraded connections.
 
-use std::{pin::pin, sync::Mutex, time::Duration};
+use std::{pin::pin, time::Duration};
 
 use bytes::Bytes;
 use futures::future::{Either, select};
 use http::{Request, Response, header};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use kogge_model::locks;
-use kube::Config;
 pub use kube::client::Body as ResponseBody;
 use tokio::{
     io::{self, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
     time::timeout,
 };
 
-use crate::{
-    dial::{self, Dial},
-    error::Fault,
-};
+use crate::{error::Fault, transport::Transport};
 
 /// The header that names the user on whose behalf a request is made.
 pub const IMPERSONATE_USER: &str = "impersonate-user";
@@ -28,43 +23,30 @@ const LINGER: Duration = Duration::from_secs(5);
 
 const BUFFER_BYTES: usize = 32 << 10;
 
-/// The connections for forwarded requests. They have no read timeout, since a shell or a log may be
-/// silent for hours.
-pub(crate) struct Forwarder {
-    config: Config,
-    dial: Dial,
-    /// Created at the first request.
-    pool: Mutex<Option<kube::Client>>,
-}
+/// The connections for forwarded requests.
+pub(crate) struct Forwarder(Transport);
 
 impl Forwarder {
-    pub fn new(mut config: Config, dial: Dial) -> Self {
-        (config.read_timeout, config.write_timeout) = (None, None);
-        Self { config, dial, pool: Mutex::default() }
+    pub fn new(transport: Transport) -> Self {
+        Self(transport)
     }
 
     /// Closes the idle connections.
     pub fn reset(&self) {
-        locks::lock(&self.pool).take();
+        self.0.reset();
     }
 
-    pub async fn send(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Fault> {
-        let own = &self.config.auth_info;
+    pub async fn send(&self, mut request: Request<Bytes>) -> Result<Response<ResponseBody>, Fault> {
+        let own = &self.0.config().auth_info;
         let impersonates = own.impersonate.is_some() || own.impersonate_groups.is_some();
         if impersonates && request.headers().contains_key(IMPERSONATE_USER) {
             // The two identities would merge, and the caller would get the rights of both.
             let why = "kogge's kubeconfig for this cluster sets `as`, so it cannot act for a user";
             return Err(Fault::Forbidden(why.to_owned()));
         }
-        send(&self.pool()?, request).await
-    }
-
-    fn pool(&self) -> kube::Result<kube::Client> {
-        let mut pool = locks::lock(&self.pool);
-        match &*pool {
-            Some(client) => Ok(client.clone()),
-            None => Ok(pool.insert(dial::client(&self.config, self.dial.clone())?).clone()),
-        }
+        request.headers_mut().remove(header::HOST);
+        let response = self.0.send(request.map(ResponseBody::from)).await;
+        response.map_err(|error| kube::Error::Service(error).into())
     }
 }
 

@@ -3,7 +3,8 @@
 //! The same client is used for a cluster over TLS and for an API server in this process. It has no
 //! rules of kogge. Reading order: [`Resource`] (kinds and paths), [`Client`] (the verbs),
 //! [`discovery`], [`watch`] (lists that stay up to date), [`forward`] (requests of others),
-//! [`tunnel`] (a cluster that cannot be dialled).
+//! [`tunnel`] (a cluster that cannot be dialled). `connect` creates a client from a `kubeconfig`,
+//! with a `transport` that has `tls` and a `login`.
 
 mod address;
 mod client;
@@ -13,20 +14,27 @@ mod discovery;
 mod error;
 pub mod forward;
 mod kinds;
+mod kubeconfig;
+mod login;
 pub mod object;
+mod polite;
 mod proxy;
 mod raw;
 mod resource;
+mod tls;
+mod transport;
 pub mod tunnel;
 pub mod watch;
 
 pub use address::Address;
-pub use client::{Apply, Client, DeleteOptions, encode};
+pub use client::{Apply, Client, DeleteOptions, WriteCheck, encode};
 pub use connect::{
     Credentials, from_kubeconfig, from_kubeconfig_with_dial, from_service, from_token,
-    from_token_without_proxy, kube_client, kubeconfig_fault, through_hub,
+    from_token_without_proxy, kube_client, through_hub,
 };
 pub use dial::{Dial, Stream};
 pub use error::{ConnectError, Error, Fault, chain};
+pub use kubeconfig::{Settings, server_url};
 pub use proxy::Proxy;
 pub use resource::{ObjectKey, Resource};
+pub use tls::tls_config;

@@ -1,4 +1,4 @@
-//! Reaches API servers through an HTTP proxy, with the method CONNECT.
+//! Reaches API servers through a proxy: HTTP with the method CONNECT, or SOCKS5.
 //!
 //! As in kubectl, a kubeconfig's `proxy-url` always applies. Otherwise `HTTPS_PROXY` applies to
 //! https servers, except those on loopback and those in `NO_PROXY`. TLS runs inside the tunnel, so
@@ -7,7 +7,7 @@
 use std::{env, io, sync::Arc, time::Duration};
 
 use http::{StatusCode, Uri};
-use kogge_fetch::Login;
+use kogge_fetch::{Access, Login};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -26,13 +26,15 @@ const MAX_HEAD_BYTES: usize = 16 << 10;
 /// The client's own connect timeout, as in kube.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// An HTTP proxy. It has no `Debug`, since it holds a password.
+/// A proxy. It has no `Debug`, since it holds a password.
 #[derive(Clone)]
 pub struct Proxy {
     /// `host:port`
     address: String,
     /// The value of the header Proxy-Authorization.
     authorization: Option<String>,
+    /// `None` for an HTTP proxy.
+    socks: Option<kogge_fetch::Proxy>,
     setting: &'static str,
 }
 
@@ -40,7 +42,7 @@ impl Proxy {
     /// Returns the proxy for a server's URL. `proxy_url` is the field of its kubeconfig, or empty.
     ///
     /// # Errors
-    /// If the setting that applies is not the URL of an HTTP proxy.
+    /// If the setting that applies is not the URL of an HTTP or SOCKS5 proxy.
     pub fn find(server: &str, proxy_url: &str) -> Result<Option<Self>, ConnectError> {
         if !proxy_url.is_empty() {
             return Self::parse("proxy-url", proxy_url).map(Some);
@@ -56,8 +58,10 @@ impl Proxy {
     fn parse(setting: &'static str, url: &str) -> Result<Self, ConnectError> {
         let unusable = |reason| ConnectError::Proxy { setting, reason };
         let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));
-        if !scheme.eq_ignore_ascii_case("http") {
-            return Err(unusable("kogge reaches API servers only through http:// proxies"));
+        let is_socks = ["socks5", "socks5h"].iter().any(|it| scheme.eq_ignore_ascii_case(it));
+        if !is_socks && !scheme.eq_ignore_ascii_case("http") {
+            let why = "kogge reaches API servers only through http:// and socks5:// proxies";
+            return Err(unusable(why));
         }
         let url = format!("http://{rest}");
         // With a slash in the password, a part of the credentials would be read as the host.
@@ -67,7 +71,9 @@ impl Proxy {
             unusable("write http://USER:PASSWORD@HOST:PORT, and percent-encode the password")
         })?;
         let authorization = Login::of_url(&url).map(|it| it.header());
-        Ok(Self { address: address.dial, authorization, setting })
+        let socks = is_socks.then(|| kogge_fetch::Proxy::new(&format!("socks5://{rest}"), None));
+        let socks = socks.transpose().map_err(|_| unusable("write socks5://HOST:PORT"))?;
+        Ok(Self { address: address.dial, authorization, socks, setting })
     }
 
     /// The proxy's `host:port`.
@@ -100,6 +106,9 @@ impl Proxy {
     }
 
     async fn open(&self, server: &str) -> io::Result<TcpStream> {
+        if let Some(socks) = &self.socks {
+            return open_socks(socks.clone(), server).await;
+        }
         let mut stream = dial::connect(&self.address).await?;
         let login = self.authorization.as_ref().map(|it| format!("Proxy-Authorization: {it}\r\n"));
         let login = login.unwrap_or_default();
@@ -110,6 +119,16 @@ impl Proxy {
             status => Err(io::Error::other(format!("it answered {status}"))),
         }
     }
+}
+
+async fn open_socks(proxy: kogge_fetch::Proxy, server: &str) -> io::Result<TcpStream> {
+    let (host, port) = server.rsplit_once(':').unwrap_or_default();
+    let (host, port) = (host.to_owned(), port.parse().map_err(io::Error::other)?);
+    let connect = move || proxy.connect((&host, port), Access::Machine, CONNECT_TIMEOUT);
+    let stream = tokio::task::spawn_blocking(connect).await??;
+    stream.set_nonblocking(true)?;
+    stream.set_nodelay(true)?;
+    TcpStream::from_std(stream)
 }
 
 /// Reads the head of a response, and no byte of the tunnel after it.

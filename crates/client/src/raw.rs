@@ -1,17 +1,17 @@
 //! Requests whose bodies are not Kubernetes objects: text, streams of lines, and any JSON.
 
-use futures::{AsyncBufReadExt as _, Stream, StreamExt as _};
+use futures::{AsyncBufReadExt as _, FutureExt as _, Stream, StreamExt as _};
 use http::Method;
 
 use crate::{
     client::{Client, JSON, request},
-    error::{Error, Fault},
+    error::{Error, Fault, describe},
 };
 
 impl Client {
     /// GETs text, such as `/version` or `/readyz?verbose`.
     pub async fn raw(&self, path: &str) -> Result<String, Error> {
-        let response = self.kube.request_text(request(Method::GET, path, JSON, None)).await;
+        let response = self.kube.request_text(request(Method::GET, path, JSON, None)).boxed().await;
         response.map_err(|error| Error::new("get", path, Fault::from(error)))
     }
 
@@ -21,11 +21,11 @@ impl Client {
         path: &str,
     ) -> Result<impl Stream<Item = Result<String, Error>> + Send + use<>, Error> {
         let target = path.to_owned();
-        let body = self.kube.request_stream(request(Method::GET, path, JSON, None)).await;
+        let body = self.kube.request_stream(request(Method::GET, path, JSON, None)).boxed().await;
         let body = body.map_err(|error| Error::new("get", path, Fault::from(error)))?;
         Ok(body.lines().map(move |line| {
             line.map_err(|error| {
-                Error::new("read", target.clone(), Fault::Unreachable(error.to_string()))
+                Error::new("read", target.clone(), Fault::Unreachable(describe(&error)))
             })
         }))
     }
@@ -34,7 +34,7 @@ impl Client {
     pub async fn post_bytes(&self, path: &str, json: Vec<u8>) -> Result<String, Error> {
         let mut request = request(Method::POST, path, JSON, None);
         *request.body_mut() = json;
-        let response = self.kube.request_text(request).await;
+        let response = self.kube.request_text(request).boxed().await;
         response.map_err(|error| Error::new("post", path, Fault::from(error)))
     }
 }

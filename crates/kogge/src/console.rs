@@ -65,8 +65,7 @@ pub async fn serve_with_hub(
     own.get_or_init(|| Credentials {
         server: format!("https://{address}"),
         ca: Some(endpoint.admin.ca.clone().into_bytes()),
-        token: String::new(),
-        insecure_skip_tls_verification: false,
+        ..Credentials::default()
     });
     Ok(endpoint)
 }

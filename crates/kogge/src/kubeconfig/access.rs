@@ -2,14 +2,17 @@
 //!
 //! Entries stay plain JSON, so that fields of newer clients are kept.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, time::Duration};
 
 use anyhow::{Context as _, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::{Client, Resource, object};
 use serde_json::{Value, json};
 
-use super::document::{self, CLUSTERS, CONTEXTS, USERS};
+use super::{
+    Loaded,
+    document::{self, CLUSTERS, CONTEXTS, USERS},
+};
 
 /// It has no `Debug`, since it holds credentials.
 #[derive(Clone)]
@@ -24,13 +27,10 @@ pub struct Access {
 }
 
 impl Access {
-    /// Reads a context of a file. The result does not depend on the file's directory.
-    pub fn read(path: &Path, context: Option<&str>) -> anyhow::Result<Self> {
-        let config = document::read(path)?;
-        let file = std::path::absolute(path)?;
-        let found = Self::of(&config, context);
-        let found = found.and_then(|it| it.resolve_files(file.parent().unwrap_or(&file)));
-        found.with_context(|| format!("could not use kubeconfig {}", path.display()))
+    /// Reads a context, with the certificates and keys of the files that it names.
+    pub fn read(kubeconfig: &Loaded, context: Option<&str>) -> anyhow::Result<Self> {
+        let found = Self::of(&kubeconfig.config, context).and_then(Self::embed_files);
+        found.with_context(|| format!("could not use kubeconfig {kubeconfig}"))
     }
 
     /// The context of a single cluster leads to its hub.
@@ -45,30 +45,19 @@ impl Access {
         let hub = hub.with_context(|| format!("context {name:?} has no server"))?;
         let server = document::proxied(hub).map_or(object::text(hub, "/server"), |it| it.0);
         let cluster = document::proxied(hub).map(|it| it.1.to_owned());
+        let user = USERS.find(config, object::text(context, "/user"));
+        let user = user.map_or_else(|| json!({}), document::without_mark);
         let mut hub = document::without_mark(hub);
         hub["server"] = server.trim_end_matches('/').into();
-        let user = USERS.find(config, object::text(context, "/user"));
+        hub["server"] = kogge_client::server_url(&hub, &user).into();
         let namespace = context["namespace"].as_str().filter(|it| !it.is_empty());
-        Ok(Self {
-            hub,
-            user: user.map_or_else(|| json!({}), document::without_mark),
-            namespace: namespace.map(str::to_owned),
-            cluster,
-        })
+        Ok(Self { hub, user, namespace: namespace.map(str::to_owned), cluster })
     }
 
-    /// Embeds certificates and keys, and makes other paths absolute.
-    fn resolve_files(mut self, dir: &Path) -> anyhow::Result<Self> {
-        embed(&mut self.hub, "certificate-authority", dir)?;
-        embed(&mut self.user, "client-certificate", dir)?;
-        embed(&mut self.user, "client-key", dir)?;
-        // A command without a slash is searched in `PATH`.
-        let is_path = object::text(&self.user, "/exec/command").contains('/');
-        for pointer in ["/tokenFile"].into_iter().chain(is_path.then_some("/exec/command")) {
-            if let Some(Value::String(path)) = self.user.pointer_mut(pointer) {
-                *path = dir.join(&path).display().to_string();
-            }
-        }
+    fn embed_files(mut self) -> anyhow::Result<Self> {
+        embed(&mut self.hub, "certificate-authority")?;
+        embed(&mut self.user, "client-certificate")?;
+        embed(&mut self.user, "client-key")?;
         Ok(self)
     }
 
@@ -89,13 +78,13 @@ impl Access {
     }
 }
 
-fn embed(entry: &mut Value, field: &str, dir: &Path) -> anyhow::Result<()> {
+fn embed(entry: &mut Value, field: &str) -> anyhow::Result<()> {
     let removed = entry.as_object_mut().and_then(|it| it.remove(field));
     let Some(Value::String(path)) = removed.filter(|it| it != "") else { return Ok(()) };
     let data = format!("{field}-data");
-    if entry.get(&data).is_none() {
+    if entry[&data].as_str().is_none_or(str::is_empty) {
         // The error omits the path, since a user may have pasted a key there.
-        let bytes = fs::read(dir.join(path));
+        let bytes = fs::read(path);
         let bytes = bytes.with_context(|| format!("could not read the file of {field}"))?;
         entry[data] = STANDARD.encode(bytes).into();
     }

@@ -1,8 +1,28 @@
-//! A join that is refused or fails leaves nothing behind, on the hub and on the cluster.
+//! A join ends with a cluster that is Ready, or leaves nothing behind on the hub and the cluster.
 
-use std::process::Output;
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Output},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
 
-use crate::common::{Kubectl, kogge, up_with};
+use http::{Request, Response, header};
+use http_body_util::BodyExt as _;
+use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::TokioIo;
+use kogge_client::{Client, forward::ResponseBody};
+use serde_json::{Value, json};
+use tokio::{net::TcpListener, runtime::Runtime};
+
+use crate::{
+    common::{Kubectl, kogge, up_with},
+    proxy::{Proxy, behind},
+    pulled::{Hub, Member},
+};
 
 fn join(fleet: &Kubectl, other: &Kubectl, args: &[&str]) -> Output {
     let mut command = kogge();
@@ -57,6 +77,142 @@ fn failed_join_leaves_nothing_behind() {
     // The administrator's join succeeds, with a token of the simulated cluster.
     let joined = join(&fleet, &other, &late[..2]);
     assert!(joined.status.success(), "{}", String::from_utf8_lossy(&joined.stderr));
-    fleet.ok(&["wait", "cluster/late", "--for=condition=Ready", "--timeout=60s"]);
+    assert_eq!(ready(&fleet, "late"), "True");
     drop(running);
+}
+
+fn ready(hub: &Kubectl, name: &str) -> String {
+    hub.ok(&["get", "cluster", name, "-ojsonpath={.status.conditions[?(@.type=='Ready')].status}"])
+}
+
+/// Returns a command that joins a cluster as `eu`, by a kubeconfig with these entries.
+fn join_with(hub: &Hub, dir: &Path, (cluster, user): &(Value, Value)) -> Command {
+    let config = json!({"current-context": "a", "clusters": [{"name": "a", "cluster": cluster}],
+        "users": [{"name": "a", "user": user}],
+        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}]});
+    fs::write(dir.join("given"), config.to_string()).unwrap();
+    let mut command = kogge();
+    command.args(["join", "eu", "--cluster-kubeconfig"]).arg(dir.join("given"));
+    command.arg("--kubeconfig").arg(&hub.kubectl.kubeconfig);
+    command
+}
+
+#[track_caller]
+fn check(join: &mut Command, fault: Option<&str>) {
+    let output = join.output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.success(), fault.is_none(), "{stderr}");
+    assert!(stderr.contains(fault.unwrap_or_default()), "{stderr}");
+}
+
+#[track_caller]
+fn check_undone(hub: &Hub, member: &Member) {
+    assert_eq!(hub.kubectl.ok(&["get", "clusters", "-o", "name"]), "");
+    assert!(hub.kubectl.run(&["get", "secret", "cluster-eu", "-n", "kogge-system"]).is_err());
+    assert!(member.kubectl.run(&["get", "clusterrolebinding", "kogge"]).is_err());
+    assert!(member.kubectl.run(&["get", "namespace", "kogge-system"]).is_err());
+}
+
+#[test]
+fn a_join_that_the_hub_cannot_use_is_undone() {
+    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let dir = dir.path();
+    let Some(hub) = Hub::or_skip(dir, "24h") else { return };
+    let member = Member::start(dir, "eu", &hub.kubectl);
+    let hidden = proxy.entries(&member.kubectl);
+    // Only the command has the proxy.
+    let unreachable = || {
+        let mut join = behind(join_with(&hub, dir, &hidden), &proxy.url());
+        check(
+            join.arg("--timeout=3s"),
+            Some("eu was not joined: the cluster is not Ready after 3s"),
+        );
+    };
+    unreachable();
+    check_undone(&hub, &member);
+
+    // A cluster that is in the fleet keeps its address and its credentials.
+    hub.ok(&["join", "eu", "--cluster-kubeconfig", member.kubectl.kubeconfig.to_str().unwrap()]);
+    let stored = ["get", "cluster/eu", "secret/cluster-eu", "-n", "kogge-system"];
+    let stored =
+        || hub.kubectl.ok(&[&stored[..], &["-ojsonpath={.items[*]['spec','data']}"]].concat());
+    let before = stored();
+    unreachable();
+    assert_eq!(stored(), before);
+    hub.kubectl.ok(&["wait", "cluster/eu", "--for=condition=Ready", "--timeout=60s"]);
+}
+
+#[test]
+fn the_hub_gets_the_server_name_and_the_proxy_of_a_kubeconfig() {
+    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let member = Member::start(dir.path(), "eu", &hub.kubectl);
+    let mut hidden = proxy.entries(&member.kubectl);
+    hidden.0["proxy-url"] = proxy.url().into();
+    check(&mut join_with(&hub, dir.path(), &hidden), None);
+    assert_eq!(ready(&hub.kubectl, "eu"), "True");
+}
+
+/// A server in front of a cluster, as Rancher has it: under a path, and with its own tokens.
+struct Front {
+    cluster: Client,
+    /// Whether it refuses every second request with 429, and accepts every token.
+    is_busy: bool,
+    requests: AtomicUsize,
+}
+
+impl Front {
+    /// Returns the entries of its kubeconfig.
+    fn serve(runtime: &Runtime, member: &Member, is_busy: bool) -> (Value, Value) {
+        let kubeconfig = fs::read_to_string(&member.kubectl.kubeconfig).unwrap();
+        let cluster = runtime.block_on(kogge_client::from_kubeconfig(&kubeconfig, None)).unwrap();
+        let front = Arc::new(Self { cluster, is_busy, requests: AtomicUsize::new(0) });
+        let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+        let server = format!("http://{}/k8s/clusters/c-1", listener.local_addr().unwrap());
+        runtime.spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let front = front.clone();
+                let service = service_fn(move |it| front.clone().answer(it));
+                tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
+            }
+        });
+        (json!({"server": server}), json!({"token": "rancher"}))
+    }
+
+    async fn answer(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+    ) -> http::Result<Response<ResponseBody>> {
+        let (mut head, body) = request.into_parts();
+        let body = body.collect().await.unwrap().to_bytes();
+        assert!(head.headers[header::USER_AGENT].as_bytes().starts_with(b"kogge-client/"));
+        let is_own = head.headers.remove(header::AUTHORIZATION).unwrap() == "Bearer rancher";
+        if self.is_busy && self.requests.fetch_add(1, Ordering::Relaxed).is_multiple_of(2) {
+            let refusal = Response::builder().status(429).header(header::RETRY_AFTER, "0");
+            return refusal.body(ResponseBody::empty());
+        }
+        if !self.is_busy && !is_own {
+            return Response::builder().status(401).body(ResponseBody::empty());
+        }
+        head.uri = head.uri.to_string().strip_prefix("/k8s/clusters/c-1").unwrap().parse()?;
+        Ok(self.cluster.forward(Request::from_parts(head, body)).await.unwrap())
+    }
+}
+
+#[test]
+fn a_server_that_refuses_the_hubs_token_is_not_joined() {
+    let (dir, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let member = Member::start(dir.path(), "eu", &hub.kubectl);
+    let mut join = join_with(&hub, dir.path(), &Front::serve(&runtime, &member, false));
+    check(&mut join, Some("or join it with kogge agent"));
+    check_undone(&hub, &member);
+}
+
+#[test]
+fn a_busy_cluster_joins() {
+    let (dir, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let member = Member::start(dir.path(), "eu", &hub.kubectl);
+    check(&mut join_with(&hub, dir.path(), &Front::serve(&runtime, &member, true)), None);
 }

@@ -13,6 +13,7 @@ mod estate;
 mod examples;
 mod fleet;
 mod install;
+mod join;
 mod karmada;
 mod pod_security;
 mod pull;

@@ -74,9 +74,8 @@ async fn measure(step: &str, mode: &str, server: &str, directory: &Path) -> Resu
     let (location, keys) = location(directory, mode == "encrypted")?;
     let credentials = Credentials {
         server: server.to_owned(),
-        ca: None,
         token: NAME.to_owned(),
-        insecure_skip_tls_verification: false,
+        ..Credentials::default()
     };
     let client = kogge_client::from_token_without_proxy(&credentials).await?;
     let start = Instant::now();

@@ -1,8 +1,8 @@
 //! Credentials for a cluster's API, from the Secret that its Cluster names.
 //!
-//! The Secret holds `token` and `caBundle`, as `kogge join` writes them, or a `kubeconfig`. A
-//! kubeconfig must contain its data: one that names files or runs programs is refused. `endpoint`
-//! decides which server may receive the credentials.
+//! The Secret holds `token`, `caBundle`, `tlsServerName` and `proxyURL`, as `kogge join` writes them,
+//! or a `kubeconfig`. A kubeconfig must contain its data: one that names files or runs programs is
+//! refused. `endpoint` decides which server may receive the credentials.
 
 use std::fmt;
 
@@ -62,11 +62,14 @@ impl Access {
 
     /// The HTTP proxy for the server. [`Access::connect`] reports a setting that cannot be used.
     pub fn proxy(&self) -> Option<Proxy> {
-        let config: Value = match self {
-            Self::Token(_) => Value::Null,
-            Self::Kubeconfig { text, .. } => serde_json::from_str(text).unwrap_or_default(),
+        let url = match self {
+            Self::Token(it) => it.proxy_url.clone().unwrap_or_default(),
+            Self::Kubeconfig { text, .. } => {
+                let config: Value = serde_json::from_str(text).unwrap_or_default();
+                object::text(&config, "/clusters/0/cluster/proxy-url").to_owned()
+            }
         };
-        Proxy::find(self.server(), object::text(&config, "/clusters/0/cluster/proxy-url")).ok()?
+        Proxy::find(self.server(), &url).ok()?
     }
 
     /// Connects over the streams that `dial` opens, if it is given.
@@ -129,12 +132,15 @@ pub(crate) fn access(
         return Err(missing("NoCredentials", format!("{place} does not exist")));
     };
     endpoint::check(cluster, &key, &secret)?;
-    if let Some(token) = secret_data(&secret, "token") {
+    let line = |key| Some(String::from_utf8_lossy(&secret_data(&secret, key)?).trim().to_owned());
+    if let Some(token) = line("token") {
         return Ok(Access::Token(Credentials {
             server: cluster.spec.api_endpoint.clone(),
             ca: secret_data(&secret, "caBundle"),
-            token: String::from_utf8_lossy(&token).trim().to_owned(),
+            token,
             insecure_skip_tls_verification: cluster.spec.insecure_skip_tls_verification,
+            tls_server_name: line("tlsServerName"),
+            proxy_url: line("proxyURL"),
         }));
     }
     let Some(kubeconfig) = secret_data(&secret, "kubeconfig") else {
@@ -266,9 +272,9 @@ contexts:
     fn debug_output_contains_no_key() {
         let credentials = Credentials {
             server: "https://a".into(),
-            ca: None,
             token: "s3cret".into(),
-            insecure_skip_tls_verification: false,
+            proxy_url: Some("http://me:s3cret@proxy".into()),
+            ..Credentials::default()
         };
         assert!(!format!("{credentials:?}").contains("s3cret"));
         let kubeconfig = Access::Kubeconfig { server: "https://a".into(), text: "s3cret".into() };
@@ -282,9 +288,8 @@ contexts:
         let token = |server: &str, insecure| {
             Access::Token(Credentials {
                 server: server.into(),
-                ca: None,
-                token: "t".into(),
                 insecure_skip_tls_verification: insecure,
+                ..Credentials::default()
             })
         };
         assert!(token("https://a", false).is_proven());

@@ -1,11 +1,11 @@
 //! A cluster of the estate, and its join to the fleet.
 
 use anyhow::Context as _;
-use kogge_client::{Client, object};
+use kogge_client::{Client, Credentials, object};
 use serde_json::{Value, json};
 
 use super::requests::{find, merge, wait};
-use crate::commands::join::{Address, Facts, Join};
+use crate::commands::join::{Facts, Join};
 
 /// The hub sets these taints by its own observations.
 const HEALTH_TAINTS: [&str; 2] = ["cluster.karmada.io/not-ready", "cluster.karmada.io/unreachable"];
@@ -29,7 +29,7 @@ impl Cluster {
     pub async fn new(
         hub: &Client,
         client: Client,
-        address: Option<Address>,
+        address: Option<Credentials>,
         original: &Value,
         stored: Option<&Value>,
     ) -> anyhow::Result<Self> {
@@ -50,7 +50,9 @@ impl Cluster {
     pub async fn join(&self, hub: &Client) -> anyhow::Result<()> {
         let name = &self.name;
         if let Some((join, object)) = &self.joining {
-            join.write(hub, object).await.with_context(|| format!("could not join {name}"))?;
+            join.write(hub, object, None)
+                .await
+                .with_context(|| format!("could not join {name}"))?;
         }
         merge(hub, &self.object, self.facts.clone()).await?;
         let failure = format!("{name} is not ready; see: kubectl describe cluster {name}");

@@ -1,44 +1,41 @@
 //! The cluster that the agent serves: that of a kubeconfig, or the one that runs its pod.
 
-use std::{
-    env, fmt,
-    path::{Path, PathBuf},
-};
+use std::{fmt, path::Path};
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_agent::rights;
 use kogge_client::Client;
 
-use crate::{commands::join, kubeconfig};
+use crate::{
+    commands::join,
+    kubeconfig::{self, Loaded},
+};
 
 pub struct Cluster {
     pub client: Client,
     /// `None` in a pod without a kubeconfig.
-    kubeconfig: Option<PathBuf>,
+    kubeconfig: Option<Loaded>,
     context: Option<String>,
 }
 
 impl Cluster {
     /// As in kubectl, a kubeconfig comes before the ServiceAccount of a pod.
     pub async fn connect(file: Option<&Path>, context: Option<&str>) -> anyhow::Result<Self> {
-        let Some(path) = file.map(Path::to_owned).or_else(default_kubeconfig) else {
+        let Some(loaded) = Loaded::find(file, None)? else {
             let client = if context.is_none() { kubeconfig::in_pod().await? } else { None };
             let missing = "the cluster's kubeconfig was not found; set it with --kubeconfig";
             return Ok(Self { client: client.context(missing)?, kubeconfig: None, context: None });
         };
-        let path = kubeconfig::direct(&path, context)?;
-        let client = kubeconfig::from_file(&path, context).await?;
-        Ok(Self { client, kubeconfig: Some(path), context: context.map(str::to_owned) })
+        let loaded = loaded.direct(context)?;
+        let client = loaded.client(context).await?;
+        Ok(Self { client, kubeconfig: Some(loaded), context: context.map(str::to_owned) })
     }
 
     /// Returns the name of the context.
     pub fn default_name(&self) -> anyhow::Result<String> {
-        let path = self.kubeconfig.as_ref().context("an agent in a pod needs --name")?;
-        let context = match &self.context {
-            Some(context) => context.clone(),
-            None => kubeconfig::read(path)?.current_context.unwrap_or_default(),
-        };
-        match join::name(&context) {
+        let loaded = self.kubeconfig.as_ref().context("an agent in a pod needs --name")?;
+        let context = loaded.context(self.context.as_deref())?;
+        match join::name(context) {
             Ok(name) => Ok(name),
             Err(_) => bail!("context {context:?} is not a valid cluster name; set one with --name"),
         }
@@ -59,15 +56,8 @@ impl Cluster {
 impl fmt::Display for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.kubeconfig {
-            Some(path) => write!(f, "{}", path.display()),
+            Some(loaded) => write!(f, "{loaded}"),
             None => f.write_str("the pod's ServiceAccount"),
         }
     }
-}
-
-pub fn default_kubeconfig() -> Option<PathBuf> {
-    let from_env = env::var_os("KUBECONFIG").filter(|it| !it.is_empty());
-    let first = from_env.and_then(|it| env::split_paths(&it).find(|path| path.exists()));
-    let home = env::home_dir().map(|it| it.join(".kube/config"));
-    [first, home].into_iter().flatten().find(|it| it.exists())
 }

@@ -1,35 +1,38 @@
 //! `kogge join`: adds a cluster to the fleet.
 //!
 //! The command uses the given kubeconfig once, to create a ServiceAccount for the hub on the
-//! cluster. The hub stores only the token of that account. All checks run before the first write. A
-//! join that fails later deletes the objects that it created.
+//! cluster. The hub stores only the token of that account. All checks run before the first write. The
+//! join ends when the cluster is Ready. If it fails before that, it undoes its `changes`.
 
-mod created;
+mod account;
+mod changes;
+mod ready;
 
 use std::{
     collections::BTreeMap,
     io::Write,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::user::CLUSTER_ADMINS;
-use kogge_client::{Apply, Client, Resource};
-use kogge_hub::{ACCOUNT, ENDPOINT, EndpointRecord, pull::IDENTITY_PATH};
-use kube::config::Cluster;
+use kogge_client::{Apply, Client, Credentials, Resource, object::text};
+use kogge_hub::{ENDPOINT, EndpointRecord, pull::IDENTITY_PATH};
 use serde_json::{Value, json};
 
-use self::created::CreatedObjects;
-use crate::kubeconfig::{self, Target};
+use self::{changes::Changes, ready::Readiness};
+use crate::{
+    commands::hub::archive::age,
+    kubeconfig::{Access, Loaded, Target},
+};
 
 const APPLY: Apply<'_> = Apply { manager: "kogge-join", force: true, dry_run: false };
 
-const RBAC: &str = "rbac.authorization.k8s.io";
-
-/// The requested lifetime of the hub's token. The cluster may issue a shorter one.
-const TOKEN_SECONDS: u32 = 365 * 24 * 3600;
+/// The time for the hub to reach a cluster directly, before it tries the kubeconfig's proxy.
+const WITHOUT_PROXY: Duration = Duration::from_secs(10);
 
 /// The oldest minor version of Kubernetes that kogge was tested with.
 pub const OLDEST_MINOR: u32 = 29;
@@ -69,6 +72,12 @@ pub struct Args {
     /// that hub's objects stay
     #[arg(long)]
     take_over: bool,
+    /// Undo the join if the cluster is not Ready after this time
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = age)]
+    timeout: Duration,
+    /// Neither try the hub's token nor wait until the cluster is Ready
+    #[arg(long, conflicts_with = "timeout")]
+    no_wait: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -79,7 +88,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         connect(&args.cluster_kubeconfig, args.cluster_context.as_deref()).await?;
     let join = Join { name: args.name.clone(), cluster, address, take_over: args.take_over };
     let object = join.check(&hub, &args.facts).await?;
-    join.write(&hub, &object).await?;
+    join.write(&hub, &object, (!args.no_wait).then_some(args.timeout)).await?;
     writeln!(out, "{} joined the fleet", args.name)?;
     eprintln!(
         "To allow logs and exec for the hub's administrators, run this on the cluster:\n  kubectl \
@@ -88,11 +97,27 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns a client for a context of a cluster's kubeconfig, and the address for the hub.
-pub async fn connect(path: &Path, context: Option<&str>) -> anyhow::Result<(Client, Address)> {
-    let file = kubeconfig::direct(path, context)?;
-    let address = address(&file, context)?;
-    Ok((kubeconfig::from_file(&file, context).await?, address))
+/// Returns a client for a context of a cluster's kubeconfig, and the address for the hub, which has
+/// no token yet.
+pub async fn connect(path: &Path, context: Option<&str>) -> anyhow::Result<(Client, Credentials)> {
+    let loaded = Loaded::file(path)?.direct(context)?;
+    if loaded.context(context).is_err() {
+        bail!("{loaded} has no current context; set one with --cluster-context");
+    }
+    let client = loaded.client(context).await?;
+    let cluster = Access::read(&loaded, context)?.hub;
+    let field = |name: &str| cluster[name].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+    let ca = field("certificate-authority-data");
+    let ca = ca.map(|it| STANDARD.decode(it.split_whitespace().collect::<String>())).transpose();
+    let address = Credentials {
+        server: text(&cluster, "/server").to_owned(),
+        ca: ca.context("certificate-authority-data is not base64")?,
+        token: String::new(),
+        insecure_skip_tls_verification: cluster["insecure-skip-tls-verify"] == true,
+        tls_server_name: field("tls-server-name"),
+        proxy_url: field("proxy-url"),
+    };
+    Ok((client, address))
 }
 
 /// A cluster that is about to join.
@@ -100,7 +125,8 @@ pub struct Join {
     pub name: String,
     /// A client with the rights of cluster-admin.
     pub cluster: Client,
-    pub address: Address,
+    /// The server and its settings. The token is not used.
+    pub address: Credentials,
     pub take_over: bool,
 }
 
@@ -109,10 +135,9 @@ impl Join {
     pub async fn check(&self, hub: &Client, facts: &Facts) -> anyhow::Result<Value> {
         let uid = check(&self.cluster).await?;
         refuse_duplicate(hub, &self.name, &uid).await?;
-        let kinds = Kinds::discover(hub).await?;
         let object = cluster_object(&self.name, facts, &self.address, &uid);
         let dry_run = Apply { dry_run: true, ..APPLY };
-        hub.apply(&kinds.clusters, &object, dry_run)
+        hub.apply(&clusters(hub).await?, &object, dry_run)
             .await
             .context("the hub rejects the cluster")?;
         if !self.take_over {
@@ -121,35 +146,88 @@ impl Join {
         Ok(object)
     }
 
-    pub async fn write(&self, hub: &Client, object: &Value) -> anyhow::Result<()> {
-        let kinds = Kinds::discover(hub).await?;
-        let mut created = CreatedObjects::default();
-        let joined = async {
-            let token = create_account(&self.cluster, &kinds, &mut created).await?;
-            let secret = secret_object(&self.name, &self.address, &token);
-            write_cluster(hub, &kinds, &secret, object, &mut created).await?;
-            if self.take_over { release(&self.cluster).await } else { Ok(()) }
-        };
-        let Err(error) = joined.await else { return Ok(()) };
-        Err(match created.delete().await {
-            Ok(()) => error,
-            Err(second) => {
-                let cause = second.chain();
-                anyhow!("{error:#}; objects that this join created could not be deleted: {cause}")
-            }
+    /// Joins the cluster, or changes nothing. With `timeout`, it must be Ready within that time.
+    pub async fn write(
+        &self,
+        hub: &Client,
+        object: &Value,
+        timeout: Option<Duration>,
+    ) -> anyhow::Result<()> {
+        let mut changes = Changes::default();
+        let joined = self.try_write(hub, object, timeout, &mut changes).await;
+        let Err(error) = joined else { return Ok(()) };
+        Err(match changes.undo().await {
+            Ok(()) => error.context(format!("{} was not joined", self.name)),
+            Err(second) => anyhow!("{error:#}; the join could not be undone: {}", second.chain()),
         })
+    }
+
+    async fn try_write(
+        &self,
+        hub: &Client,
+        object: &Value,
+        timeout: Option<Duration>,
+        changes: &mut Changes,
+    ) -> anyhow::Result<()> {
+        let token = account::create(&self.cluster, changes).await?;
+        let credentials = Credentials { token, ..self.address.clone() };
+        if timeout.is_some() {
+            self.try_token(&credentials).await?;
+        }
+        let (secrets, clusters) = (Resource::secrets(), clusters(hub).await?);
+        let readiness = Readiness::before(hub, &clusters, &self.name).await;
+        let failed = "could not write the cluster to the hub";
+        // Not recorded: other joins keep their Secrets in this namespace.
+        hub.apply(&Resource::namespaces(), &namespace_object(), APPLY).await.context(failed)?;
+        // The proxy may serve only the user's machine, so the hub first tries without it.
+        let direct = Credentials { proxy_url: None, ..credentials.clone() };
+        changes.apply(hub, &secrets, &secret_object(&self.name, &direct)).await.context(failed)?;
+        changes.apply(hub, &clusters, object).await.context(failed)?;
+        if self.take_over {
+            release(&self.cluster, changes).await?;
+        }
+        let Some(timeout) = timeout else { return Ok(()) };
+        if credentials != direct && readiness.wait(WITHOUT_PROXY.min(timeout)).await.is_err() {
+            let proxied = secret_object(&self.name, &credentials);
+            hub.apply(&secrets, &proxied, APPLY).await.context(failed)?;
+        }
+        readiness.wait(timeout).await
+    }
+
+    /// A proxy in front of the API server, such as Rancher's, may accept only its own tokens.
+    async fn try_token(&self, credentials: &Credentials) -> anyhow::Result<()> {
+        let client = kogge_client::from_token(credentials, None).await?;
+        match client.raw("/api").await {
+            Err(error) if error.is_unauthorized() => bail!(
+                "{} refuses the token of the hub's ServiceAccount; use a kubeconfig with the API \
+                 server's own address, or {}",
+                credentials.server,
+                use_agent(&self.name)
+            ),
+            // The hub reports other faults, and some pass within moments.
+            _ => Ok(()),
+        }
     }
 }
 
+/// Advice for a cluster that the hub cannot dial.
+fn use_agent(name: &str) -> String {
+    format!("join it with kogge agent: kogge token create {name}")
+}
+
+async fn clusters(hub: &Client) -> Result<Resource, kogge_client::Error> {
+    hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await
+}
+
 /// Removes the other hub's name from the cluster's inventory. The next agent then owns the cluster.
-async fn release(cluster: &Client) -> anyhow::Result<()> {
+async fn release(cluster: &Client, changes: &mut Changes) -> anyhow::Result<()> {
     let config_maps = Resource::config_maps();
     let patch = json!({"data": {"hub": null}});
     let name = kogge_agent::INVENTORY;
+    let failed = "could not take over the cluster from the other hub";
+    changes.record(cluster, &config_maps, SYSTEM_NAMESPACE, name).await.context(failed)?;
     match cluster.merge(&config_maps, SYSTEM_NAMESPACE, name, None, &patch).await {
-        Err(error) if !error.is_not_found() => {
-            Err(error).context("could not take over the cluster from the other hub")
-        }
+        Err(error) if !error.is_not_found() => Err(error).context(failed),
         _ => Ok(()),
     }
 }
@@ -164,46 +242,6 @@ pub fn label(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
     pair.map(|(key, value)| (key.to_owned(), value.to_owned()))
         .ok_or_else(|| format!("{text} is not a label; write KEY=VALUE"))
-}
-
-/// The server of a kubeconfig's context, and its certificate authority.
-pub struct Address {
-    pub server: String,
-    pub ca: Option<Vec<u8>>,
-    pub insecure: bool,
-}
-
-fn address(path: &Path, context: Option<&str>) -> anyhow::Result<Address> {
-    let config = kubeconfig::read(path)?;
-    let name = context.map(str::to_owned).or_else(|| config.current_context.clone());
-    let Some(name) = name.filter(|it| !it.is_empty()) else {
-        bail!("{} has no current context; set one with --cluster-context", path.display());
-    };
-    let found = config.contexts.iter().find(|it| it.name == name);
-    let cluster_name = found.and_then(|it| it.context.as_ref()).map(|it| &it.cluster);
-    let cluster = config.clusters.iter().find(|it| Some(&it.name) == cluster_name);
-    let Some(cluster) = cluster.and_then(|it| it.cluster.as_ref()) else {
-        bail!("{} has no context {name}", path.display());
-    };
-    let Some(server) = cluster.server.clone() else {
-        bail!("context {name} in {} has no server", path.display());
-    };
-    Ok(Address {
-        server,
-        ca: authority(cluster)?,
-        insecure: cluster.insecure_skip_tls_verify == Some(true),
-    })
-}
-
-fn authority(cluster: &Cluster) -> anyhow::Result<Option<Vec<u8>>> {
-    if let Some(data) = &cluster.certificate_authority_data {
-        let pem = STANDARD.decode(data).context("certificate-authority-data is not base64")?;
-        return Ok(Some(pem));
-    }
-    let read = |path: &String| {
-        std::fs::read(path).with_context(|| format!("could not read certificate authority {path}"))
-    };
-    cluster.certificate_authority.as_ref().map(read).transpose()
 }
 
 /// Checks the cluster's version and the user's rights. Returns the uid of namespace kube-system,
@@ -255,7 +293,7 @@ pub async fn has_every_right(cluster: &Client) -> Result<bool, kogge_client::Err
 
 /// Refuses a cluster that is a member already, and a name that another cluster has.
 async fn refuse_duplicate(hub: &Client, name: &str, uid: &str) -> anyhow::Result<()> {
-    let clusters = hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await?;
+    let clusters = clusters(hub).await?;
     for member in
         hub.list(&clusters, "", "").await.context("could not list the fleet's clusters")?
     {
@@ -299,88 +337,29 @@ async fn refuse_foreign(hub: &Client, cluster: &Client, name: &str) -> anyhow::R
     Ok(())
 }
 
-/// The kinds of the objects that a join writes, on the cluster and on the hub.
-struct Kinds {
-    namespaces: Resource,
-    accounts: Resource,
-    bindings: Resource,
-    secrets: Resource,
-    clusters: Resource,
-}
-
-impl Kinds {
-    async fn discover(hub: &Client) -> anyhow::Result<Self> {
-        let binding = "ClusterRoleBinding";
-        Ok(Self {
-            namespaces: Resource::namespaces(),
-            accounts: Resource::service_accounts(),
-            bindings: Resource::new(RBAC, "v1", binding, "clusterrolebindings", false),
-            secrets: Resource::secrets(),
-            clusters: hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await?,
-        })
-    }
-}
-
 /// Returns the namespace of kogge's own objects.
 pub fn namespace_object() -> Value {
     json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SYSTEM_NAMESPACE}})
 }
 
-/// Creates the hub's account on the cluster, with the rights of cluster-admin. Returns a token for
-/// it.
-async fn create_account<'a>(
-    cluster: &'a Client,
-    kinds: &'a Kinds,
-    created: &mut CreatedObjects<'a>,
-) -> anyhow::Result<String> {
-    let account = json!({"apiVersion": "v1", "kind": "ServiceAccount",
-        "metadata": {"name": ACCOUNT, "namespace": SYSTEM_NAMESPACE}});
-    let binding = json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
-        "metadata": {"name": ACCOUNT},
-        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "cluster-admin"},
-        "subjects": [{"kind": "ServiceAccount", "name": ACCOUNT, "namespace": SYSTEM_NAMESPACE}],
-    });
-    let failed = "could not create the hub's account on the cluster";
-    created.apply(cluster, &kinds.namespaces, &namespace_object()).await.context(failed)?;
-    created.apply(cluster, &kinds.accounts, &account).await.context(failed)?;
-    created.apply(cluster, &kinds.bindings, &binding).await.context(failed)?;
-    let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
-        "spec": {"expirationSeconds": TOKEN_SECONDS}});
-    let response = cluster
-        .post(&kinds.accounts, SYSTEM_NAMESPACE, ACCOUNT, "token", &request)
-        .await
-        .context("could not get a token for the hub's account")?;
-    let token = response.pointer("/status/token").and_then(Value::as_str);
-    Ok(token.context("the cluster's response contains no token")?.to_owned())
-}
-
-async fn write_cluster<'a>(
-    hub: &'a Client,
-    kinds: &'a Kinds,
-    secret: &Value,
-    cluster: &Value,
-    created: &mut CreatedObjects<'a>,
-) -> anyhow::Result<()> {
-    let failed = "could not write the cluster to the hub";
-    // Not recorded: other joins keep their Secrets in this namespace.
-    hub.apply(&kinds.namespaces, &namespace_object(), APPLY).await.context(failed)?;
-    created.apply(hub, &kinds.secrets, secret).await.context(failed)?;
-    created.apply(hub, &kinds.clusters, cluster).await.context(failed)
-}
-
-fn secret_object(cluster: &str, address: &Address, token: &str) -> Value {
-    let mut data = json!({"token": STANDARD.encode(token)});
-    if let Some(ca) = &address.ca {
-        data["caBundle"] = STANDARD.encode(ca).into();
-    }
-    let record = EndpointRecord::new(&address.server, address.insecure, token.as_bytes());
+fn secret_object(cluster: &str, credentials: &Credentials) -> Value {
+    let Credentials { server, ca, token, tls_server_name, proxy_url, .. } = credentials;
+    let fields = [
+        ("token", Some(token.as_bytes())),
+        ("caBundle", ca.as_deref()),
+        ("tlsServerName", tls_server_name.as_deref().map(str::as_bytes)),
+        ("proxyURL", proxy_url.as_deref().map(str::as_bytes)),
+    ];
+    let data: BTreeMap<&str, String> =
+        fields.into_iter().filter_map(|(key, it)| Some((key, STANDARD.encode(it?)))).collect();
+    let insecure = credentials.insecure_skip_tls_verification;
+    let record = EndpointRecord::new(server, insecure, token.as_bytes());
     json!({"apiVersion": "v1", "kind": "Secret", "data": data,
         "metadata": {"name": secret_name(cluster), "namespace": SYSTEM_NAMESPACE,
             "annotations": {ENDPOINT: record.text()}}})
 }
 
-fn cluster_object(name: &str, facts: &Facts, address: &Address, uid: &str) -> Value {
+fn cluster_object(name: &str, facts: &Facts, address: &Credentials, uid: &str) -> Value {
     let labels: BTreeMap<&String, &String> = facts.labels.iter().map(|(k, v)| (k, v)).collect();
     let mut cluster = json!({
         "apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
@@ -390,7 +369,7 @@ fn cluster_object(name: &str, facts: &Facts, address: &Address, uid: &str) -> Va
             "secretRef": {"namespace": SYSTEM_NAMESPACE, "name": secret_name(name)},
         },
     });
-    if address.insecure {
+    if address.insecure_skip_tls_verification {
         cluster["spec"]["insecureSkipTLSVerification"] = true.into();
     }
     for (field, value) in [("region", &facts.region), ("provider", &facts.provider)] {

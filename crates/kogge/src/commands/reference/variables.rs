@@ -4,7 +4,7 @@ use super::table;
 
 /// Names, with spaces between them, and their effect.
 pub const VARIABLES: &[[&str; 2]] = &[
-    ["KUBECONFIG", "The default of `--kubeconfig`. kogge uses the first file that exists"],
+    ["KUBECONFIG", "The default of `--kubeconfig`. kogge merges its files as kubectl does"],
     ["KOGGE_TOKEN", "The default of `kogge agent --token`"],
     [
         "KUBERNETES_SERVICE_HOST KUBERNETES_SERVICE_PORT",

@@ -28,7 +28,7 @@ use self::members::Member;
 use super::hub::{self, CONTEXT};
 use crate::{
     clock, console, data_dir,
-    kubeconfig::{self, Access, Contexts, Entry, cluster_names},
+    kubeconfig::{self, Access, Contexts, Entry, Loaded, cluster_names},
     metrics_port,
     serving::{self, Port, ServerOptions},
     stop::Stop,
@@ -88,7 +88,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         () = stop.requested() => return Ok(()),
         fleet = Fleet::start(args, &dir, out) => {
             let fleet = fleet?;
-            let access = Access::read(&dir.join("kubeconfig"), None)?;
+            let access = Access::read(&Loaded::file(&dir.join("kubeconfig"))?, None)?;
             let console = console::Local::start(&access, Port::Preferred(console::PORT)).await?;
             writeln!(out, "console  {}", console.url)?;
             let _disk = metrics_port::register_disk(&fleet.hub, &dir);

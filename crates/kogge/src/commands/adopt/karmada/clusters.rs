@@ -12,7 +12,7 @@ use crate::commands::{
         cluster::{Cluster, is_joined},
         requests::{find, merge, wait},
     },
-    join::{self, Address},
+    join,
 };
 
 /// Karmada's rights on a cluster.
@@ -81,7 +81,7 @@ impl Access {
 }
 
 /// Connects with the credentials that Karmada stores.
-async fn connect(karmada: &Client, cluster: &Value) -> anyhow::Result<(Client, Address)> {
+async fn connect(karmada: &Client, cluster: &Value) -> anyhow::Result<(Client, Credentials)> {
     let text = |pointer| object::text(cluster, pointer);
     ensure!(text("/spec/syncMode") != "Pull", "it is in pull mode");
     ensure!(text("/spec/proxyURL").is_empty(), "kogge does not support its spec.proxyURL");
@@ -90,18 +90,14 @@ async fn connect(karmada: &Client, cluster: &Value) -> anyhow::Result<(Client, A
     let secret = karmada.get(&Resource::secrets(), namespace, name).await?;
     let data = |key: &str| STANDARD.decode(secret["data"][key].as_str()?).ok();
     let token = data("token").with_context(|| format!("Secret {namespace}/{name} has no token"))?;
-    let address = Address {
+    let credentials = Credentials {
         server: text("/spec/apiEndpoint").to_owned(),
         ca: data("caBundle").filter(|it| !it.is_empty()),
-        insecure: cluster["spec"]["insecureSkipTLSVerification"] == true,
-    };
-    let credentials = Credentials {
-        server: address.server.clone(),
-        ca: address.ca.clone(),
         token: String::from_utf8_lossy(&token).trim().to_owned(),
-        insecure_skip_tls_verification: address.insecure,
+        insecure_skip_tls_verification: cluster["spec"]["insecureSkipTLSVerification"] == true,
+        ..Credentials::default()
     };
-    Ok((kogge_client::from_token(&credentials, None).await?, address))
+    Ok((kogge_client::from_token(&credentials, None).await?, credentials))
 }
 
 /// The roles that `karmadactl join` or `karmadactl register` creates. Karmada applies objects with

@@ -22,8 +22,8 @@ use super::{
 };
 use crate::{
     clock,
-    commands::agent::{cluster::default_kubeconfig, identity::Identity},
-    kubeconfig::{self, Access, Target},
+    commands::agent::identity::Identity,
+    kubeconfig::{self, Access, Loaded, Target},
 };
 
 pub struct Agent {
@@ -98,9 +98,8 @@ async fn membership(hub: &Client) -> Fact<Membership> {
 
 async fn cluster(target: &Target) -> Peer<Cluster> {
     let context = target.context.as_deref();
-    let file = target.kubeconfig.clone().or_else(default_kubeconfig);
-    let access = match file {
-        Some(file) => kubeconfig::direct(&file, context).and_then(|it| Access::read(&it, context)),
+    let access = match Loaded::find(target.kubeconfig.as_deref(), None).transpose() {
+        Some(loaded) => loaded.and_then(|it| Access::read(&it.direct(context)?, context)),
         None => match kubeconfig::in_pod().await {
             Ok(Some(client)) => {
                 return Peer { connection: None, answers: Ok(ask_cluster(&client).await) };

@@ -5,13 +5,9 @@ use std::{io, net::SocketAddr, sync::Arc};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::{FutureExt as _, future::select_ok};
 use jiff::Timestamp;
-use kogge_client::{Address, Client, Proxy, chain, object};
+use kogge_client::{Address, Client, Proxy, Settings, object, tls_config};
 use kogge_hub::diagnosis::Validity;
-use kube::{
-    Config,
-    client::ConfigExt as _,
-    config::{AuthInfo, KubeConfigOptions, Kubeconfig},
-};
+use kube::Config;
 use serde_json::Value;
 use tokio::net::{TcpStream, lookup_host};
 use tokio_rustls::{
@@ -78,10 +74,8 @@ pub enum Credential {
 /// # Errors
 /// If the entries of the kubeconfig cannot be used.
 pub async fn open(access: &Access) -> Fact<(Connection, Fact<Client>)> {
-    let kubeconfig = Kubeconfig::from_yaml(&access.kubeconfig().to_string());
-    let kubeconfig = kubeconfig.map_err(|it| kogge_client::kubeconfig_fault(&it))?;
-    let config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await;
-    let config = config.map_err(|it| chain(&it))?;
+    let settings = Settings::read(&access.kubeconfig().to_string(), None).await;
+    let config = settings.map_err(|it| it.to_string())?.config;
     let address = access.server().parse::<Address>();
     let Address { dial, host } = address.map_err(|_| "the server is not a valid URL")?;
     let name = config.tls_server_name.clone().unwrap_or(host);
@@ -175,8 +169,8 @@ async fn handshake(
     verify: bool,
 ) -> io::Result<Certificate> {
     let mut config = config.clone();
-    (config.auth_info, config.accept_invalid_certs) = (AuthInfo::default(), !verify);
-    let tls = config.rustls_client_config().map_err(|it| io::Error::other(chain(&it)))?;
+    config.accept_invalid_certs = !verify;
+    let tls = tls_config(&config).map_err(io::Error::other)?;
     let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
     let connect = async { TlsConnector::from(Arc::new(tls)).connect(name, stream.await?).await };
     let stream = tokio::time::timeout(TIMEOUT, connect).await??;

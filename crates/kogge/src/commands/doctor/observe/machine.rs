@@ -24,7 +24,7 @@ use crate::{
     commands::hub,
     data_dir::ENCRYPTION_FILE,
     gossip_port::{GossipPort, HUB_PORT},
-    kubeconfig::Access,
+    kubeconfig::{Access, Loaded},
 };
 
 const PRIVATE_FILES: [&str; 5] = [
@@ -162,7 +162,8 @@ fn is_locked(path: &Path) -> Fact<bool> {
 /// Tries the ports of the last start by default, since users and agents have stored these.
 fn ports(dir: &Path, listen: Listen) -> [Port; 2] {
     let last = || {
-        let access = Access::read(&dir.join("kubeconfig"), None).ok()?;
+        let loaded = Loaded::file(&dir.join("kubeconfig")).ok()?;
+        let access = Access::read(&loaded, None).ok()?;
         access.server().parse::<Address>().ok()?.dial.rsplit_once(':')?.1.parse().ok()
     };
     let api = SocketAddr::new(listen.address, listen.port.or_else(last).unwrap_or(hub::PORT));

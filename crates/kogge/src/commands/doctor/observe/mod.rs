@@ -62,8 +62,8 @@ pub async fn user(target: &Target) -> User {
 /// Observes a hub's machine and, with the admin's kubeconfig by default, the hub that runs there.
 pub async fn hub_machine(dir: &Path, listen: Listen, target: &Target) -> HubMachine {
     let machine = machine::machine(dir, listen).await;
-    let kubeconfig = Some(target.kubeconfig.clone().unwrap_or_else(|| dir.join("kubeconfig")));
-    let target = Target { kubeconfig, context: target.context.clone() };
+    let kubeconfig = target.kubeconfig.clone().unwrap_or_else(|| dir.join("kubeconfig"));
+    let target = Target::new(kubeconfig, target.context.clone());
     let user =
         if machine.directory.is_in_use == Ok(true) { Some(user(&target).await) } else { None };
     HubMachine { machine, user }

@@ -1,0 +1,197 @@
+//! TLS to an API server, with the certificates that kubectl accepts.
+//!
+//! Go accepts two things that the usual setup of rustls refuses: a client certificate of X.509
+//! version 1, and a server whose certificate is itself the trusted authority.
+
+use std::{io, sync::Arc};
+
+use kube::{Config, client::ConfigExt as _, config::AuthInfo};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, Error, InconsistentKeys, RootCertStore,
+    SignatureScheme,
+    client::{
+        WebPkiServerVerifier,
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        verify_server_name,
+    },
+    crypto::ring::sign::any_supported_type,
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
+    server::ParsedCertificate,
+    sign::{CertifiedKey, SingleCertAndKey},
+};
+use tokio_rustls::TlsConnector;
+
+use crate::{
+    address::Address,
+    dial::{Dial, Stream},
+    error::{ConnectError, chain},
+};
+
+/// Returns the settings that verify the server of a kubeconfig. They have no client certificate.
+pub fn tls_config(config: &Config) -> Result<ClientConfig, ConnectError> {
+    let mut anonymous = config.clone();
+    anonymous.auth_info = AuthInfo::default();
+    let mut tls = anonymous.rustls_client_config().map_err(|it| unusable(&it))?;
+    if let Some(roots) = config.root_cert.as_ref().filter(|_| !config.accept_invalid_certs) {
+        let roots: Vec<CertificateDer> = roots.iter().cloned().map(Into::into).collect();
+        let mut store = RootCertStore::empty();
+        store.add_parsable_certificates(roots.iter().cloned());
+        let by_chain = WebPkiServerVerifier::builder(store.into()).build();
+        let by_chain = by_chain.map_err(|it| unusable(&it))?;
+        tls.dangerous().set_certificate_verifier(Arc::new(Verifier { roots, by_chain }));
+    }
+    Ok(tls)
+}
+
+fn unusable(error: &dyn std::error::Error) -> ConnectError {
+    ConnectError::Client(chain(error))
+}
+
+/// Reads a client's certificates and its key from PEM. No error quotes them.
+pub(crate) fn identity(certificates: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, String> {
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificates).collect();
+    let chain = chain.ok().filter(|it| !it.is_empty());
+    let chain = chain.ok_or("the client certificate is missing, or is not in PEM")?;
+    let key = PrivateKeyDer::from_pem_slice(key)
+        .map_err(|_| "the client key is missing, encrypted, or not in PEM")?;
+    let key = any_supported_type(&key)
+        .map_err(|_| "the client key is not RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519")?;
+    let identity = CertifiedKey::new(chain, key);
+    // Other errors mean that rustls cannot parse the certificate. The server may still accept it.
+    if identity.keys_match() == Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) {
+        return Err("the client key does not belong to the client certificate".to_owned());
+    }
+    Ok(Arc::new(identity))
+}
+
+/// The server's side of TLS.
+#[derive(Clone)]
+pub(crate) struct Server {
+    tls: ClientConfig,
+    name: ServerName<'static>,
+}
+
+impl Server {
+    /// Returns `None` for a server without TLS.
+    pub fn of(config: &Config, address: &Address) -> Result<Option<Self>, ConnectError> {
+        if config.cluster_url.scheme_str() == Some("http") {
+            return Ok(None);
+        }
+        let name = config.tls_server_name.as_ref().unwrap_or(&address.host);
+        let name = ServerName::try_from(name.clone())
+            .map_err(|_| ConnectError::Client(format!("{name:?} is not the name of a server")))?;
+        Ok(Some(Self { tls: tls_config(config)?, name }))
+    }
+
+    /// Returns a function that speaks TLS inside the streams of `dial`.
+    pub fn secure(&self, dial: Dial, identity: Option<Arc<CertifiedKey>>) -> Dial {
+        let Self { mut tls, name } = self.clone();
+        if let Some(identity) = identity {
+            tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(identity));
+        }
+        // A resumed session would present the certificate of an earlier identity.
+        tls.resumption = rustls::client::Resumption::default();
+        let connector = TlsConnector::from(Arc::new(tls));
+        Arc::new(move || {
+            let (connector, name, dialling) = (connector.clone(), name.clone(), dial());
+            Box::pin(async move {
+                let stream = connector.connect(name, dialling.await?).await?;
+                io::Result::Ok(Box::new(stream) as Box<dyn Stream>)
+            })
+        })
+    }
+}
+
+#[derive(Debug)]
+struct Verifier {
+    roots: Vec<CertificateDer<'static>>,
+    by_chain: Arc<WebPkiServerVerifier>,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        match self.by_chain.verify_server_cert(own, others, name, ocsp, now) {
+            // An expired certificate has errors of its own, which come first.
+            Err(Error::InvalidCertificate(
+                CertificateError::Other(_) | CertificateError::UnknownIssuer,
+            )) if self.roots.contains(own) => {
+                verify_server_name(&ParsedCertificate::try_from(own)?, name)?;
+                Ok(ServerCertVerified::assertion())
+            }
+            verified => verified,
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.by_chain.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.by_chain.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.by_chain.supported_verify_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, date_time_ymd};
+
+    use super::*;
+
+    fn authority(expires: i32) -> CertificateDer<'static> {
+        let mut params = CertificateParams::new(["api.example.com".to_owned()]).unwrap();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.not_after = date_time_ymd(expires, 1, 1);
+        params.self_signed(&KeyPair::generate().unwrap()).unwrap().into()
+    }
+
+    fn is_accepted(trusted: &CertificateDer<'static>, shown: &CertificateDer, name: &str) -> bool {
+        let mut store = RootCertStore::empty();
+        store.add(trusted.clone()).unwrap();
+        let by_chain = WebPkiServerVerifier::builder(store.into()).build().unwrap();
+        let verifier = Verifier { roots: vec![trusted.clone()], by_chain };
+        let name = name.try_into().unwrap();
+        verifier.verify_server_cert(shown, &[], &name, &[], UnixTime::now()).is_ok()
+    }
+
+    #[test]
+    fn a_trusted_self_signed_certificate_needs_its_name_and_its_time() {
+        let (valid, expired) = (authority(4000), authority(2001));
+        assert!(is_accepted(&valid, &valid, "api.example.com"));
+        assert!(!is_accepted(&valid, &valid, "other.example.com"));
+        assert!(!is_accepted(&expired, &expired, "api.example.com"));
+        assert!(!is_accepted(&valid, &authority(4000), "api.example.com"));
+    }
+
+    #[test]
+    fn a_key_must_belong_to_its_certificate() {
+        let own = rcgen::generate_simple_self_signed([]).unwrap();
+        let certificate = own.cert.pem();
+        assert!(
+            identity(certificate.as_bytes(), own.signing_key.serialize_pem().as_bytes()).is_ok()
+        );
+        let other = KeyPair::generate().unwrap().serialize_pem();
+        let fault = identity(certificate.as_bytes(), other.as_bytes()).unwrap_err();
+        assert_eq!(fault, "the client key does not belong to the client certificate");
+    }
+}

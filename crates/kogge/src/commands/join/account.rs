@@ -1,0 +1,99 @@
+//! Creates the hub's ServiceAccount on a cluster, and its token.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use jiff::{SignedDuration, Timestamp};
+use kogge_agent::SYSTEM_NAMESPACE;
+use kogge_client::{Client, Resource, object};
+use kogge_hub::ACCOUNT;
+use serde_json::{Value, json};
+use tokio::time::{sleep, timeout};
+
+use super::{changes::Changes, namespace_object};
+use crate::clock;
+
+const RBAC: &str = "rbac.authorization.k8s.io";
+
+/// The requested lifetime of the hub's token. The cluster may issue a shorter one.
+const TOKEN_SECONDS: u32 = 365 * 24 * 3600;
+
+/// A shorter token would expire in a backup of the hub, or while the hub is down.
+const SHORTEST: SignedDuration = SignedDuration::from_hours(90 * 24);
+
+/// The Secret with a token that does not expire.
+const SECRET: &str = "kogge-token";
+
+/// The time for the cluster's controller to fill that Secret.
+const FILLING: Duration = Duration::from_secs(15);
+
+/// Creates the account with the rights of cluster-admin. Returns a token for it.
+pub(super) async fn create(cluster: &Client, changes: &mut Changes) -> anyhow::Result<String> {
+    let account = json!({"apiVersion": "v1", "kind": "ServiceAccount",
+        "metadata": {"name": ACCOUNT, "namespace": SYSTEM_NAMESPACE}});
+    let binding = json!({
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
+        "metadata": {"name": ACCOUNT},
+        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "ServiceAccount", "name": ACCOUNT, "namespace": SYSTEM_NAMESPACE}],
+    });
+    let accounts = Resource::service_accounts();
+    let bindings = Resource::new(RBAC, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
+    let failed = "could not create the hub's account on the cluster";
+    changes.apply(cluster, &Resource::namespaces(), &namespace_object()).await.context(failed)?;
+    changes.apply(cluster, &accounts, &account).await.context(failed)?;
+    changes.apply(cluster, &bindings, &binding).await.context(failed)?;
+    let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
+        "spec": {"expirationSeconds": TOKEN_SECONDS}});
+    let response = cluster.post(&accounts, SYSTEM_NAMESPACE, ACCOUNT, "token", &request).await;
+    let response = response.context("could not get a token for the hub's account")?;
+    let token = response["status"]["token"].as_str();
+    let token = token.context("the cluster's response contains no token")?.to_owned();
+    let expires = object::text(&response, "/status/expirationTimestamp").parse::<Timestamp>();
+    let lifetime = expires.map_or(SHORTEST, |it| it.duration_since(clock::now()));
+    if SHORTEST <= lifetime {
+        return Ok(token);
+    }
+    let hours = (lifetime.as_mins() + 30) / 60;
+    Ok(match from_secret(cluster, changes).await {
+        Ok(lasting) => {
+            eprintln!(
+                "The cluster limits tokens to {hours}h, so the hub uses the lasting token of \
+                 Secret {SYSTEM_NAMESPACE}/{SECRET}."
+            );
+            lasting
+        }
+        Err(error) => {
+            eprintln!(
+                "warning: the cluster limits tokens to {hours}h, and issues no lasting one: \
+                 {error:#}. The hub renews its token. After a longer outage of the hub, or its \
+                 restore from an older backup, run kogge join again."
+            );
+            token
+        }
+    })
+}
+
+/// Returns the token that Kubernetes writes into a Secret for the account.
+async fn from_secret(cluster: &Client, changes: &mut Changes) -> anyhow::Result<String> {
+    let secrets = Resource::secrets();
+    let secret = json!({"apiVersion": "v1", "kind": "Secret",
+        "type": "kubernetes.io/service-account-token",
+        "metadata": {"name": SECRET, "namespace": SYSTEM_NAMESPACE,
+            "annotations": {"kubernetes.io/service-account.name": ACCOUNT}}});
+    changes.apply(cluster, &secrets, &secret).await?;
+    let filled = async {
+        loop {
+            if let Some(token) = token_of(&cluster.get(&secrets, SYSTEM_NAMESPACE, SECRET).await?) {
+                return Ok(token);
+            }
+            sleep(Duration::from_millis(200)).await;
+        }
+    };
+    timeout(FILLING, filled).await.ok().context("no controller has filled its Secret")?
+}
+
+fn token_of(secret: &Value) -> Option<String> {
+    String::from_utf8(STANDARD.decode(secret["data"]["token"].as_str()?).ok()?).ok()
+}

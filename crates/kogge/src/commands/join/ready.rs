@@ -1,0 +1,59 @@
+//! Waits until a joined cluster is Ready, or reports why it is not.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use kogge_client::{Client, Resource, object};
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A cluster that joins again is still Ready by its old credentials. The hub has dropped them after
+/// this time.
+const STALE: Duration = Duration::from_secs(2);
+
+pub(super) struct Readiness<'a> {
+    hub: &'a Client,
+    clusters: &'a Resource,
+    name: &'a str,
+    was_ready: bool,
+}
+
+impl<'a> Readiness<'a> {
+    /// Call this before the join writes to the hub.
+    pub async fn before(hub: &'a Client, clusters: &'a Resource, name: &'a str) -> Self {
+        let was_ready = hub.get(clusters, "", name).await.is_ok_and(|it| fault(&it).is_none());
+        Self { hub, clusters, name, was_ready }
+    }
+
+    pub async fn wait(&self, limit: Duration) -> anyhow::Result<()> {
+        let start = Instant::now();
+        if self.was_ready {
+            sleep(STALE).await;
+        }
+        loop {
+            let cluster = self.hub.get(self.clusters, "", self.name).await;
+            let cluster = cluster.context("could not read the cluster's state on the hub")?;
+            let Some(fault) = fault(&cluster) else { return Ok(()) };
+            if limit <= start.elapsed() {
+                bail!(
+                    "the cluster is not Ready after {}s: {fault}; if the hub cannot reach its API \
+                     server, {}",
+                    limit.as_secs(),
+                    super::use_agent(self.name)
+                );
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// Returns the reason why a cluster is not Ready.
+fn fault(cluster: &Value) -> Option<String> {
+    let Some(ready) = object::condition(cluster, "Ready") else {
+        return Some("the hub has not examined it".to_owned());
+    };
+    let text = |pointer| object::text(ready, pointer);
+    (ready["status"] != "True").then(|| format!("{}: {}", text("/reason"), text("/message")))
+}

@@ -1,0 +1,140 @@
+//! A kubeconfig as kubectl loads it: from one file, or merged from those in `KUBECONFIG`.
+
+use std::{
+    env, fmt,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, ensure};
+use kogge_client::{Client, object::text};
+use serde_json::{Value, json};
+
+use super::{
+    DIRECT,
+    document::{self, CLUSTERS, CONTEXTS, USERS},
+};
+
+/// The fields of entries that name files.
+const PATHS: [&str; 5] = [
+    "/cluster/certificate-authority",
+    "/user/client-certificate",
+    "/user/client-key",
+    "/user/tokenFile",
+    "/user/exec/command",
+];
+
+/// `Debug` shows the files and no credentials.
+#[derive(Clone)]
+pub struct Loaded {
+    files: Vec<PathBuf>,
+    /// Its paths are absolute.
+    pub config: Value,
+}
+
+impl Loaded {
+    pub fn file(path: &Path) -> anyhow::Result<Self> {
+        Self::merge(vec![path.to_owned()])
+    }
+
+    /// Loads `flag`, or else the files in `KUBECONFIG`, or else the first that exists of `other` and
+    /// `~/.kube/config`.
+    pub fn find(flag: Option<&Path>, other: Option<PathBuf>) -> anyhow::Result<Option<Self>> {
+        if let Some(path) = flag {
+            return Self::file(path).map(Some);
+        }
+        let listed = env::var_os("KUBECONFIG").unwrap_or_default();
+        let mut files: Vec<PathBuf> = env::split_paths(&listed).filter(|it| it.exists()).collect();
+        if files.is_empty() {
+            let home = env::home_dir().map(|it| it.join(".kube/config"));
+            files.extend([other, home].into_iter().flatten().find(|it| it.exists()));
+        }
+        (!files.is_empty()).then(|| Self::merge(files)).transpose()
+    }
+
+    /// The first file that has a current context, or an entry of a name, wins.
+    fn merge(files: Vec<PathBuf>) -> anyhow::Result<Self> {
+        let read = files.iter().map(|it| Ok(with_absolute_paths(document::read(it)?, it)?));
+        let all = read.collect::<anyhow::Result<Vec<Value>>>()?;
+        let current = all.iter().map(|it| text(it, "/current-context")).find(|it| !it.is_empty());
+        let mut config = json!({"current-context": current});
+        for section in [CLUSTERS, CONTEXTS, USERS] {
+            config[section.list] = all.iter().flat_map(|it| section.entries(it)).cloned().collect();
+        }
+        Ok(Self { files, config })
+    }
+
+    /// Returns the given name, or that of the current context.
+    pub fn context<'a>(&'a self, given: Option<&'a str>) -> anyhow::Result<&'a str> {
+        let name = given.unwrap_or_else(|| text(&self.config, "/current-context"));
+        ensure!(!name.is_empty(), "{self} has no current context; set one with --context");
+        Ok(name)
+    }
+
+    /// Returns the fields of a context's entry in `clusters`.
+    fn cluster(&self, context: &str) -> Option<&Value> {
+        CLUSTERS.find(&self.config, CONTEXTS.find(&self.config, context)?["cluster"].as_str()?)
+    }
+
+    /// Returns the server of a context.
+    pub fn server(&self, context: Option<&str>) -> anyhow::Result<String> {
+        let name = self.context(context)?;
+        let server = self.cluster(name).and_then(|it| Some(it["server"].as_str()?.to_owned()));
+        server.with_context(|| format!("context {name:?} in {self} has no server"))
+    }
+
+    pub async fn client(&self, context: Option<&str>) -> anyhow::Result<Client> {
+        let name = self.context(context)?;
+        let client = kogge_client::from_kubeconfig(&self.config.to_string(), Some(name)).await;
+        client.with_context(|| format!("could not use kubeconfig {self}"))
+    }
+
+    /// Returns the kubeconfig in which a context reaches its cluster without a hub. That is this
+    /// one, or for a context of `kogge up` the simulated cluster's own. Other contexts through a hub
+    /// are errors.
+    pub fn direct(self, context: Option<&str>) -> anyhow::Result<Self> {
+        let name = context.unwrap_or_else(|| text(&self.config, "/current-context"));
+        let Some((hub, cluster)) = self.cluster(name).and_then(document::proxied) else {
+            return Ok(self);
+        };
+        let context = CONTEXTS.find(&self.config, name);
+        let file = context.and_then(|it| document::extension(it, DIRECT)?["kubeconfig"].as_str());
+        let file = file.map(Path::new).filter(|it| name == cluster && it.exists());
+        Self::file(file.with_context(|| {
+            format!("context {name} leads through the hub {hub}; use the cluster's own kubeconfig")
+        })?)
+    }
+}
+
+/// Names the files as `KUBECONFIG` does.
+impl fmt::Display for Loaded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names: Vec<_> = self.files.iter().map(|it| it.to_string_lossy()).collect();
+        f.write_str(&names.join(":"))
+    }
+}
+
+impl fmt::Debug for Loaded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.files.fmt(f)
+    }
+}
+
+/// A relative path starts at the directory of the file that contains it.
+fn with_absolute_paths(mut config: Value, file: &Path) -> std::io::Result<Value> {
+    let file = std::path::absolute(file)?;
+    let dir = file.parent().unwrap_or(&file);
+    for section in [CLUSTERS, USERS] {
+        for entry in config[section.list].as_array_mut().into_iter().flatten() {
+            for pointer in PATHS {
+                // A command without a slash is searched in `PATH`.
+                if let Some(Value::String(path)) = entry.pointer_mut(pointer)
+                    && !path.is_empty()
+                    && (!pointer.ends_with("/command") || path.contains('/'))
+                {
+                    *path = dir.join(&path).display().to_string();
+                }
+            }
+        }
+    }
+    Ok(config)
+}

@@ -1,0 +1,83 @@
+//! Commands read the kubeconfigs that kubectl reads. kubectl judges each of them first.
+
+use std::{fs, path::Path, process::Command};
+
+use kogge_testkit::{Process, process::Leash};
+use serde_json::{Value, json};
+
+use crate::{
+    common::{SOON, kogge},
+    pulled::{Hub, Member},
+};
+
+/// Splits a kubeconfig into the files `first` and `sub/second`, and returns `KUBECONFIG`. The second
+/// has the entries, and names its certificates by relative paths.
+fn split(dir: &Path, config: &Value) -> String {
+    let (name, sub) = (&config["current-context"], dir.join("sub"));
+    fs::create_dir_all(&sub).unwrap();
+    let mut second = config.clone();
+    second["current-context"] = "loses".into();
+    for (entry, field) in [
+        ("/clusters/0/cluster", "certificate-authority"),
+        ("/users/0/user", "client-certificate"),
+        ("/users/0/user", "client-key"),
+    ] {
+        let entry = second.pointer_mut(entry).unwrap();
+        let data = std::mem::replace(&mut entry[format!("{field}-data")], "".into());
+        let pem = base64::Engine::decode(&base64::prelude::BASE64_STANDARD, data.as_str().unwrap());
+        fs::write(sub.join(field), pem.unwrap()).unwrap();
+        entry[field] = field.into();
+    }
+    fs::write(sub.join("second"), second.to_string()).unwrap();
+    fs::write(dir.join("first"), json!({"current-context": name}).to_string()).unwrap();
+    ["missing", "first", "sub/second"].map(|it| dir.join(it).display().to_string()).join(":")
+}
+
+#[track_caller]
+fn run(mut command: Command, line: &str, kubeconfig: &str) -> String {
+    command.args(line.split(' ')).env("KUBECONFIG", kubeconfig).current_dir("/");
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn several_files_with_relative_paths_work_in_commands_and_agents() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let members = ["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
+    let [of_hub, of_eu, _] =
+        [("hub", &hub.kubectl), ("eu", &members[0].kubectl), ("us", &members[1].kubectl)].map(
+            |(name, kubectl)| {
+                let config = kubectl.line("config view --flatten --minify -o json").ok();
+                let files = split(&dir.path().join(name), &serde_json::from_str(&config).unwrap());
+                run(Command::new(&kubectl.binary), "get namespaces", &files);
+                files
+            },
+        );
+
+    let file = dir.path().join("us/sub/second");
+    let join = format!("join us --cluster-context us --cluster-kubeconfig {}", file.display());
+    run(kogge(), &join, &of_hub);
+    let mut agent = kogge();
+    agent.args(hub.local_token("eu")).args(["--status-address=none", "--data-dir"]);
+    agent.arg(dir.path().join("agent")).env("KUBECONFIG", of_eu).current_dir("/");
+    let log = dir.path().join("agent.log");
+    let mut agent = Process::spawn("agent", agent, &log, Leash::Watchdog).unwrap();
+    agent.wait_log("eu is a member of the fleet", SOON);
+
+    assert!(run(kogge(), "kubeconfig", &of_hub).contains("/clusters/us"));
+    for line in ["token create asia", "failover status", "gossip", "backup list"] {
+        run(kogge(), line, &of_hub);
+    }
+}
+
+#[test]
+fn a_kubeconfig_may_be_a_pipe() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let mut bash = Command::new("bash");
+    bash.args(["-c", r#""$0" token create eu --kubeconfig <(cat "$1")"#]);
+    let output = bash.arg(kogge().get_program()).arg(&hub.kubectl.kubeconfig).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}

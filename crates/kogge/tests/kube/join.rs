@@ -1,0 +1,78 @@
+//! Credentials as managed clusters and their tools issue them, on a real API server.
+
+use std::{fs, path::Path, process::Command};
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use kogge_client::{Client, Resource};
+use kogge_testkit::{
+    kube::{self, Cluster, Options},
+    wait_until_async,
+};
+use serde_json::{Value, json};
+
+use crate::{
+    clusters::{self, path},
+    common::SOON,
+    pulled::now,
+};
+
+#[test]
+fn a_cluster_that_caps_tokens_gives_the_hub_a_lasting_one() {
+    let (Some(binary), dir) = (kube::or_skip(), tempfile::tempdir().unwrap()) else { return };
+    let Some(fleet) = clusters::hub(dir.path()) else { return };
+    let apiserver = vec!["--service-account-max-token-expiration=24h".to_owned()];
+    let cluster = Cluster::start(&binary, &Options { apiserver, ..Options::named("eks") }).unwrap();
+    let joined = fleet.run(&["join", "eks", "--cluster-kubeconfig", path(cluster.kubeconfig())]);
+    let stderr = String::from_utf8_lossy(&joined.stderr);
+    assert!(joined.status.success() && stderr.contains("limits tokens to 24h"), "{stderr}");
+
+    let get = "get secret cluster-eks -n kogge-system -ogo-template={{.data.token|base64decode}}";
+    let token = fleet.kubectl.line(get).ok();
+    let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1).unwrap()).unwrap();
+    let claims: Value = serde_json::from_slice(&claims).unwrap();
+    assert_eq!(claims["sub"], "system:serviceaccount:kogge-system:kogge");
+    assert_eq!(claims.get("exp"), None);
+    fleet.ok(&["unjoin", "eks"]);
+}
+
+/// Writes the result of a plugin, which expires soon. openssl 3.0 issues X.509 version 1 here.
+fn issue(dir: &Path, user: &str) {
+    let script = format!(
+        "openssl req -new -newkey rsa:2048 -nodes -keyout key -subj /CN={user} |
+         openssl x509 -req -CA pki/ca.crt -CAkey pki/ca.key -days 1 -out certificate"
+    );
+    let issued = Command::new("sh").args(["-c", &script]).current_dir(dir).output().unwrap();
+    assert!(issued.status.success(), "{}", String::from_utf8_lossy(&issued.stderr));
+    let read = |name| fs::read_to_string(dir.join(name)).unwrap();
+    let status = json!({"clientCertificateData": read("certificate"), "clientKeyData": read("key"),
+        "expirationTimestamp": now() + jiff::SignedDuration::from_secs(4)});
+    fs::write(dir.join("result"), json!({"status": status}).to_string()).unwrap();
+}
+
+async fn user(client: &Client) -> Value {
+    let (group, kind) = ("authentication.k8s.io", "SelfSubjectReview");
+    let reviews = Resource::new(group, "v1", kind, "selfsubjectreviews", false);
+    let review = json!({"apiVersion": format!("{group}/v1"), "kind": kind});
+    client.create(&reviews, &review).await.unwrap()["status"]["userInfo"]["username"].take()
+}
+
+#[tokio::test]
+async fn a_certificate_from_a_plugin_is_renewed() {
+    let (Some(binary), dir) = (kube::or_skip(), tempfile::tempdir().unwrap()) else { return };
+    let dir = dir.path();
+    let options = Options { dir: Some(dir.to_owned()), ..Options::named("teleport") };
+    let cluster = Cluster::start(&binary, &options).unwrap();
+    issue(dir, "first");
+    let config = json!({"current-context": "a",
+        "clusters": [{"name": "a", "cluster": {
+            "server": cluster.url(), "certificate-authority": dir.join("pki/ca.crt")}}],
+        "users": [{"name": "a", "user": {"exec": {"command": "cat", "args": [dir.join("result")]}}}],
+        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}]});
+    let client = kogge_client::from_kubeconfig(&config.to_string(), None).await.unwrap();
+    assert_eq!(user(&client).await, "first");
+    issue(dir, "second");
+    wait_until_async(SOON, "the server sees the second certificate", || async {
+        (user(&client).await == "second").then_some(())
+    })
+    .await;
+}

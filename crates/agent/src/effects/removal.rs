@@ -93,13 +93,15 @@ async fn try_delete(
     Ok(EffectResult::Deleted { uid: meta.uid.clone() })
 }
 
-/// Returns the first object in a namespace that neither kogge nor Kubernetes itself created.
+/// Returns the first object in a namespace that neither kogge nor the platform created.
 ///
 /// Searches all kinds that the cluster serves. Ignores objects with an owner.
 async fn foreign_object_in(client: &Client, namespace: &str) -> Result<Option<String>, Error> {
     let not_ours = format!("{MANAGED_LABEL}!=true");
     let mut seen = BTreeSet::new();
-    for resource in client.discover().await? {
+    let resources = client.discover().await?;
+    let is_openshift = resources.iter().any(|it| it.group == "project.openshift.io");
+    for resource in resources {
         let (group, kind) = (resource.group.clone(), resource.kind.clone());
         let is_ephemeral = EPHEMERAL.contains(&(group.as_str(), kind.as_str()));
         // One version of each kind is enough.
@@ -107,7 +109,9 @@ async fn foreign_object_in(client: &Client, namespace: &str) -> Result<Option<St
             continue;
         }
         for object in client.list(&resource, namespace, &not_ours).await? {
-            if !is_created_by_kubernetes(&object) {
+            let is_standard = is_created_by_kubernetes(&object)
+                || (is_openshift && is_created_by_openshift(&object));
+            if !is_standard {
                 return Ok(Some(ObjectKey::of(&object).to_string()));
             }
         }
@@ -115,20 +119,65 @@ async fn foreign_object_in(client: &Client, namespace: &str) -> Result<Option<St
     Ok(None)
 }
 
-/// Kinds of short-lived objects, which may be deleted with their namespace.
-const EPHEMERAL: [(&str, &str); 6] = [
+/// Kinds of short-lived or computed objects, which may be deleted with their namespace.
+const EPHEMERAL: [(&str, &str); 7] = [
     ("", "Event"),
     ("", "Endpoints"),
     ("events.k8s.io", "Event"),
     ("discovery.k8s.io", "EndpointSlice"),
     ("coordination.k8s.io", "Lease"),
     ("metrics.k8s.io", "PodMetrics"),
+    ("packages.operators.coreos.com", "PackageManifest"),
 ];
+
+/// The ConfigMaps that Kubernetes, OpenShift and Istio put into every namespace.
+const ROOT_CERTIFICATES: [&str; 3] =
+    ["kube-root-ca.crt", "openshift-service-ca.crt", "istio-ca-root-cert"];
+
+/// On another cluster, a user has chosen these names.
+fn is_created_by_openshift(object: &Value) -> bool {
+    let key = ObjectKey::of(object);
+    let annotation = |name| kogge_client::object::annotation(object, name).is_some();
+    match (key.kind.as_str(), key.name.as_str()) {
+        ("ServiceAccount", "builder" | "deployer")
+        | ("RoleBinding", "system:image-pullers" | "system:image-builders" | "system:deployers") => {
+            true
+        }
+        // The credentials of each ServiceAccount for the cluster's registry.
+        ("Secret", _) => {
+            annotation("kubernetes.io/service-account.name")
+                || annotation("openshift.io/internal-registry-auth-token.service-account")
+        }
+        // Operators that serve all namespaces have a copy in each.
+        ("ClusterServiceVersion", _) => object["metadata"]["labels"]["olm.copiedFrom"].is_string(),
+        _ => false,
+    }
+}
 
 fn is_created_by_kubernetes(object: &Value) -> bool {
     let key = ObjectKey::of(object);
     object.pointer("/metadata/ownerReferences").is_some()
-        || (key.kind == "ConfigMap" && key.name == "kube-root-ca.crt")
+        || (key.kind == "ConfigMap" && ROOT_CERTIFICATES.contains(&key.name.as_str()))
         || (key.kind == "ServiceAccount" && key.name == "default")
         || kogge_client::object::text(object, "/type") == "kubernetes.io/service-account-token"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn openshift_creates_accounts_bindings_and_their_secrets() {
+        let is_standard = |kind: &str, metadata: Value| {
+            is_created_by_openshift(
+                &json!({"apiVersion": "v1", "kind": kind, "metadata": metadata}),
+            )
+        };
+        assert!(is_standard("ServiceAccount", json!({"name": "builder"})));
+        assert!(is_standard("RoleBinding", json!({"name": "system:image-pullers"})));
+        let of_account = json!({"kubernetes.io/service-account.name": "default"});
+        assert!(is_standard("Secret", json!({"name": "a", "annotations": of_account})));
+        assert!(!is_standard("Secret", json!({"name": "builder"})));
+        assert!(!is_standard("ServiceAccount", json!({"name": "shop"})));
+    }
 }

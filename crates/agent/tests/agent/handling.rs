@@ -105,6 +105,27 @@ async fn a_preserved_object_survives_a_new_agent_without_its_work() {
 }
 
 #[tokio::test]
+async fn a_namespace_with_only_the_certificate_of_openshift_is_deleted() {
+    let member = common::member(Vec::new()).await;
+    let client = member.client();
+    let first = Agent::start(client.clone());
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}});
+    first.hub.put(&namespace, Mode::Ensure);
+    first.hub.send(Desired::Complete);
+    wait_until(&client, &namespace, "is applied", is_marked).await;
+    drop(first);
+    let certificate = config_map("shop", "openshift-service-ca.crt", "1");
+    client.create(&config_maps(), &certificate).await.unwrap();
+
+    let second = Agent::start(client.clone());
+    second.hub.send(Desired::Complete);
+    wait_until_async(SOON, "the namespace is deleted", || async {
+        client.get(&namespaces(), "", "shop").await.is_err().then_some(())
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn a_suspended_object_changes_only_after_the_suspension() {
     let member = common::member(Vec::new()).await;
     let client = member.client();

@@ -28,7 +28,15 @@ app.kubernetes.io/part-of: kogge
 
 {{/* The fields of the pod that are passed on as they are. */}}
 {{- define "kogge-hub.pod" -}}
-{{- $fields := dict "securityContext" .Values.podSecurityContext -}}
+{{- $context := .Values.podSecurityContext | default dict -}}
+{{- /* OpenShift refuses fixed ids, and assigns its own. An installed pod keeps the owner of its files. */ -}}
+{{- if and (.Capabilities.APIVersions.Has "security.openshift.io/v1") (eq (int $context.runAsUser) 65532) -}}
+{{- $installed := lookup "apps/v1" "Deployment" .Release.Namespace (include "kogge-hub.name" .) -}}
+{{- if not (dig "spec" "template" "spec" "securityContext" "runAsUser" 0 $installed) -}}
+{{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- end -}}
+{{- end -}}
+{{- $fields := dict "securityContext" $context -}}
 {{- range list "serviceAccountName" "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" -}}
 {{- if get $.Values . }}{{ $_ := set $fields . (get $.Values .) }}{{ end -}}
 {{- end -}}

@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use kogge_client::object;
 use serde_json::Value;
 
+use super::failure::{Failure, Stage};
+
 /// Annotations of a pod: the time after which it ends (`1.5s`), and its exit code.
-const DURATION: &str = "kogge.dev/sim-duration";
+pub(super) const DURATION: &str = "kogge.dev/sim-duration";
 pub(crate) const EXIT_CODE: &str = "kogge.dev/sim-exit-code";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +21,12 @@ pub(super) enum Step {
         after: Duration,
         code: i64,
     },
+    /// Moves a failing container to its next stage after a time.
+    Fail {
+        after: Duration,
+        failure: Failure,
+        stage: Stage,
+    },
     /// Marks a running pod as ready again, after the node lifecycle controller marked it as not
     /// ready because its node's lease had expired.
     MarkReady,
@@ -28,8 +37,8 @@ pub(super) enum Step {
 }
 
 /// Returns the next step of a pod that is bound to a simulated node. Pods of a Job end as soon as
-/// they run, unless an annotation sets another time. Containers never restart.
-pub(super) fn decide(pod: &Value, start_delay: Duration) -> Option<Step> {
+/// they run, unless an annotation sets another time.
+pub(super) fn decide(pod: &Value, start_delay: Duration, now: Timestamp) -> Option<Step> {
     let phase = object::text(pod, "/status/phase");
     let finished = matches!(phase, "Succeeded" | "Failed");
     if object::is_deleting(pod) {
@@ -39,6 +48,10 @@ pub(super) fn decide(pod: &Value, start_delay: Duration) -> Option<Step> {
     }
     if finished {
         return None;
+    }
+    if let Some(failure) = Failure::of(pod) {
+        let (stage, after) = failure.next(pod, start_delay, now);
+        return Some(Step::Fail { after, failure, stage });
     }
     if phase != "Running" {
         return Some(Step::Start(start_delay));
@@ -69,7 +82,7 @@ mod tests {
 
     #[track_caller]
     fn check(pod: &Value, want: Option<&Step>) {
-        assert_eq!(decide(pod, Duration::ZERO).as_ref(), want, "{pod}");
+        assert_eq!(decide(pod, Duration::ZERO, Timestamp::UNIX_EPOCH).as_ref(), want, "{pod}");
     }
 
     #[test]

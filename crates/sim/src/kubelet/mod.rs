@@ -1,9 +1,12 @@
 //! Simulates the kubelets of all simulated nodes with one watch of pods.
 //!
 //! Reading order: `decide` (the next step of a pod), `status` (the status that it writes),
+//! `failure` and `failure_status` (containers that crash or miss their image),
 //! `simulated_nodes` (the nodes in question), `recorder` (events), [`Kubelet::run`].
 
 mod decide;
+mod failure;
+mod failure_status;
 mod recorder;
 mod simulated_nodes;
 mod status;
@@ -22,8 +25,11 @@ use tokio::{
     task::{AbortHandle, JoinSet},
 };
 
-use self::decide::{Step, decide};
 pub(crate) use self::{decide::EXIT_CODE, recorder::Recorder, simulated_nodes::SimulatedNodes};
+use self::{
+    decide::{Step, decide},
+    failure::Failure,
+};
 use crate::{Faults, config::NodesConfig, container::Sandboxes, kinds};
 
 const RETRY: Duration = Duration::from_millis(500);
@@ -52,6 +58,8 @@ struct RunningStep {
     task: AbortHandle,
     /// The pod was being deleted when the step started.
     is_deleting: bool,
+    /// The pod's failure when the step started.
+    failure: Option<Failure>,
     /// The newest version of the pod that arrived during the step.
     latest: Option<Value>,
 }
@@ -153,16 +161,17 @@ impl Kubelet {
     fn reconcile(&mut self, pod: Value) {
         let uid = object::uid(&pod);
         if let Some(step) = self.running.get_mut(uid) {
-            if step.is_deleting || !object::is_deleting(&pod) {
+            let is_same = !object::is_deleting(&pod) && step.failure == Failure::of(&pod);
+            if step.is_deleting || is_same {
                 step.latest = Some(pod);
                 return;
             }
-            // A deletion cancels every other step.
+            // A deletion, a new fault or the end of a fault cancels every other step.
             step.task.abort();
             self.running.remove(object::uid(&pod));
         }
         if self.nodes.is_running(object::text(&pod, "/spec/nodeName"), &self.faults)
-            && let Some(step) = decide(&pod, self.start_delay)
+            && let Some(step) = decide(&pod, self.start_delay, (self.now)())
         {
             self.start(step, pod);
         }
@@ -181,7 +190,7 @@ impl Kubelet {
             address,
         };
         let faults = self.faults.clone();
-        let key = uid.clone();
+        let (key, failure) = (uid.clone(), Failure::of(&pod));
         let task = self.tasks.spawn(async move {
             let result = runner.run(&pod, &step, &faults).await;
             if matches!(&result, Err(error) if !error.is_not_found()) {
@@ -189,7 +198,7 @@ impl Kubelet {
             }
             (uid, result)
         });
-        self.running.insert(key, RunningStep { task, is_deleting, latest: None });
+        self.running.insert(key, RunningStep { task, is_deleting, failure, latest: None });
     }
 
     /// Returns the pod's address. A pod without one gets the next free address.
@@ -223,7 +232,9 @@ impl StepRunner {
                 let _permit = self.permits.acquire().await;
                 return self.delete(pod).await;
             }
-            Step::Start(wait) | Step::Finish { after: wait, .. } => *wait,
+            Step::Start(wait)
+            | Step::Finish { after: wait, .. }
+            | Step::Fail { after: wait, .. } => *wait,
             Step::MarkReady | Step::Stop => Duration::ZERO,
         };
         if !wait.is_zero() {
@@ -234,10 +245,14 @@ impl StepRunner {
             return Ok(());
         }
         let now = (self.now)();
+        let healthy = || status::running(pod, now, &self.host, &self.address);
         let status = match step {
+            Step::Fail { failure, stage, .. } => {
+                failure_status::status(pod, healthy(), (failure, *stage), now)
+            }
             Step::Finish { code, .. } => status::finished(pod, now, *code),
             Step::Stop => status::finished(pod, now, TERMINATED),
-            _ => status::running(pod, now, &self.host, &self.address),
+            _ => healthy(),
         };
         // With the uid, the write cannot reach a newer pod of the same name.
         let patch = json!({"metadata": {"uid": object::uid(pod)}, "status": status});
@@ -246,6 +261,11 @@ impl StepRunner {
         match step {
             Step::Start(_) => self.recorder.containers(pod, "Started", "Started"),
             Step::Stop => self.record_stop(pod),
+            Step::Fail { failure, stage, .. } => {
+                if let Some((kind, reason, message)) = failure_status::event(pod, failure, *stage) {
+                    self.recorder.record(pod, (kind, reason), &message);
+                }
+            }
             _ => {}
         }
         Ok(())

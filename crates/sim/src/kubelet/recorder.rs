@@ -34,16 +34,20 @@ impl Recorder {
     pub fn containers(&self, pod: &Value, reason: &str, verb: &str) {
         for container in pod["spec"]["containers"].as_array().into_iter().flatten() {
             let message = format!("{verb} container {}", object::text(container, "/name"));
-            self.record(pod, reason, &message);
+            self.record(pod, ("Normal", reason), &message);
         }
     }
 
     pub fn node_ready(&self, node: &Value) {
-        self.record(node, "NodeReady", &format!("Node {} is ready", object::name(node)));
+        self.record(
+            node,
+            ("Normal", "NodeReady"),
+            &format!("Node {} is ready", object::name(node)),
+        );
     }
 
-    fn record(&self, object: &Value, reason: &str, message: &str) {
-        let event = Event { object, kind: "Normal", reason, message, component: "kubelet" };
+    pub fn record(&self, object: &Value, (kind, reason): (&str, &str), message: &str) {
+        let event = Event { object, kind, reason, message, component: "kubelet" };
         let mut event = event.to_value((self.now)());
         if object["kind"] == "Node" {
             event["metadata"]["namespace"] = "default".into();

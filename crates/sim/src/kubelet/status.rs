@@ -16,9 +16,17 @@ pub(super) fn running(pod: &Value, now: Timestamp, host: &str, address: &str) ->
         "phase": "Running", "hostIP": host, "hostIPs": [{"ip": host}],
         "podIP": address, "podIPs": [{"ip": address}], "startTime": since,
         "qosClass": pod["status"]["qosClass"],
-        "conditions": conditions(pod, now, "True", ""),
+        "conditions": conditions(pod, now, ("True", ""), true),
         "containerStatuses": containers(pod, "containers", &state, true),
     });
+    let all = status["containerStatuses"].as_array_mut().into_iter().flatten();
+    for (container, before) in all.zip(object::items(pod, "/status/containerStatuses")) {
+        if before["state"]["running"].is_object() {
+            container["state"] = before["state"].clone();
+        } else {
+            restart(container, before, now);
+        }
+    }
     let completed = json!({"terminated": {"exitCode": 0, "reason": "Completed",
         "startedAt": since, "finishedAt": since}});
     let init_containers = containers(pod, "initContainers", &completed, true);
@@ -26,6 +34,16 @@ pub(super) fn running(pod: &Value, now: Timestamp, host: &str, address: &str) ->
         status["initContainerStatuses"] = init_containers;
     }
     status
+}
+
+/// Starts a container. That counts as a restart if it has run `before`.
+pub(super) fn restart(container: &mut Value, before: &Value, now: Timestamp) {
+    container["state"] = json!({"running": {"startedAt": seconds(now)}});
+    let mut states = [&before["state"], &before["lastState"]].into_iter();
+    if let Some(exit) = states.find(|it| it["terminated"].is_object()) {
+        container["lastState"] = exit.clone();
+        container["restartCount"] = (before["restartCount"].as_u64().unwrap_or(0) + 1).into();
+    }
 }
 
 /// Returns the status of a pod whose containers ended with this exit code.
@@ -38,14 +56,19 @@ pub(super) fn finished(pod: &Value, now: Timestamp, code: i64) -> Value {
         "startedAt": pod["status"]["startTime"], "finishedAt": seconds(now)}});
     json!({
         "phase": phase,
-        "conditions": conditions(pod, now, "False", ready_reason),
+        "conditions": conditions(pod, now, ("False", ready_reason), true),
         "containerStatuses": containers(pod, "containers", &state, false),
     })
 }
 
 /// Returns the pod's conditions. `ready` and `reason` are the status and the reason of the
 /// readiness conditions. Conditions of other controllers stay.
-fn conditions(pod: &Value, now: Timestamp, ready: &str, reason: &str) -> Value {
+pub(super) fn conditions(
+    pod: &Value,
+    now: Timestamp,
+    (ready, reason): (&str, &str),
+    is_initialized: bool,
+) -> Value {
     let known = pod["status"]["conditions"].as_array().cloned().unwrap_or_default();
     let condition = |kind: &str, status: &str, reason: &str| {
         let same = known.iter().find(|it| it["type"] == kind && it["status"] == status);
@@ -57,9 +80,15 @@ fn conditions(pod: &Value, now: Timestamp, ready: &str, reason: &str) -> Value {
         }
         it
     };
+    let initialized = match reason {
+        _ if !is_initialized => ("False", "ContainersNotInitialized"),
+        "PodCompleted" => ("True", reason),
+        _ => ("True", ""),
+    };
+    let has_sandbox = if reason == "ContainersNotReady" { "True" } else { ready };
     let own = [
-        condition("PodReadyToStartContainers", ready, ""),
-        condition("Initialized", "True", if reason == "PodCompleted" { reason } else { "" }),
+        condition("PodReadyToStartContainers", has_sandbox, ""),
+        condition("Initialized", initialized.0, initialized.1),
         condition("Ready", ready, reason),
         condition("ContainersReady", ready, reason),
         condition("PodScheduled", "True", ""),
@@ -71,8 +100,12 @@ fn conditions(pod: &Value, now: Timestamp, ready: &str, reason: &str) -> Value {
 fn containers(pod: &Value, field: &str, state: &Value, ready: bool) -> Value {
     let id = object::uid(pod);
     let containers = pod["spec"][field].as_array().into_iter().flatten();
+    let statuses =
+        if field == "containers" { "containerStatuses" } else { "initContainerStatuses" };
     containers
-        .map(|it| {
+        .enumerate()
+        .map(|(index, it)| {
+            let before = &pod["status"][statuses][index];
             let name = object::text(it, "/name");
             let image = object::text(it, "/image");
             let is_sidecar = field == "initContainers" && it["restartPolicy"] == "Always";
@@ -85,8 +118,9 @@ fn containers(pod: &Value, field: &str, state: &Value, ready: bool) -> Value {
             json!({
                 "name": name, "image": image, "imageID": format!("sim://{image}"),
                 "containerID": format!("sim://{id}/{name}"),
-                "ready": ready, "started": started, "restartCount": 0, "state": state,
-                "lastState": {},
+                "ready": ready, "started": started, "state": state,
+                "restartCount": before["restartCount"].as_u64().unwrap_or(0),
+                "lastState": before["lastState"].as_object().cloned().unwrap_or_default(),
             })
         })
         .collect()

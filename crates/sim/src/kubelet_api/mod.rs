@@ -147,13 +147,7 @@ impl KubeletApi {
         let (query, now) = (Query::of(&request.uri), self.config.now);
         let options = options::log(&query, now())?;
         let status = options::container_status(pod, target.container)?;
-        if query.flag("previous")? {
-            return Err(Failure::bad_request(format!(
-                "container {} in pod {} has no previous log: simulated containers never restart",
-                object::text(status, "/name"),
-                target.pod
-            )));
-        }
+        let status = &options::logged_run(pod, status, query.flag("previous")?)?;
         let log = Log::open(pod, status, options, now()).map_err(Failure::bad_request)?;
         let follow = if query.flag("follow")? { self.sandbox(pod, target).await? } else { None };
         // A followed log must not delay the shutdown of its API server.

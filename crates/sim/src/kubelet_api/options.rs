@@ -42,6 +42,21 @@ pub(super) fn streams(query: &Query) -> Result<Streams, Failure> {
     Ok(Streams { stdin, stdout, stderr, tty })
 }
 
+/// Returns a container's status with the state of the run that a log shows. During a back-off that
+/// is the last one.
+pub(super) fn logged_run(pod: &Value, status: &Value, previous: bool) -> Result<Value, Failure> {
+    let mut run = status.clone();
+    if previous || status["state"]["waiting"].is_object() {
+        if !status["lastState"]["terminated"].is_object() {
+            let (name, pod) = (object::text(status, "/name"), object::name(pod));
+            let why = if previous { "has no previous log" } else { "is waiting to start" };
+            return Err(Failure::bad_request(format!("container {name} in pod {pod} {why}")));
+        }
+        run["state"] = status["lastState"].clone();
+    }
+    Ok(run)
+}
+
 /// Returns the status of a container that has started. The only container needs no name.
 pub(super) fn container_status<'a>(pod: &'a Value, name: &str) -> Result<&'a Value, Failure> {
     let items = |part: &str, field: &str| pod[part][field].as_array().into_iter().flatten();

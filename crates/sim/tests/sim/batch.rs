@@ -58,6 +58,15 @@ async fn a_job_fails_with_its_pods() {
 }
 
 #[tokio::test]
+async fn a_job_fails_when_its_container_has_restarted_too_often() {
+    let member = start(1).await;
+    let template = json!({"metadata": {"annotations": {"kogge.dev/sim-back-off": "10ms"}},
+        "spec": {"restartPolicy": "OnFailure", "containers": [{"name": "c", "image": "i:sim-crash"}]}});
+    job(&member, json!({}), &json!({"template": template, "backoffLimit": 3})).await;
+    member.until_one("Job", "j", has_condition("Failed", "BackoffLimitExceeded")).await;
+}
+
+#[tokio::test]
 async fn a_job_that_takes_too_long_is_stopped() {
     let member = start(1).await;
     let slow = json!({"kogge.dev/sim-duration": "1h"});

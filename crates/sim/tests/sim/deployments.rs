@@ -162,3 +162,21 @@ async fn a_replication_controller_keeps_its_pods() {
     member.patch("ReplicationController", "web", json!({"spec": {"replicas": 0}})).await;
     member.until("Pod", <[Value]>::is_empty).await;
 }
+
+#[tokio::test]
+async fn a_ready_pod_crashes_while_it_has_the_annotation() {
+    let member = start(1).await;
+    member.create("Deployment", "web", spec("a", &json!({"replicas": 1}))).await;
+    let pods = member.until("Pod", |it| all_run(it, 1, "a")).await;
+    let name = object::name(&pods[0]);
+    let fault = |it: Value| json!({"metadata": {"annotations": {"kogge.dev/sim-fault": it}}});
+    member.patch("Pod", name, fault("crash".into())).await;
+    let reason = "/status/containerStatuses/0/state/waiting/reason";
+    member.until_one("Pod", name, |it| object::text(it, reason) == "CrashLoopBackOff").await;
+    member.until_one("Deployment", "web", |it| !is_done(it, 1)).await;
+    member.until("Event", |all| all.iter().any(|it| it["reason"] == "BackOff")).await;
+    member.patch("Pod", name, fault(Value::Null)).await;
+    member.until_one("Deployment", "web", |it| is_done(it, 1)).await;
+    let restarts = "/status/containerStatuses/0/restartCount";
+    assert!(Some(2) <= object::number(&member.get("Pod", name).await, restarts));
+}

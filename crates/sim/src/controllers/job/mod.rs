@@ -44,7 +44,7 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
         return Plan::default();
     }
     let mut sync = JobSync::new(cache, job, now);
-    match job_state(job, &sync.tally, sync.active.len(), now) {
+    match job_state(job, &sync.tally, &sync.active, now) {
         JobState::Failed { reason, message } => {
             sync.finish(("FailureTarget", "Failed"), &reason, &message);
             // These pods keep their finalizer, so that they count as failed.

@@ -22,9 +22,9 @@ pub(super) enum JobState {
     Running(usize),
 }
 
-/// Returns the Job's state. `active` is the number of active pods. A Job that has failed or
+/// Returns the Job's state. `active` has its active pods. A Job that has failed or
 /// succeeded keeps that state.
-pub(super) fn job_state(job: &Value, tally: &Tally, active: usize, now: Timestamp) -> JobState {
+pub(super) fn job_state(job: &Value, tally: &Tally, active: &[&Value], now: Timestamp) -> JobState {
     let recorded = |kind: &str| {
         let it = condition(job, kind).filter(|it| it["status"] == "True")?;
         let text = |field: &str| it[field].as_str().unwrap_or_default().to_owned();
@@ -40,7 +40,8 @@ pub(super) fn job_state(job: &Value, tally: &Tally, active: usize, now: Timestam
         reason: reason.to_owned(),
         message: message.to_owned(),
     };
-    if job["spec"]["backoffLimit"].as_i64().unwrap_or(6) < tally.all_failed() {
+    let limit = job["spec"]["backoffLimit"].as_i64().unwrap_or(6);
+    if limit < tally.all_failed() || limit.max(1) <= restarts(active) {
         return failed("BackoffLimitExceeded", "Job has reached the specified backoff limit");
     }
     let suspended = job["spec"]["suspend"] == true;
@@ -50,7 +51,7 @@ pub(super) fn job_state(job: &Value, tally: &Tally, active: usize, now: Timestam
     let completions = job["spec"]["completions"].as_i64();
     let succeeded = tally.all_succeeded();
     // Without `completions`, one success is enough as soon as no pod is active.
-    let is_complete = completions.map_or(0 < succeeded && active == 0, |it| it <= succeeded);
+    let is_complete = completions.map_or(0 < succeeded && active.is_empty(), |it| it <= succeeded);
     if is_complete {
         return JobState::Succeeded {
             reason: "CompletionsReached".to_owned(),
@@ -64,10 +65,17 @@ pub(super) fn job_state(job: &Value, tally: &Tally, active: usize, now: Timestam
     let size = |it: i64| usize::try_from(it).unwrap_or(0);
     let pods = match completions {
         Some(completions) => size(parallelism.min(completions - succeeded)),
-        None if 0 < succeeded => active.min(size(parallelism)),
+        None if 0 < succeeded => active.len().min(size(parallelism)),
         None => size(parallelism),
     };
     JobState::Running(pods)
+}
+
+/// With `restartPolicy: OnFailure` each restart of a container counts as a failure.
+fn restarts(pods: &[&Value]) -> i64 {
+    let lists = ["/status/initContainerStatuses", "/status/containerStatuses"];
+    let containers = pods.iter().flat_map(|pod| lists.map(|it| object::items(pod, it))).flatten();
+    containers.filter_map(|it| it["restartCount"].as_i64()).sum()
 }
 
 /// Returns the time until `activeDeadlineSeconds` have passed.

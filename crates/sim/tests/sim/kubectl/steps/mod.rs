@@ -65,7 +65,7 @@ fn refusals(kubectl: &Kubectl) {
     kubectl.ok("annotate pod/noisy --overwrite kogge.dev/sim-log-bytes=lots");
     for (line, reason) in [
         ("logs noisy", r#""lots" is not a number of bytes"#),
-        ("logs shop --previous", "never restart"),
+        ("logs shop --previous", "has no previous log"),
         ("exec shop -c setup -- true", "has ended"),
         ("get --raw /api/v1/namespaces/default/pods/shop/log?container=x", "is not valid for pod"),
         ("get --raw /api/v1/namespaces/default/pods/noisy/log?tailLines=-1", "tailLines"),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde_json::Value;
 
 use crate::{registry::Resource, request::RequestInfo, status::Failure, user::User};
@@ -27,6 +28,8 @@ pub struct AdmissionRequest {
     pub object: Value,
     /// The stored object. Null for a creation.
     pub old: Value,
+    /// The body of the request as the client sent it.
+    pub body: Bytes,
 }
 
 /// A hook of the embedder. Hooks run on every write, in the order of

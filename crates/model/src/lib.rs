@@ -16,6 +16,7 @@
 mod affinity;
 mod certificate;
 mod error;
+pub mod go_json;
 pub mod locks;
 pub mod names;
 mod node;

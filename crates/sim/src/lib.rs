@@ -22,6 +22,7 @@ mod node_lifecycle;
 mod nodes;
 mod provisioner;
 mod query;
+mod raw_revisions;
 mod scheduler;
 mod storage;
 mod streams;

@@ -13,7 +13,9 @@ use crate::{
     jobs::JobLabels,
     kubelet::Kubelet,
     kubelet_api::{InProcess, KubeletApi},
-    node_lifecycle, nodes, scheduler, storage,
+    node_lifecycle, nodes,
+    raw_revisions::RawRevisions,
+    scheduler, storage,
 };
 
 /// The version that `/version` reports.
@@ -54,7 +56,7 @@ impl SimMember {
         let SimOptions { name, store, groups, faults, start_delay, now, authorization } = options;
         let config = Config {
             kinds: resource_metrics::rows(),
-            admission: vec![Arc::new(JobLabels)],
+            admission: vec![Arc::new(JobLabels), Arc::new(RawRevisions::default())],
             authorization,
             now,
             audit: None,

@@ -73,6 +73,7 @@ pub(super) fn admit(
         dry_run: call.options.dry_run,
         object,
         old: old.clone(),
+        body: call.body.clone(),
     };
     for hook in &call.state.config.admission {
         call.warnings.extend(hook.review(&mut request)?);

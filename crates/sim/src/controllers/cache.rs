@@ -203,6 +203,7 @@ impl Cache {
                 &[Kind::ReplicaSet, Kind::ReplicationController, Kind::StatefulSet, Kind::DaemonSet]
             }
             Kind::ReplicaSet => &[Kind::Deployment],
+            Kind::ControllerRevision => &[Kind::StatefulSet, Kind::DaemonSet],
             _ => &[],
         };
         kinds.iter().flat_map(|kind| self.keys(*kind, namespace)).collect()

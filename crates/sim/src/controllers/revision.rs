@@ -31,7 +31,7 @@ pub(super) fn of<'a>(cache: &'a Cache, set: &'a Value) -> Revisions<'a> {
     known.sort_by_key(|it| number(it, "/revision"));
     let data = data(set);
     let next = known.last().map_or(0, |it| number(it, "/revision")) + 1;
-    let same = known.iter().rposition(|it| it["data"] == data).map(|at| known[at]);
+    let same = known.iter().rposition(|it| is_same(&it["data"], &data)).map(|at| known[at]);
     if let Some(it) = same {
         let newest = number(it, "/revision") + 1 == next;
         let renumber = || Effect::Patch {
@@ -65,6 +65,21 @@ fn data(set: &Value) -> Value {
     let mut template = set["spec"]["template"].clone();
     template["$patch"] = "replace".into();
     json!({"spec": {"template": template}})
+}
+
+/// A restored revision has Go's `null` and `{}` for fields that are not set.
+fn is_same(a: &Value, b: &Value) -> bool {
+    match (a, b) {
+        _ if a == b => true,
+        (Value::Object(_) | Value::Null, Value::Object(_) | Value::Null) => {
+            let mut fields = [a, b].into_iter().filter_map(Value::as_object).flatten();
+            fields.all(|(name, _)| is_same(&a[name], &b[name]))
+        }
+        (Value::Array(a), Value::Array(b)) => {
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same(a, b))
+        }
+        _ => false,
+    }
 }
 
 impl Revisions<'_> {

@@ -181,3 +181,18 @@ async fn daemon_set_pods_follow_the_nodes() {
     let pods = member.until("Pod", |it| all_run(it, 1, "a")).await;
     assert_eq!(pods[0]["spec"]["nodeName"], "default-1");
 }
+
+/// This client writes `&` as it is.
+#[tokio::test]
+async fn a_revision_with_other_bytes_than_those_of_go_cannot_be_adopted() {
+    let member = start(1).await;
+    for (name, command, is_refused) in [("plain", "a", false), ("joined", "a && b", true)] {
+        let revision = json!({"apiVersion": "apps/v1", "kind": "ControllerRevision", "revision": 1,
+            "metadata": {"name": name, "namespace": "default"}, "data": {"command": command}});
+        let revisions = kind("ControllerRevision");
+        member.client.create(&revisions, &revision).await.unwrap();
+        let patch = json!({"metadata": {"labels": {"a": "b"}}});
+        let patched = member.client.merge(&revisions, "default", name, None, &patch).await;
+        assert_eq!(patched.is_err_and(|it| it.chain().contains("field is immutable")), is_refused);
+    }
+}

@@ -47,7 +47,8 @@ struct Call<'a> {
 
 impl<'a> Call<'a> {
     fn new(method: Method, path: &'a str, body: Option<&Value>) -> Self {
-        let body = body.map(|it| serde_json::to_vec(it).expect("JSON values always serialise"));
+        // With other bytes, no controller could adopt a restored ControllerRevision.
+        let body = body.map(kogge_model::go_json::encode);
         Self { method, path, accept: JSON, body: body.unwrap_or_default().into() }
     }
 

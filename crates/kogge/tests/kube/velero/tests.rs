@@ -13,7 +13,8 @@ use serde_json::Value;
 use crate::{
     clusters::{self, Fleet, path},
     common::Kubectl,
-    velero::{self, FILES, Shop, State, assert_same},
+    scenarios::sets,
+    velero::{FILES, Shop, State, assert_same},
 };
 
 const LOCATION: &str = "backupstoragelocation/default";
@@ -90,6 +91,21 @@ fn real_cluster_is_restored_from_own_and_from_veleros_backups() {
     it.wait_for_sync("shop");
     it.fleet.ok(&["backup", "verify", "shop"]);
     assert_same(&it.original, &it.restored("shop", "shop"));
+}
+
+#[test]
+fn real_controllers_adopt_restored_revisions() {
+    let Some(it) = Setup::or_skip() else { return };
+    let _nodes = clusters::sim_nodes(it.dir.path(), "eu-1", &it.cluster);
+    it.shop.0.wait(&["get", "nodes"], " Ready");
+    sets::install(&it.shop.0);
+    it.back_up(
+        "sets",
+        &["--include-namespaces=sets", "--to", path(&it.dir.path().join("backups"))],
+    );
+    it.fleet.ok(&["backup", "drill", "sets"]);
+    it.fleet.ok(&["restore", "sets", "--namespace-mappings=sets:copy"]);
+    sets::check_restored(&it.shop.0, "copy");
 }
 
 fn upgrade_plan_counts_the_backup(fleet: &Fleet) {

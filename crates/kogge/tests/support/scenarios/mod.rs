@@ -6,4 +6,5 @@ pub mod plan;
 pub mod quotas;
 pub mod scaling;
 pub mod services;
+pub mod sets;
 pub mod stages;

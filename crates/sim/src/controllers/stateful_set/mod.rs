@@ -36,6 +36,10 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
     if object::is_deleting(set) {
         return Plan::default();
     }
+    let adoptions = claim(cache, Kind::ControllerRevision, set, |_| true).effects;
+    if !adoptions.is_empty() {
+        return adoptions.into();
+    }
     let revisions = revision::of(cache, set);
     let pods = claimed.objects;
     let current = current_revision(set, &revisions);

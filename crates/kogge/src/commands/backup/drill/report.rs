@@ -47,7 +47,7 @@ impl Drilled {
 
     /// Workloads do not count, since simulated nodes and volumes differ from real ones.
     pub fn graded(self, restored: &Report, compared: &Report) -> Self {
-        let result = if 0 < restored.errors() + compared.errors() + compared.counts.differing {
+        let result = if is_refused(restored) || 0 < compared.errors() + compared.counts.differing {
             Grade::Failed
         } else if compared.counts.unchanged == 0 || !self.not_assessable.is_empty() {
             Grade::NotAssessable
@@ -65,7 +65,7 @@ impl Drilled {
             lines.push(format!("Restored into {target} in {:.1} s.", self.seconds));
             let report = match self.result {
                 // The restore has the reason for a missing object.
-                Grade::Failed if 0 < restored.errors() => restored.text(Mode::Restore),
+                Grade::Failed if is_refused(restored) => restored.text(Mode::Restore),
                 Grade::Failed => compared.text(Mode::Drill),
                 _ => compared.summary(Mode::Drill) + &skipped(compared),
             };
@@ -96,6 +96,14 @@ impl Drilled {
     }
 }
 
+/// Whether the target refused an object, or a patch of one that it had accepted. It would then
+/// refuse the patches of the object's controller too.
+fn is_refused(restored: &Report) -> bool {
+    let mut warnings = restored.causes(Section::Warnings).iter();
+    let is_patch = |it: &str| it.starts_with("could not restore its");
+    0 < restored.errors() || warnings.any(|it| it.reason == "Invalid" && is_patch(&it.message))
+}
+
 fn skipped(report: &Report) -> String {
     let causes = report.causes(Section::Skipped).iter();
     let causes: Vec<_> = causes.map(|it| format!("{} {}", it.count, it.reason)).collect();
@@ -117,4 +125,21 @@ fn readiness(workloads: &Workloads) -> Vec<String> {
         lines.push(format!("  and {} more; see -o json", not_ready.len() - MOST_LINES));
     }
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_backup::Problem;
+
+    use super::*;
+
+    #[test]
+    fn object_that_accepts_no_patch_fails_the_drill() {
+        let (mut restored, mut compared) = (Report::default(), Report::default());
+        compared.counts.unchanged = 1;
+        assert_eq!(Drilled::new("a").graded(&restored, &compared).result, Grade::Passed);
+        let message = "could not restore its managedFields: data: field is immutable";
+        restored.warn(None, Problem::new("Invalid", message));
+        assert_eq!(Drilled::new("a").graded(&restored, &compared).result, Grade::Failed);
+    }
 }

@@ -28,8 +28,8 @@ const MOST_NODES: usize = 50;
 const CAPACITY: [(&str, &str); 4] =
     [("cpu", "100000"), ("memory", "1Pi"), ("ephemeral-storage", "1Pi"), ("pods", "100000")];
 
-/// The simulator sets these labels of a node itself.
-const OWN_LABELS: [&str; 2] = ["kubernetes.io/hostname", "kogge.dev/node-group"];
+/// The simulator sets this label of a node itself.
+const GROUP_LABEL: &str = "kogge.dev/node-group";
 
 pub enum Simulation {
     Cluster(Box<SimMember>),
@@ -104,7 +104,7 @@ fn groups(nodes: &[Value]) -> Vec<GroupSpec> {
     let nodes = if nodes.is_empty() { &plain[..] } else { nodes };
     let group = |(number, node): (usize, &Value)| {
         let mut labels = labels_of(&node["metadata"]["labels"]);
-        labels.retain(|key, _| !OWN_LABELS.contains(&key.as_str()));
+        labels.remove(GROUP_LABEL);
         let mut capacity = labels_of(&node["status"]["capacity"]);
         capacity.extend(CAPACITY.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let name = format!("{NAME}-{number}");

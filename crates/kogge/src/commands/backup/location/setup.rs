@@ -27,6 +27,9 @@ use crate::commands::backup::{
 /// The hub gives up on a silent store before this time.
 const VALIDATION_TIME: Duration = Duration::from_mins(3);
 
+const ON_THE_HUB: &str = "\nThe directory must exist on the hub's machine, since the hub writes the \
+    backups. For a hub in a pod, mount a volume there or use a bucket: --to s3://BUCKET";
+
 /// The flags of a new location.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
@@ -160,7 +163,8 @@ async fn write_and_test(
             created.push((Kind::Location.resource(), name.to_owned()));
         }
     }
-    available(hub, name).await
+    let is_directory = location["spec"]["provider"] == FILESYSTEM;
+    available(hub, name, if is_directory { ON_THE_HUB } else { "" }).await
 }
 
 /// Returns whether the hub has all entries of a Secret.
@@ -186,14 +190,14 @@ fn create_directory(hub: &Hub, spec: &Value) -> anyhow::Result<Option<PathBuf>> 
     }
 }
 
-async fn available(hub: &Hub, name: &str) -> anyhow::Result<()> {
+async fn available(hub: &Hub, name: &str, hint: &str) -> anyhow::Result<()> {
     let status = poll(VALIDATION_TIME, async || {
         let found = hub.get(Kind::Location, name).await?.context("it was deleted")?;
         Ok(Some(found["status"].clone()).filter(|it| !object::text(it, "/phase").is_empty()))
     });
     let status = status.await?.context("the hub did not test it in time")?;
     if status["phase"] != "Available" {
-        bail!("{}", object::text(&status, "/message"));
+        bail!("{}{hint}", object::text(&status, "/message"));
     }
     Ok(())
 }

@@ -52,7 +52,8 @@ fn fleet_is_backed_up_drilled_and_restored() {
 fn one_command_takes_the_first_backup(fleet: &Fleet) {
     fleet.fails("backup create", &["--to DIR"]);
     fleet.fails("backup create --to=vault --cluster=typo", &["no cluster typo"]);
-    fleet.fails("backup create --to=data/hub/vault", &["could not add the location"]);
+    let refused = ["could not add the location", "must exist on the hub's machine"];
+    fleet.fails("backup create --to=data/hub/vault", &refused);
     assert!(!fleet.dir.path().join("data/hub/vault").exists());
     let denied = "backup create denied --to=vault --cluster=member1 --no-grant";
     fleet.fails(denied, &["not encrypted", "kogge backup grant", "1 of 1 backups"]);
@@ -216,4 +217,28 @@ fn schedule_is_replaced(fleet: &Fleet) {
     fleet.hub.wait(&get, "Enabled");
     fleet.ok(&format!("{schedule} --schedule=@daily --hub-only --paused"), &["is paused"]);
     assert_eq!(stored(), "@daily;true;");
+}
+
+#[test]
+fn restored_sets_start_whatever_their_commands_contain() {
+    let Some(fleet) = Fleet::or_skip() else { return };
+    let cluster = fleet.hub.member("member1");
+    crate::scenarios::sets::install(&cluster);
+    fleet.ok("backup create sets --to=vault --cluster=member1 --include-namespaces=sets", &[]);
+    fleet.ok("backup drill sets", &["sets: Passed", "2 of 2 workloads became ready"]);
+    fleet.ok("backup grant --restore --cluster=member1", &[]);
+    fleet.ok("restore sets --namespace-mappings=sets:copy", &["Completed"]);
+    crate::scenarios::sets::check_restored(&cluster, "copy");
+}
+
+#[test]
+fn drill_has_the_hostnames_of_the_nodes() {
+    let Some(fleet) = Fleet::or_skip() else { return };
+    let node = ["get", "nodes", "-o=jsonpath={.items[0].metadata.name}"];
+    let selector = format!("kubernetes.io/hostname: {}", fleet.hub.member("member1").ok(&node));
+    let oven = KITCHEN.split_once("---").unwrap().1;
+    fleet.apply("member1", &oven.replace("heat: high", &selector));
+    fleet.ok("backup create all --to=vault --cluster=member1", &[]);
+    let report = fleet.ok("backup drill all", &["workloads became ready"]);
+    assert!(!report.contains("oven"), "{report}");
 }

@@ -1,7 +1,8 @@
-//! Reports the state of the cluster: readiness, served APIs and free capacity.
+//! Reports the state of the cluster: readiness, served APIs, free capacity and faults of pods.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use jiff::Timestamp;
 use kogge_client::{Client, Error, Fault, Resource};
 use tokio::{sync::watch, time::Instant};
 
@@ -38,6 +39,7 @@ pub(crate) struct Capacity {
     client: Client,
     link: Arc<dyn HubLink>,
     view: View,
+    now: fn() -> Timestamp,
     /// The id of another hub that owns the cluster.
     other_hub: watch::Receiver<Option<String>>,
     /// The number of objects that kogge owns on the cluster.
@@ -55,7 +57,7 @@ impl Capacity {
         definitions: watch::Receiver<()>,
     ) -> Self {
         let (client, link) = (config.client.clone(), config.link.clone());
-        Self { client, link, view, other_hub, owned, definitions }
+        Self { client, link, view, now: config.now, other_hub, owned, definitions }
     }
 
     /// Probes the cluster, and reports each change. Never returns.
@@ -82,6 +84,7 @@ impl Capacity {
                 probe_at = Instant::now() + if failures == 0 { PROBE } else { PROBE_FAILED };
             }
             self.view.summarise(&mut state);
+            state.faults = self.view.faults((self.now)());
             state.owned = *self.owned.borrow_and_update();
             if let Some(hub) = &*self.other_hub.borrow_and_update() {
                 state.ready = Some(Err(owned_by_other_hub(hub)));

@@ -13,6 +13,7 @@ mod capacity;
 mod config;
 mod decide;
 mod effects;
+mod faults;
 mod gossip;
 mod guard;
 mod heal_backoff;

@@ -10,6 +10,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use kogge_client::ObjectKey;
 use kogge_model::Resources;
+use kogge_sync::fault::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -221,6 +222,10 @@ pub struct ClusterState {
     pub exported: ExportedServices,
     /// The number of objects that kogge owns on the cluster. `None` until all of them are listed.
     pub owned: Option<usize>,
+    /// The workloads of kogge whose pods have a fault. The list is complete only with
+    /// `free_capacity` and `owned`. Older agents send none, and older hubs ignore it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<WorkloadFault>,
     /// False for older agents. After their first work for an EndpointSlice they would delete the
     /// cluster's own slices, which inherit kogge's label from their Service.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -233,6 +238,15 @@ pub struct ExportedServices {
     pub total: usize,
     /// `namespace/name`, sorted. Only the first ones if there are many.
     pub services: Vec<String>,
+}
+
+/// The most workloads in [`ClusterState::faults`].
+pub const MAX_FAULTS: usize = 500;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkloadFault {
+    pub key: ObjectKey,
+    pub fault: Fault,
 }
 
 /// The reason of a cluster whose API server does not answer.

@@ -58,8 +58,8 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
     };
     let (meter, mut requests) = Meter::new(config.link.clone());
     let config = Config { link: meter.clone(), ..config };
-    let view = View::default();
     let shared = Shared { namespaces, ..Shared::default() };
+    let view = &shared.view;
     let (other_hub, owned) = (shared.other_hub.subscribe(), shared.owned.subscribe());
     let definitions = shared.definitions.subscribe();
     let capacity = Capacity::new(&config, view.clone(), other_hub, owned, definitions);
@@ -68,9 +68,9 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
     tokio::select! {
         () = stopped => {}
         () = reconcile_repeatedly(&config, &shared, &meter, &mut requests) => {}
-        () = meter.run(&view) => {}
+        () = meter.run(view) => {}
         () = capacity.run() => {}
-        () = view.follow(&config.client) => {}
+        () = view.follow(&config.client, config.now) => {}
         () = scaler.run() => {}
         () = autoscaled::follow(&config.client, &shared.autoscaled) => {}
     }
@@ -81,6 +81,7 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
 #[derive(Default)]
 struct Shared {
     namespaces: Namespaces,
+    view: View,
     autoscalers: watch::Sender<Option<Autoscalers>>,
     /// Workloads that the cluster's own autoscalers scale.
     autoscaled: watch::Sender<Autoscaled>,
@@ -141,6 +142,9 @@ async fn reconcile(
             Some((kind, event)) = events.recv() => {
                 if changes_served_kinds(&kind, &event) {
                     shared.definitions.send_replace(());
+                }
+                if let KindEvent::Watch(event) = &event {
+                    shared.view.update_owned(&kind, event);
                 }
                 on_kind_event(&mut state, &kind, event);
             }

@@ -6,9 +6,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
 };
 
 use futures::StreamExt as _;
+use jiff::Timestamp;
 use kogge_client::{
     Client, Resource, object,
     watch::{Scope, WatchEvent, watch},
@@ -18,8 +20,10 @@ use serde_json::Value;
 use tokio::sync::watch as channel;
 
 use crate::{
-    link::{ClusterState, ExportedServices, FreeCapacity},
+    faults::{Faults, pod_key},
+    link::{ClusterState, ExportedServices, FreeCapacity, WorkloadFault},
     metrics::{ClusterSums, PodTally, sum_up},
+    watches::GroupKind,
 };
 
 /// Group and kind of the Multi-Cluster Services API that export a service.
@@ -27,6 +31,10 @@ const EXPORT: (&str, &str) = ("multicluster.x-k8s.io", "ServiceExport");
 
 /// Names of exported services in a report. Gossip carries fewer of them.
 const MAX_EXPORTS: usize = 200;
+
+/// The interval and the number of requests for the ConfigMaps and Secrets of waiting pods.
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(10);
+const MAX_LOOKUPS: usize = 50;
 
 /// The capacity report and the node autoscaler share one view.
 #[derive(Clone)]
@@ -43,6 +51,7 @@ struct Contents {
     pods: BTreeMap<(String, String), Arc<Pod>>,
     specs: BTreeSet<Arc<PodSpec>>,
     tally: PodTally,
+    faults: Faults,
     nodes_listed: bool,
     pods_listed: bool,
     /// `namespace/name`
@@ -68,14 +77,46 @@ impl View {
     }
 
     /// Keeps the view up to date. Never returns.
-    pub async fn follow(&self, client: &Client) {
+    pub async fn follow(&self, client: &Client, now: fn() -> Timestamp) {
         let nodes = Resource::nodes();
         let pods = Resource::pods();
         tokio::join!(
             self.watch(client, nodes, Contents::update_nodes),
             self.watch(client, pods, Contents::update_pods),
             self.follow_exports(client),
+            self.find_missing(client, now),
         );
+    }
+
+    /// Looks for the ConfigMaps and Secrets of pods that do not start, since only Events name a
+    /// missing one. Without such pods it sends no request.
+    async fn find_missing(&self, client: &Client, now: fn() -> Timestamp) {
+        loop {
+            tokio::time::sleep(LOOKUP_INTERVAL).await;
+            let awaited = self.lock().faults.awaited(now());
+            let mut missing = BTreeSet::new();
+            for key in awaited.into_iter().take(MAX_LOOKUPS) {
+                let is_secret = key.kind == "Secret";
+                let resource =
+                    if is_secret { Resource::secrets() } else { Resource::config_maps() };
+                let found = client.get_metadata(&resource, &key.namespace, &key.name).await;
+                if found.is_err_and(|it| it.is_not_found()) {
+                    missing.insert(key);
+                }
+            }
+            self.lock().faults.missing = missing;
+        }
+    }
+
+    /// Handles an event of the watch of a kind that kogge applies.
+    pub fn update_owned(&self, kind: &GroupKind, event: &WatchEvent) {
+        self.lock().faults.update_owned(kind, event);
+    }
+
+    /// Returns the faults of kogge's workloads. While the watch of pods fails, none is known.
+    pub fn faults(&self, now: Timestamp) -> Vec<WorkloadFault> {
+        let contents = self.lock();
+        if contents.tally.is_current() { contents.faults.report(now) } else { Vec::new() }
     }
 
     /// Watches ServiceExports while the cluster serves them. Their CRD may come and go.
@@ -186,7 +227,8 @@ impl Contents {
 
     fn update_pods(&mut self, event: WatchEvent) -> bool {
         self.tally.update(&event);
-        match event {
+        let has_new_signs = self.faults.update_pods(&event);
+        let has_changed = match event {
             WatchEvent::Reset { items, .. } => {
                 self.pods.clear();
                 for item in items {
@@ -198,7 +240,8 @@ impl Contents {
             WatchEvent::Applied(object) => self.put_pod(&object),
             WatchEvent::Deleted(object) => self.pods.remove(&pod_key(&object)).is_some(),
             WatchEvent::Broken(_) => false,
-        }
+        };
+        has_changed || has_new_signs
     }
 
     fn update_exports(&mut self, event: WatchEvent) -> bool {
@@ -302,10 +345,6 @@ fn node(object: &Value) -> Option<Node> {
     Node::from_value(object)
         .inspect_err(|error| tracing::debug!(error = error.to_string(), "could not parse a node"))
         .ok()
-}
-
-fn pod_key(object: &Value) -> (String, String) {
-    (object::namespace(object).to_owned(), object::name(object).to_owned())
 }
 
 fn quantities(resources: &Resources) -> BTreeMap<String, String> {

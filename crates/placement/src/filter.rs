@@ -20,6 +20,8 @@ pub enum Omitted {
     /// Only cluster-wide policies may place objects of this namespace on the cluster.
     Reserved(String),
     Leaving,
+    /// The template is a Job or a Pod that has ended, and would run again there.
+    HasEnded,
     /// The template was moved off the cluster after a failure, for this reason.
     MovedOff(String),
     /// The policy gives weight to other clusters only.
@@ -65,6 +67,7 @@ impl Omitted {
             Self::NotReady => "not ready",
             Self::Reserved(_) => "reserved the namespace",
             Self::Leaving => "being removed",
+            Self::HasEnded => "would run it again",
             Self::MovedOff(_) => "excluded after a failure",
             Self::LacksPeer { .. } => "did not match the workload affinity",
             Self::RunsPeer { .. } => "did not match the workload anti-affinity",
@@ -97,6 +100,7 @@ impl fmt::Display for Omitted {
                 )
             }
             Self::Leaving => f.write_str("it is being removed from the fleet"),
+            Self::HasEnded => f.write_str("the object has ended, and would run again there"),
             Self::MovedOff(why) => write!(f, "the workload was moved away {why}"),
             Self::LacksPeer { group, peer } => {
                 write!(f, "it does not run {peer} of the affinity group {group}")

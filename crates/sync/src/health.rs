@@ -9,8 +9,12 @@ mod workloads;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-pub use self::workloads::is_serving;
-use crate::json::{condition, group, list, number, text};
+pub use self::workloads::{is_serving, own_replicas};
+use crate::{
+    fault::{self, Fault},
+    json::{condition, group, list, number, text},
+    status::has_ended,
+};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Health {
@@ -57,6 +61,30 @@ impl Health {
     fn current() -> Self {
         Self::new(State::Current, "")
     }
+
+    /// Adds the fault of a workload's pods to the health that its status gives. A lasting fault
+    /// makes it `Failed`, also in the moments in which a crashing container is ready.
+    #[must_use]
+    pub fn with_fault(self, workload: &Value, fault: Option<&Fault>) -> Self {
+        let Some(fault) = fault else { return self };
+        let kind = text(workload, "/kind");
+        let has_ended = has_ended(kind, &workload["status"]);
+        match self.state {
+            State::Terminating | State::Unknown => self,
+            _ if fault.is_lasting && !has_ended => Self::new(State::Failed, &fault.message),
+            State::Current | State::Pending => self,
+            // The message of a Pod is about the same fault.
+            state if kind == "Pod" && !has_ended => Self::new(state, &fault.message),
+            _ => self.because(&fault.message),
+        }
+    }
+
+    fn because(self, cause: &str) -> Self {
+        match self.message.trim_end_matches('.') {
+            "" => Self::new(self.state, cause),
+            message => Self::new(self.state, format!("{message}: {cause}")),
+        }
+    }
 }
 
 /// The condition of a workload on the hub that runs on no cluster. Each binding has it too.
@@ -66,7 +94,19 @@ pub const SCHEDULED: &str = "Scheduled";
 const UNSCHEDULABLE_FOR: SignedDuration = SignedDuration::from_secs(15);
 
 /// Returns the health of a live object or of a template on the hub.
+///
+/// The fault of a template's pods adds only to the message. So a wait ends as it would on a cluster.
 pub fn health(object: &Value, now: Timestamp) -> Health {
+    let found = by_kind(object, now);
+    match fault::of_template(object) {
+        Some(cause) if matches!(found.state, State::InProgress | State::Failed) => {
+            found.because(cause)
+        }
+        _ => found,
+    }
+}
+
+fn by_kind(object: &Value, now: Timestamp) -> Health {
     if text(object, "/kind").is_empty() {
         return Health::new(State::Unknown, "not an object");
     }

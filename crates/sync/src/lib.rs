@@ -3,7 +3,7 @@
 //!
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
 //! `env`, `cluster_fields` (with `pod`). Then back: `admission`, `drift` (with `fields`), `health`,
-//! `status`. Finally `inventory`, `prune` and `diff`.
+//! `fault`, `status`. Finally `inventory`, `prune` and `diff`.
 
 pub mod admission;
 pub mod canonical;
@@ -12,6 +12,7 @@ pub mod couple;
 pub mod diff;
 pub mod drift;
 pub mod env;
+pub mod fault;
 pub mod fields;
 pub mod health;
 pub mod inventory;

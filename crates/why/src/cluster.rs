@@ -44,6 +44,9 @@ pub struct OnCluster {
     /// Whether the cluster refuses the object.
     #[serde(skip)]
     pub is_refused: bool,
+    /// Whether the object is a Job or a Pod that has ended with a failure.
+    #[serde(skip)]
+    pub has_failed: bool,
 }
 
 impl OnCluster {
@@ -61,6 +64,7 @@ impl OnCluster {
             replicas,
             message: text(item, "/appliedMessage").to_owned(),
             is_refused: !applied && text(item, "/health") == "Unhealthy",
+            has_failed: has_failed(kind, item),
         }
     }
 
@@ -74,6 +78,7 @@ impl OnCluster {
             replicas: None,
             message: "no report yet".to_owned(),
             is_refused: false,
+            has_failed: false,
         }
     }
 
@@ -111,6 +116,14 @@ impl State {
             Self::Nowhere => "nowhere",
             Self::HubOnly => "on the hub only",
         }
+    }
+}
+
+fn has_failed(kind: &str, item: &Value) -> bool {
+    match kind {
+        "Job" => object::condition(item, "Failed").is_some_and(|it| it["status"] == "True"),
+        "Pod" => text(item, "/status/phase") == "Failed",
+        _ => false,
     }
 }
 

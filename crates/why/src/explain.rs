@@ -157,7 +157,10 @@ fn summary(observed: &Observed, clusters: &[OnCluster], now: Timestamp) -> (Stat
         return (State::RollingOut, format!("is rolling out, {done} of {replicas}"));
     }
     let done = clusters.iter().filter(|it| it.state <= State::Complete).count();
+    let failed = clusters.iter().filter(|it| it.has_failed).count();
     let (text, on) = match worst {
+        State::Unhealthy if 0 < failed => ("has failed", failed),
+        State::Unhealthy => ("is unhealthy", count(worst)),
         State::Applied => ("is applied", done),
         State::Complete => ("is complete", done),
         State::Running => ("is running", count(worst)),
@@ -278,7 +281,9 @@ fn problems(observed: &Observed, state: State) -> Vec<String> {
     let is_problem = |it: &&Value| {
         let kind = text(it, "/type");
         let is_failure = kind.ends_with("Failure") || matches!(kind, "Failed" | "ScalingLimited");
-        it["status"] == if is_failure { "True" } else { "False" }
+        // The lines of the clusters have the faults of pods.
+        let is_repeated = kind == "PodFailure" && state == State::Unhealthy;
+        !is_repeated && it["status"] == if is_failure { "True" } else { "False" }
     };
     problems.extend(conditions.filter(is_problem).map(describe));
     problems

@@ -246,7 +246,15 @@ fn summary_depends_on_the_kind() {
     let mut old = item("eu", "", "", &json!({"replicas": 1}));
     check("Deployment", &[old.clone()], "is healthy on 1 of 1 cluster");
     old["health"] = "Unhealthy".into();
-    check("Deployment", &[old], "is healthy on 0 of 1 cluster");
+    check("Deployment", &[old], "is unhealthy on 1 of 1 cluster");
+}
+
+#[test]
+fn job_has_failed_only_after_its_end() {
+    let ended = json!({"conditions": [{"type": "Failed", "status": "True"}]});
+    check("Job", &[item("eu", "Failed", "", &ended)], "has failed on 1 of 1 cluster");
+    let crashing = item("eu", "Failed", "", &json!({"active": 1}));
+    check("Job", &[crashing], "is unhealthy on 1 of 1 cluster");
 }
 
 #[test]

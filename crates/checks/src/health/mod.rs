@@ -37,6 +37,7 @@ pub const RULES: &[crate::Rule] = &[
     pods::lifecycle::ON_FAILED_NODE,
     pods::lifecycle::FAILED,
     workloads::UNAVAILABLE,
+    workloads::NO_PODS,
     workloads::ROLLOUT_STALLED,
     workloads::PODS_REFUSED,
     workloads::QUOTA_EXCEEDED,

@@ -1,20 +1,13 @@
 //! Conditions and times of objects, and the parts that all health rules share.
 
 use jiff::{SignedDuration, Timestamp};
+pub use kogge_sync::fault::{PROVISION, SETTLE, START, excerpt};
 use serde_json::Value;
 
 use crate::{Command, Finding, Group, Mend, Object, Rule, Severity, Target, items, text};
 
-/// The time for objects that are applied together to appear, and for a retry.
-pub const SETTLE: SignedDuration = SignedDuration::from_mins(2);
-/// The time for a controller to add a node or a volume.
-pub const PROVISION: SignedDuration = SignedDuration::from_mins(5);
-/// The time for a pod to become ready. It equals a Deployment's default progress deadline.
-pub const START: SignedDuration = SignedDuration::from_mins(10);
 /// A fault that has passed is reported for this long.
 pub const RECENT: SignedDuration = SignedDuration::from_hours(1);
-
-const MAX_EXCERPT_CHARS: usize = 300;
 
 /// The defaults of a health rule.
 pub const BASE: Rule = Rule {
@@ -70,17 +63,6 @@ pub fn count(value: &Value) -> i64 {
     value.as_i64().unwrap_or(0)
 }
 
-/// Returns a controller's message as one short line with a full stop.
-pub fn excerpt(message: &str) -> String {
-    let words = message.split(|it: char| it.is_whitespace() || it.is_control());
-    let line = words.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(" ");
-    match line.char_indices().nth(MAX_EXCERPT_CHARS) {
-        Some((end, _)) => format!("{} ...", &line[..end]),
-        None if line.is_empty() => "no reason is given.".to_owned(),
-        None => format!("{}.", line.trim_end_matches('.')),
-    }
-}
-
 /// Returns the excerpt of a condition's or an Event's message, or else of its reason.
 pub fn explanation(condition: &Value) -> String {
     let message = text(&condition["message"]);
@@ -106,15 +88,4 @@ pub fn create_for(user: Option<&Object>, arguments: &[&str]) -> Mend {
     } else {
         Command::kubectl(words.skip(1))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn excerpt_is_one_short_line() {
-        assert_eq!(excerpt("a\n\tb\u{1b}[0m."), "a b [0m.");
-        assert_eq!(excerpt(&"ä".repeat(999)).chars().count(), MAX_EXCERPT_CHARS + 4);
-    }
 }

@@ -1,9 +1,9 @@
 //! Volume claims without a volume.
 
 use jiff::Timestamp;
+use kogge_sync::fault::references::required;
 
 use super::events::Warnings;
-use super::pods::references;
 use super::status::{BASE, PROVISION, described, explanation, is_settled};
 use crate::kinds::{EVENT, POD, STORAGE_CLASS, VOLUME_CLAIM};
 use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot, text};
@@ -83,7 +83,7 @@ fn pending<'a>(
     }
     let waits_for_it = |pod: &Object| {
         is_settled(pod, PROVISION, now)
-            && references::required(pod, VOLUME_CLAIM).any(|it| it == claim.name())
+            && required(pod, VOLUME_CLAIM.name).any(|it| it == claim.name())
     };
     // Such a claim is pending by design until the scheduler has selected a node for its first pod.
     let is_due = class["volumeBindingMode"] != "WaitForFirstConsumer"

@@ -8,7 +8,7 @@ use super::events::Warnings;
 use super::pods::fault;
 use super::status::{
     BASE, SETTLE, START, between, condition_is, count, described, excerpt, has_lasted, is_deleted,
-    is_settled,
+    is_settled, is_within,
 };
 use crate::kinds::{
     DAEMON_SET, DEPLOYMENT, EVENT, JOB, MUTATING_WEBHOOKS, NODE, POD, RESOURCE_QUOTA, STATEFUL_SET,
@@ -22,6 +22,14 @@ pub const UNAVAILABLE: Rule = Rule {
     needs: &[POD, DEPLOYMENT, STATEFUL_SET, DAEMON_SET],
     uses: &[NODE, EVENT],
     check: unavailable,
+    ..BASE
+};
+
+pub const NO_PODS: Rule = Rule {
+    id: "workload-without-pods",
+    title: "A controller creates no pods for a workload",
+    needs: &[STATEFUL_SET, DAEMON_SET, EVENT],
+    check: without_pods,
     ..BASE
 };
 
@@ -109,6 +117,33 @@ fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         Some(Finding { caused_by, ..finding.cause("").mend(Mend::Advice) })
     };
     long_running(cluster).filter_map(finding).collect()
+}
+
+/// These kinds have no condition for that, and a controller that gives up writes no status.
+fn without_pods(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
+    let (now, warnings) = (snapshot.now, Warnings::of(cluster, snapshot.now));
+    let finding = |workload: &Object| {
+        let Replicas { desired, created, .. } = Replicas::of(workload);
+        let is_new = |it: &serde_json::Value| is_within(&it["time"], SETTLE, now);
+        let has_changed = items(&workload["metadata"]["managedFields"]).iter().any(is_new);
+        if 0 < created || !is_settled(workload, SETTLE, now) || has_changed {
+            return None;
+        }
+        let is_observed = 0 < count(&workload["status"]["observedGeneration"]);
+        let message = match desired {
+            _ if !is_observed => "Its controller has never handled it, so it has no pods.",
+            0 => return None,
+            _ => "Its controller has created no pods.",
+        };
+        let finding = described(workload, message).mend(Mend::Advice).advice(
+            "Read the log of kube-controller-manager. If it cannot adopt a ControllerRevision, \
+             delete that revision.",
+        );
+        Some(finding)
+    };
+    let sets = cluster.all(STATEFUL_SET).iter().chain(cluster.all(DAEMON_SET));
+    let sets = sets.filter(|it| it["spec"].is_object());
+    sets.filter(|it| refusal(it, &warnings, now).is_none()).filter_map(finding).collect()
 }
 
 fn is_stalled(workload: &Object) -> bool {
@@ -250,5 +285,22 @@ mod tests {
         let want = "The API server refuses its pods: failed calling webhook \"a.b\". <- \
             MutatingWebhookConfiguration policy";
         check(&PODS_REFUSED, &[set, event, hooks], want);
+    }
+
+    #[test]
+    fn set_without_pods_is_reported_unless_it_needs_none() {
+        let set = |kind, status| object(kind, "db", json!({"spec": {}, "status": status}));
+        let never = "Its controller has never handled it, so it has no pods.";
+        for kind in [STATEFUL_SET, DAEMON_SET] {
+            check(&NO_PODS, &[set(kind, json!({}))], never);
+            check(&NO_PODS, &[young(set(kind, json!({})))], "");
+        }
+        let observed = json!({"observedGeneration": 1});
+        let empty = set(STATEFUL_SET, observed.clone());
+        check(&NO_PODS, std::slice::from_ref(&empty), "Its controller has created no pods.");
+        check(&NO_PODS, &[empty.clone(), warning(&empty, "FailedCreate", "forbidden")], "");
+        check(&NO_PODS, &[with(empty.clone(), json!({"spec": {"replicas": 0}}))], "");
+        check(&NO_PODS, &[with(empty, json!({"status": {"replicas": 1}}))], "");
+        check(&NO_PODS, &[set(DAEMON_SET, observed)], "");
     }
 }

@@ -13,11 +13,11 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::{
-    link::{ClusterState, Outcome, Report},
+    link::{ClusterState, MAX_FAULTS, Outcome, Report, WorkloadFault},
     without_values,
 };
 use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{locks, terminal::printable};
 use serde::{
     Deserializer as _,
     de::{SeqAccess, Visitor},
@@ -207,6 +207,11 @@ fn shorten_state(mut state: ClusterState) -> ClusterState {
     if let Some(Err(unready)) = &mut state.ready {
         unready.reason = short_name(std::mem::take(&mut unready.reason).into_owned()).into();
         unready.message = message(std::mem::take(&mut unready.message));
+    }
+    state.faults.truncate(MAX_FAULTS);
+    for WorkloadFault { fault, .. } in &mut state.faults {
+        fault.reason = short_name(printable(&fault.reason));
+        fault.message = message(printable(&fault.message));
     }
     state
 }

@@ -4,6 +4,7 @@
 //! the controllers' reasons. All of it is in memory only.
 
 pub(crate) mod failover_status;
+mod faults;
 pub(crate) mod peer_health;
 pub(crate) mod placement_status;
 
@@ -20,9 +21,14 @@ use kogge_agent::{
 };
 use kogge_client::ObjectKey;
 use kogge_model::locks;
-use kogge_sync::status::{compact, is_aggregated};
+use kogge_sync::{
+    fault::Fault,
+    status::{compact, is_aggregated},
+};
 use serde_json::Value;
 use tokio::{sync::mpsc, time::Instant};
+
+use self::faults::ClusterFaults;
 
 /// The newest report of one cluster about one object.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -37,6 +43,8 @@ pub(crate) struct ObjectReport {
     /// The generation of the cluster's object when `status` was read.
     pub generation: i64,
     pub status: Option<Value>,
+    /// The fault of the object's pods.
+    pub fault: Option<Fault>,
 }
 
 /// The newest metrics of one agent, and the time of their arrival.
@@ -100,7 +108,9 @@ pub(crate) struct Reports {
 #[derive(Default)]
 struct Inner {
     objects: BTreeMap<ObjectKey, BTreeMap<String, ObjectReport>>,
+    /// Without their faults.
     clusters: BTreeMap<String, ClusterState>,
+    faults: ClusterFaults,
     /// The number of deletions that wait for approval, and the number of all objects.
     held_deletions: BTreeMap<String, (usize, usize)>,
     autoscalers: BTreeMap<String, BTreeMap<String, Value>>,
@@ -131,7 +141,10 @@ impl Reports {
         Self { inner: Arc::new(Mutex::new(inner)), events: mpsc::unbounded_channel().0 }
     }
 
-    pub fn record(&self, cluster: &str, report: Report) {
+    pub fn record(&self, cluster: &str, mut report: Report) {
+        if let Report::Cluster(state) = &mut report {
+            self.record_faults(cluster, state);
+        }
         let before = matches!(report, Report::Cluster(_)).then(|| self.accepts_slices(cluster));
         let Some(event) = self.lock().record(cluster, report) else { return };
         if before.is_some_and(|it| it != self.accepts_slices(cluster)) {
@@ -143,6 +156,15 @@ impl Reports {
             return;
         }
         self.send(event);
+    }
+
+    fn record_faults(&self, cluster: &str, state: &mut ClusterState) {
+        let mut inner = self.lock();
+        for key in inner.faults.take_from(cluster, state) {
+            if inner.objects.get(&key).is_some_and(|it| it.contains_key(cluster)) {
+                self.send(ReportEvent::Object { cluster: cluster.to_owned(), key });
+            }
+        }
     }
 
     /// Sends a drift event unless the agent could not restore the object. That is reported as the
@@ -191,11 +213,18 @@ impl Reports {
 
     /// The reports about an object, by cluster.
     pub fn object(&self, key: &ObjectKey) -> BTreeMap<String, ObjectReport> {
-        self.lock().objects.get(key).cloned().unwrap_or_default()
+        let inner = self.lock();
+        let mut reports = inner.objects.get(key).cloned().unwrap_or_default();
+        for (cluster, report) in &mut reports {
+            report.fault = inner.faults.get(cluster, key);
+        }
+        reports
     }
 
     pub fn object_on(&self, key: &ObjectKey, cluster: &str) -> Option<ObjectReport> {
-        self.lock().objects.get(key)?.get(cluster).cloned()
+        let inner = self.lock();
+        let report = inner.objects.get(key)?.get(cluster)?.clone();
+        Some(ObjectReport { fault: inner.faults.get(cluster, key), ..report })
     }
 
     pub fn cluster(&self, name: &str) -> Option<ClusterState> {
@@ -286,6 +315,7 @@ impl Reports {
     pub fn forget_cluster(&self, cluster: &str) {
         let mut inner = self.lock();
         inner.clusters.remove(cluster);
+        inner.faults.forget(cluster);
         inner.contacts.remove(cluster);
         inner.relays.remove(cluster);
         inner.held_deletions.remove(cluster);

@@ -12,6 +12,7 @@ mod autoscale;
 mod backups;
 mod commands;
 mod console;
+mod crashes;
 mod failover;
 mod faults;
 mod federation;

@@ -17,6 +17,13 @@ fn desired_replicas(object: &Value) -> i64 {
     number(object, "/spec/replicas").unwrap_or(1)
 }
 
+/// Returns the number of pods to expect if the cluster sets `spec.replicas` itself. The `replicas`
+/// in a Deployment's status include the old pods of a rollout, so only the new ones count.
+pub fn own_replicas(kind: &str, status: &Value) -> Option<u64> {
+    let all = status["replicas"].as_u64()?;
+    Some(if kind == "Deployment" { status["updatedReplicas"].as_u64().unwrap_or(0) } else { all })
+}
+
 /// Reports pods of an older revision.
 fn surplus(status: &Value, want: i64) -> Option<Health> {
     let extra = status["replicas"].as_i64().unwrap_or(0) - want;

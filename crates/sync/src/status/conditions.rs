@@ -5,7 +5,13 @@ use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 use super::{Report, Template};
-use crate::json::{condition, text};
+use crate::{
+    fault::{Fault, POD_FAILURE},
+    json::{condition, text},
+};
+
+/// The number of different faults that a condition names.
+const MAX_FAULTS: usize = 3;
 
 /// Adds a condition. [`keep_times`] sets its time.
 pub(super) fn push(
@@ -45,6 +51,31 @@ pub(super) fn keep_times(
         let updated = same.and_then(|before| before.get("lastUpdateTime").cloned());
         it["lastUpdateTime"] = updated.unwrap_or_else(|| json!(format!("{now:.0}")));
     }
+}
+
+/// Adds the condition [`POD_FAILURE`] to a new status, if any cluster has a fault.
+pub fn add_pod_failure(
+    template: &Template<'_>,
+    faults: &[(&str, &Fault)],
+    status: &mut Value,
+    now: Timestamp,
+) {
+    let (Some((_, first)), Some(status)) = (faults.first(), status.as_object_mut()) else { return };
+    let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
+    for &(cluster, fault) in faults {
+        match groups.iter_mut().find(|it| it.0 == fault.message) {
+            Some((_, clusters)) => clusters.push(cluster),
+            None => groups.push((&fault.message, vec![cluster])),
+        }
+    }
+    let named = groups.iter().take(MAX_FAULTS);
+    let mut parts: Vec<_> = named.map(|it| format!("on {}: {}", it.1.join(", "), it.0)).collect();
+    let others: Vec<&str> = groups.iter().skip(MAX_FAULTS).flat_map(|it| it.1.clone()).collect();
+    if !others.is_empty() {
+        parts.push(format!("other faults on {}", others.join(", ")));
+    }
+    push(status, POD_FAILURE, true, &first.reason, &parts.join("; "));
+    keep_times(template.status, status, template.kind == "Deployment", now);
 }
 
 /// Lists a count for each cluster, such as `member1 2/2, member2 0/2`.

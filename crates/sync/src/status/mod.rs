@@ -20,10 +20,11 @@ use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 pub use self::{
+    conditions::add_pod_failure,
     custom::compact,
     kinds::{is_aggregated, is_reported},
     lost::of_dead_cluster,
-    others::has_ended,
+    others::{has_ended, is_finished, takes_end_back},
     unscheduled::{Unscheduled, unscheduled},
 };
 use crate::json::number;

@@ -26,6 +26,23 @@ pub fn has_ended(kind: &str, status: &Value) -> bool {
     list(status, "/conditions").iter().any(|it| ended(it) && it["status"] == "True")
 }
 
+/// Whether a template is a Job or a Pod that runs once, and has done so.
+pub fn is_finished(template: &Value) -> bool {
+    crate::pod::has_finished(template)
+        || template["kind"] == "Job" && has_ended("Job", &template["status"])
+}
+
+/// Whether a new status would make a Job that has ended run again, or hide its failure.
+///
+/// An end from before the Job's creation does not count. It belongs to a deleted Job of that name.
+pub fn takes_end_back(template: &Value, new: &Value) -> bool {
+    let old = &template["status"];
+    let has_failed = |it| condition(it, "Failed").is_some_and(|it| it["status"] == "True");
+    let is_own = text(template, "/metadata/creationTimestamp") <= text(old, "/startTime");
+    let is_kept = has_ended("Job", new) && (has_failed(new) || !has_failed(old));
+    template["kind"] == "Job" && has_ended("Job", old) && is_own && !is_kept
+}
+
 /// A Job is complete if it is complete on all clusters, and failed if it has failed on one.
 pub(super) fn job(
     template: &Template<'_>,
@@ -102,9 +119,9 @@ fn worst_phase(reports: &[Report<'_>], worst_first: &[&'static str]) -> &'static
 pub(super) fn claim(_: &Template<'_>, reports: &[Report<'_>], status: &mut Map<String, Value>) {
     let phase = worst_phase(reports, &["Lost", "Pending", "Bound"]);
     status.insert("phase".to_owned(), json!(phase));
-    let capacity = reports.iter().find_map(|it| it.status?.get("capacity").cloned());
-    if let Some(capacity) = capacity.filter(|_| phase == "Bound") {
-        status.insert("capacity".to_owned(), capacity);
+    for field in ["capacity", "accessModes"] {
+        let found = reports.iter().find_map(|it| it.status?.get(field).cloned());
+        status.extend(found.filter(|_| phase == "Bound").map(|it| (field.to_owned(), it)));
     }
 }
 

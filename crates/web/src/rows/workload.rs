@@ -11,7 +11,10 @@ use kogge_client::{
     ObjectKey,
     object::{items, text},
 };
-use kogge_sync::health::{self, health};
+use kogge_sync::{
+    fault,
+    health::{self, health},
+};
 use kogge_why::State;
 use serde_json::Value;
 
@@ -36,6 +39,7 @@ impl Row for Template {
     fn of(template: &Value) -> Self {
         // The time only decides when a pending Pod counts as failed.
         let state = match health(template, Timestamp::UNIX_EPOCH).state {
+            _ if fault::of_template(template).is_some() => State::Unhealthy,
             health::State::Current => State::Healthy,
             health::State::Pending => State::Pending,
             health::State::InProgress => State::RollingOut,
@@ -128,4 +132,16 @@ pub fn source(object: &Value) -> Option<ObjectKey> {
         |it| kogge_client::object::label(object, &format!("kustomize.toolkit.fluxcd.io/{it}"));
     let name = label("name").filter(|it| !it.is_empty())?;
     Some(kinds::key(&kinds::kustomizations(), label("namespace")?, name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn template_with_failing_pods_is_unhealthy_without_its_binding() {
+        let failure = serde_json::json!({"apiVersion": "apps/v1", "kind": "StatefulSet",
+            "status": {"conditions": [{"type": "PodFailure", "status": "True"}]}});
+        assert_eq!(Template::of(&failure).state, State::Unhealthy);
+    }
 }

@@ -252,7 +252,8 @@ static CLAIM: Printer = Printer {
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
-        let bound = !text(spec, "volumeName").is_empty();
+        // A template that is bound on several clusters names no volume.
+        let bound = !text(spec, "volumeName").is_empty() || status["phase"] == "Bound";
         let capacity =
             if bound { plain(&status["capacity"]["storage"], "") } else { String::new() };
         let modes = if bound { access_modes(list(status, "accessModes")) } else { String::new() };

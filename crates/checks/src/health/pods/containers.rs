@@ -43,7 +43,7 @@ fn crash_loops(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let Fault::CrashLoop(it) = fault else {
             return None;
         };
-        if is_oom_killed(it) || probes::killer(pod, it, &warnings).is_some() {
+        if it.is_oom_killed() || probes::killer(pod, it, &warnings).is_some() {
             return None;
         }
         if warnings
@@ -70,17 +70,13 @@ fn exit_advice(code: i64) -> &'static str {
     }
 }
 
-fn is_oom_killed(container: Container) -> bool {
-    container.last_exit()["reason"] == "OOMKilled"
-}
-
 fn memory_kills(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let now = snapshot.now;
     let is_recent = |it: &Container| {
-        is_oom_killed(*it) && is_within(&it.last_exit()["finishedAt"], RECENT, now)
+        it.is_oom_killed() && is_within(&it.last_exit()["finishedAt"], RECENT, now)
     };
     let finding = |pod| match fault::of(cluster, pod, now) {
-        Some(Fault::CrashLoop(it)) if is_oom_killed(it) => Some(memory_kill(pod, it)),
+        Some(Fault::CrashLoop(it)) if it.is_oom_killed() => Some(memory_kill(pod, it)),
         _ if fault::has_ended(pod) || is_deleted(pod) => None,
         _ => {
             Some(memory_kill(pod, Container::all(pod).find(is_recent)?).severity(Severity::Warning))

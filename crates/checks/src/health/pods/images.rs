@@ -1,5 +1,7 @@
 //! Images that nodes cannot pull, by the cause in the runtime's message.
 
+use kogge_sync::fault::image;
+
 use super::fault::{self, Container, Fault};
 use crate::health::events::Warnings;
 use crate::health::status::{BASE, described};
@@ -15,87 +17,6 @@ pub const PULL: Rule = Rule {
     ..BASE
 };
 
-struct Cause {
-    /// Parts of the messages of the kubelet, containerd and CRI-O, in lower case.
-    signs: &'static [&'static str],
-    /// Whether it affects all images of the registry. The text then follows the registry's name.
-    is_shared: bool,
-    text: &'static str,
-    advice: &'static str,
-}
-
-/// The first match counts. A wrong platform also ends in "not found".
-const CAUSES: [Cause; 10] = [
-    Cause {
-        signs: &["invalidimagename"],
-        is_shared: false,
-        text: "has an invalid name",
-        advice: "Correct the image's name.",
-    },
-    Cause {
-        signs: &["errimageneverpull"],
-        is_shared: false,
-        text: "is not on the node, and imagePullPolicy is Never",
-        advice: "Load the image onto the node, or change imagePullPolicy.",
-    },
-    Cause {
-        signs: &["signaturevalidationfailed"],
-        is_shared: false,
-        text: "has no signature that the node accepts",
-        advice: "Sign the image, or correct the node's signature policy.",
-    },
-    Cause {
-        signs: &["no space left on device"],
-        is_shared: false,
-        text: "does not fit on the node's disk",
-        advice: "Use a smaller image, or enlarge the disk.",
-    },
-    Cause {
-        signs: &["toomanyrequests", "too many requests", "rate limit"],
-        is_shared: true,
-        text: "limits the rate of pulls",
-        advice: "Pull with an account through imagePullSecrets, or use a mirror.",
-    },
-    Cause {
-        signs: &["no match for platform", "no matching manifest", "no image found in"],
-        is_shared: false,
-        text: "is not built for the node's platform",
-        advice: "Build the image for that platform, or select nodes by kubernetes.io/arch.",
-    },
-    Cause {
-        signs: &["x509:", "server gave http response"],
-        is_shared: true,
-        text: "has no certificate that the nodes trust",
-        advice: "Renew the registry's certificate, or add its CA to the nodes.",
-    },
-    Cause {
-        signs: &[
-            "no such host",
-            "i/o timeout",
-            "connection refused",
-            "network is unreachable",
-            "no route to host",
-            "registryunavailable",
-        ],
-        is_shared: true,
-        text: "is unreachable",
-        advice: "Check the registry's name, and the DNS, proxy and firewall of the nodes.",
-    },
-    Cause {
-        signs: &["unauthorized", "denied", "forbidden", "authorization failed", "no basic auth"],
-        is_shared: false,
-        text: "needs credentials, or its repository does not exist",
-        advice: "Check the image's name, and the imagePullSecrets of the pod or its \
-            ServiceAccount.",
-    },
-    Cause {
-        signs: &["not found", "manifest unknown", "name unknown"],
-        is_shared: false,
-        text: "does not exist",
-        advice: "Correct the tag, or push the image.",
-    },
-];
-
 fn failed_pulls(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let warnings = Warnings::of(cluster, snapshot.now);
     let finding = |(pod, fault)| match fault {
@@ -110,10 +31,7 @@ fn failed_pull<'a>(pod: &'a Object, container: Container, warnings: &Warnings<'a
     // During the back-off, older kubelets leave the cause out of the status.
     let prefix = format!("Failed to pull image \"{image}\"");
     let event = warnings.newest(pod, |it| text(&it["message"]).starts_with(&prefix));
-    let [reason, status] = ["reason", "message"].map(|it| text(&container.waiting()[it]));
-    let messages = [status, event.map_or("", |it| text(&it["message"]))].join(" ");
-    let evidence = format!("{reason} {}", messages.replace(image, "")).to_lowercase();
-    match CAUSES.iter().find(|cause| cause.signs.iter().any(|it| evidence.contains(it))) {
+    match image::cause(container, event.map_or("", |it| text(&it["message"]))) {
         Some(cause) if cause.is_shared => {
             let message = format!("Registry {} {}.", registry(image), cause.text);
             described(pod, &message).shared_cause(message).advice(cause.advice).mend(Mend::Advice)

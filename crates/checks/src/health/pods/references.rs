@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use kogge_sync::fault::references::required;
 
 use super::fault;
 use crate::health::status::{BASE, SETTLE, create_for, is_settled};
 use crate::kinds::{CONFIG_MAP, POD, SECRET, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Severity, Snapshot, items};
+use crate::{Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Severity, Snapshot};
 
 pub const CONFIG_MAP_MISSING: Rule = Rule {
     id: "configmap-missing",
@@ -33,34 +33,6 @@ pub const CLAIM_MISSING: Rule = Rule {
     ..BASE
 };
 
-/// Kubernetes adds this ConfigMap to each namespace and pod.
-const ROOT_CA: &str = "kube-root-ca.crt";
-
-/// Returns the names of the objects of a kind without which a pod cannot start. A pod can start
-/// without its `imagePullSecrets`.
-pub fn required(pod: &Value, kind: Kind) -> impl Iterator<Item = &str> {
-    let [volume, name, whole, key] = match kind {
-        CONFIG_MAP => ["configMap", "name", "configMapRef", "configMapKeyRef"],
-        SECRET => ["secret", "secretName", "secretRef", "secretKeyRef"],
-        _ => ["persistentVolumeClaim", "claimName", "", ""],
-    };
-    let volumes = items(&pod["spec"]["volumes"]).iter();
-    let mounted = volumes.clone().map(move |it| (&it[volume], name));
-    let projected =
-        volumes.flat_map(|it| items(&it["projected"]["sources"])).map(move |it| &it[volume]);
-    let containers =
-        items(&pod["spec"]["initContainers"]).iter().chain(items(&pod["spec"]["containers"]));
-    let variables = containers.flat_map(move |it| {
-        let single = items(&it["env"]).iter().map(move |it| &it["valueFrom"][key]);
-        items(&it["envFrom"]).iter().map(move |it| &it[whole]).chain(single)
-    });
-    let references = mounted.chain(projected.chain(variables).map(|it| (it, "name")));
-    let names = references
-        .filter(|it| it.0["optional"] != true)
-        .filter_map(|(it, field)| it[field].as_str());
-    names.filter(|it| *it != ROOT_CA)
-}
-
 fn missing<'a>(
     cluster: &'a Cluster,
     pod: &'a Object,
@@ -69,7 +41,7 @@ fn missing<'a>(
     let is_missing = move |it: &&str| {
         cluster.is_readable(kind) && cluster.get(kind, pod.namespace(), it).is_none()
     };
-    required(pod, kind).filter(is_missing).map(move |it| Key::new(kind, pod.namespace(), it))
+    required(pod, kind.name).filter(is_missing).map(move |it| Key::new(kind, pod.namespace(), it))
 }
 
 /// Returns a ConfigMap or Secret that a pod lacks.
@@ -80,7 +52,7 @@ pub fn first_missing(cluster: &Cluster, pod: &Object) -> Option<Key> {
 /// Returns a volume claim of a pod that is missing or not bound.
 pub fn unbound_claim(cluster: &Cluster, pod: &Object) -> Option<Key> {
     let mut claims =
-        required(pod, VOLUME_CLAIM).map(|it| Key::new(VOLUME_CLAIM, pod.namespace(), it));
+        required(pod, VOLUME_CLAIM.name).map(|it| Key::new(VOLUME_CLAIM, pod.namespace(), it));
     claims.find(|key| cluster.find(key).is_none_or(|it| it["status"]["phase"] != "Bound"))
 }
 
@@ -129,7 +101,7 @@ fn missing_objects(snapshot: &Snapshot, cluster: &Cluster, kind: Kind) -> Vec<Fi
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::health::fixture::*;

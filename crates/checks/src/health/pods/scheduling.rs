@@ -1,6 +1,7 @@
 //! Pods that fit on no node, by the reasons in the scheduler's message.
 
 use kogge_model::{Pod, Quantity, ResourceName};
+use kogge_sync::fault::filter_results;
 
 use super::fault::{self, Fault};
 use super::references;
@@ -91,12 +92,6 @@ fn unschedulable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         })
     };
     fault::all(cluster, snapshot.now).filter_map(finding).collect()
-}
-
-/// Cuts off the scheduler's attempts to make room, which repeat the reasons.
-fn filter_results(message: &str) -> &str {
-    let attempts = [" no new claims", " still not schedulable", " preemption:"];
-    &message[..attempts.iter().filter_map(|it| message.find(it)).min().unwrap_or(message.len())]
 }
 
 /// Returns the first resource that nodes lack, and the pod's request for it.

@@ -269,7 +269,7 @@ pub(super) fn placed(
         application: failover.application,
         unhealthy,
         keeps_data: keeps_data(template),
-        finished: is_finished(template),
+        finished: kogge_sync::status::is_finished(template),
         healthy: is_healthy(binding),
         tasks: spec.graceful_eviction_tasks.iter().map(task).collect(),
     }
@@ -297,11 +297,6 @@ fn keeps_data(template: &Value) -> bool {
     template["kind"] == "PersistentVolumeClaim"
         || claims.is_some_and(|it| !it.is_empty())
         || bindings::dependencies(template).iter().any(|it| it.kind == "PersistentVolumeClaim")
-}
-
-fn is_finished(template: &Value) -> bool {
-    kogge_sync::pod::has_finished(template)
-        || template["kind"] == "Job" && kogge_sync::status::has_ended("Job", &template["status"])
 }
 
 /// Whether every cluster reports the template healthy, as it is placed now.

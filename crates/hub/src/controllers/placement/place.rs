@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_client::{ObjectKey, object};
 use kogge_placement::{
     Cluster, Decision, Mode, Placement, Policy, Reason, Request, Target, decide as plan_placement,
-    policy::ActivationPreference, workload_affinity::Peer,
+    filter::Omitted, policy::ActivationPreference, workload_affinity::Peer,
 };
 use serde_json::Value;
 
@@ -70,6 +70,31 @@ pub(crate) fn fingerprint(template: &Value) -> String {
 /// Places a template. It moves off a failed or leaving cluster. If no other cluster can run it, it
 /// stays, and a leaving cluster waits.
 pub(super) fn place(seen: &Observed, template: &Value, policy: &Policy) -> Decision {
+    let mut decided = place_anywhere(seen, template, policy);
+    if kogge_sync::status::is_finished(template) {
+        add_no_cluster(&mut decided, &previous(seen.binding.as_ref()), &policy.spec.placement);
+    }
+    decided
+}
+
+/// Keeps a Job or Pod that has ended off new clusters, where it would run again.
+fn add_no_cluster(decided: &mut Decision, previous: &BTreeMap<String, u32>, placement: &Placement) {
+    let targets = std::mem::take(&mut decided.targets).into_iter();
+    let (kept, new): (Vec<_>, Vec<_>) = targets.partition(|it| previous.contains_key(&it.name));
+    decided.targets = kept;
+    if new.is_empty() {
+        return;
+    }
+    for it in decided.targets.iter_mut().filter(|_| placement.is_divided()) {
+        it.replicas = it.replicas.and(previous.get(&it.name).copied());
+    }
+    let names: Vec<&str> = decided.targets.iter().map(|it| it.name.as_str()).collect();
+    let clusters = if names.is_empty() { "no cluster".to_owned() } else { names.join(", ") };
+    decided.message = format!("it has ended, and stays on {clusters}");
+    decided.omitted.extend(new.into_iter().map(|it| (it.name, Omitted::HasEnded)));
+}
+
+fn place_anywhere(seen: &Observed, template: &Value, policy: &Policy) -> Decision {
     let previous = previous(seen.binding.as_ref());
     let mut moved_off = moved_off(seen.binding.as_ref());
     let moved = plan(seen, template, policy, &seen.clusters, &moved_off);

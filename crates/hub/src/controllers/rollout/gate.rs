@@ -136,7 +136,8 @@ pub(super) fn rate(work: &Work, report: ObjectReport, now: Timestamp) -> Gate {
     };
     let sets_replicas = live["spec"]["replicas"].is_u64() && work.handling.initial.is_empty();
     if work.key.group == "apps" && (report.scaled || !sets_replicas) {
-        live["spec"]["replicas"] = status["replicas"].as_u64().unwrap_or(0).into();
+        live["spec"]["replicas"] =
+            health::own_replicas(&work.key.kind, &status).unwrap_or(0).into();
     }
     // The status may be older than the applied object.
     live["metadata"]["generation"] = report.generation.max(report.applied_generation).into();
@@ -148,5 +149,8 @@ pub(super) fn rate(work: &Work, report: ObjectReport, now: Timestamp) -> Gate {
         State::Failed => Rating::Failed,
         _ => Rating::Unhealthy,
     };
-    Gate::new(rating, &found.message)
+    // The faulty pods may be those of the revision before, so the stage keeps its whole timeout.
+    let found = found.with_fault(&live, report.fault.as_ref());
+    let least = if found.state == State::Failed { Rating::Unhealthy } else { Rating::Empty };
+    Gate::new(rating.max(least), &found.message)
 }

@@ -11,6 +11,7 @@ use kogge_api::{
     },
 };
 use kogge_client::ObjectKey;
+use kogge_sync::fault::Fault;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -201,9 +202,9 @@ fn reports_about_an_older_version_do_not_pass_the_gate() {
             hash,
             outcome,
             applied_generation,
-            scaled: false,
             generation: 1,
             status,
+            ..ObjectReport::default()
         };
         rate(&work, report, Timestamp::UNIX_EPOCH).rating
     };
@@ -211,4 +212,29 @@ fn reports_about_an_older_version_do_not_pass_the_gate() {
     assert_eq!(rating(&work.hash, 2, Some(&ready)), Unhealthy);
     assert_eq!(rating(&work.hash, 1, None), Unknown);
     assert_eq!(rating("older", 1, Some(&ready)), Unknown);
+}
+
+/// Rates a Deployment that leaves its one replica to the cluster, and has one available pod.
+fn rate_single(replicas: u32, fault: Option<Fault>) -> Gate {
+    let template = json!({"apiVersion": "apps/v1", "kind": "Deployment",
+        "metadata": {"name": "web"}, "spec": {}});
+    let work = render(&template, Mode::Abort, &Variant::default());
+    let status = json!({"observedGeneration": 1, "replicas": replicas, "updatedReplicas": 1,
+        "readyReplicas": 1, "availableReplicas": 1,
+        "conditions": [{"type": "Available", "status": "True"}]});
+    let (hash, outcome, status) = (work.hash.clone(), Some(Outcome::Applied), Some(status));
+    let report = ObjectReport { hash, outcome, generation: 1, status, fault, ..Default::default() };
+    rate(&work, report, Timestamp::UNIX_EPOCH)
+}
+
+#[test]
+fn surge_of_a_rollout_is_no_desired_replica() {
+    assert_eq!(rate_single(2, None), Gate::new(Changing, "1 old pod is left"));
+}
+
+#[test]
+fn crashing_workload_does_not_pass_the_gate_while_it_is_ready() {
+    let fault = Fault { message: "it crashes".into(), is_lasting: true, ..Fault::default() };
+    assert_eq!(rate_single(1, None).rating, Healthy);
+    assert_eq!(rate_single(1, Some(fault)), Gate::new(Unhealthy, "it crashes"));
 }

@@ -10,8 +10,12 @@ use kogge_api::{
 };
 use kogge_client::{ObjectKey, object};
 use kogge_sync::{
-    health::SCHEDULED,
-    status::{Report, Template, Unscheduled, aggregate, has_ended, of_dead_cluster, unscheduled},
+    fault::Fault,
+    health::{SCHEDULED, own_replicas},
+    status::{
+        Report, Template, Unscheduled, add_pod_failure, aggregate, has_ended, of_dead_cluster,
+        takes_end_back, unscheduled,
+    },
 };
 use serde_json::{Value, json};
 
@@ -98,7 +102,19 @@ fn template_status(seen: &Observed) -> Option<Value> {
         observed: !is_held && is_observed(it),
     });
     let reports: Vec<Report<'_>> = reports.collect();
-    aggregate(&template, &reports, seen.now)
+    let mut status = aggregate(&template, &reports, seen.now)?;
+    if !has_ended(&key.kind, &status) {
+        add_pod_failure(&template, &lasting_faults(&seen.targets), &mut status, seen.now);
+    }
+    Some(status).filter(|it| !takes_end_back(&seen.template, it))
+}
+
+/// Returns the clusters whose pods have a lasting fault. The last report of a silent one counts.
+fn lasting_faults(targets: &[Target]) -> Vec<(&str, &Fault)> {
+    let alive =
+        targets.iter().filter(|it| matches!(it.contact, Contact::Ready | Contact::Silent(_)));
+    let faults = alive.filter_map(|it| Some((it.cluster.as_str(), it.report.fault.as_ref()?)));
+    faults.filter(|it| it.1.is_lasting).collect()
 }
 
 /// The status of a template that no cluster runs. `None` leaves it as it is.
@@ -235,7 +251,8 @@ impl<'a> Expected<'a> {
         let is_scaled = target.is_autoscaled || target.report.scaled;
         let replicas = if is_scaled || !has_number {
             // The number that the cluster has set itself, for example with an autoscaler.
-            status.and_then(|it| it.get("replicas")).cloned()
+            let kind = object::text(self.template, "/kind");
+            status.and_then(|it| own_replicas(kind, it)).map(Value::from)
         } else if divided {
             target.replicas.map(Value::from)
         } else {

@@ -133,7 +133,11 @@ fn applied(
         State::Unknown => "Unknown",
         _ => "Unhealthy",
     };
-    unless_outdated(target, (health, rating))
+    // Failover reads the rating. A fault of pods never makes it `Unhealthy`, so it moves nothing.
+    let health =
+        health.with_fault(live, target.report.fault.as_ref().filter(|_| is_applied(target)));
+    let is_doubtful = rating == "Healthy" && health.state == State::Failed;
+    unless_outdated(target, (health, if is_doubtful { "Unknown" } else { rating }))
 }
 
 /// Reports progress instead of health while the cluster still runs an older version.

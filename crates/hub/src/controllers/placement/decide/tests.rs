@@ -196,3 +196,28 @@ fn duplicated_template_moves_only_to_a_cluster_without_a_copy() {
     let unselected = Observed { policy: None, ..failed(&["us"]) };
     check_elsewhere(&unselected, Err("no policy selects it"));
 }
+
+#[test]
+fn job_or_pod_that_has_ended_gets_no_new_cluster() {
+    let cluster = |name: &str| Cluster { name: name.into(), ready: true, ..Cluster::default() };
+    let job = |end: &str| json!({"conditions": [{"type": end, "status": "True"}]});
+    for (version, kind, status, want) in [
+        ("batch/v1", "Job", job("Complete"), vec!["eu"]),
+        ("batch/v1", "Job", job("Failed"), vec!["eu"]),
+        ("batch/v1", "Job", job("Suspended"), vec!["eu", "us"]),
+        ("v1", "Pod", json!({"phase": "Succeeded"}), vec!["eu"]),
+    ] {
+        let mut seen = seen(Some(placed(&["eu"])));
+        seen.clusters = Arc::new(vec![cluster("eu"), cluster("us")]);
+        seen.template = Some(json!({"apiVersion": version, "kind": kind, "status": status,
+            "metadata": {"name": "once"}, "spec": {"restartPolicy": "Never"}}));
+        let plan = decide(&seen);
+        let Some(Effect::UpdateBinding { annotations, spec }) = plan.effects.first() else {
+            panic!("{plan:?}");
+        };
+        seen.binding = Some(json!({"metadata": {"annotations": annotations}, "spec": spec}));
+        assert_eq!(previous(seen.binding.as_ref()).into_keys().collect::<Vec<_>>(), want);
+        let why = if want.len() == 1 { "not on us: the object has ended" } else { "" };
+        check_kept(&seen, true, "Success", &[why]);
+    }
+}

@@ -323,3 +323,92 @@ fn binding_names_fields_without_effect_while_they_are_used() {
     assert_eq!(message.as_deref(), Some("without effect: spec.schedulePriority"));
     assert_eq!(unsupported(&[]), None);
 }
+
+fn faulty(cluster: &str, status: Value, is_lasting: bool) -> Target {
+    let mut target = target(cluster, Outcome::Applied, Some(status));
+    let (reason, message) = ("OOMKilled".to_owned(), "the cause".to_owned());
+    target.report.fault = Some(Fault { reason, message, is_lasting });
+    target
+}
+
+/// Returns the status of a Deployment whose only pod is not ready.
+fn down() -> Value {
+    json!({"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1})
+}
+
+#[test]
+fn fault_that_may_pass_explains_only_a_wait() {
+    let targets = vec![faulty("eu", down(), false), faulty("us", pods(1), false)];
+    let seen = seen(deployment(true), targets);
+    check_items(
+        &seen,
+        "eu applied InProgress Unhealthy: 0 of 1 available: the cause\n\
+         us applied Current Healthy: \n\
+         applied on 2 of 2 clusters",
+    );
+    assert!(!decide(&seen).template.unwrap().to_string().contains("PodFailure"));
+}
+
+/// Failover acts on `Unhealthy`. An upgraded agent is the first to report a fault.
+#[test]
+fn lasting_fault_is_reported_and_makes_no_workload_unhealthy_for_failover() {
+    let mut rolling = pods(1);
+    rolling["replicas"] = 2.into();
+    let targets = [("eu", down()), ("us", pods(1)), ("za", rolling)];
+    let targets = targets.map(|(cluster, status)| faulty(cluster, status, true));
+    check_items(
+        &seen(deployment(true), targets.into()),
+        "eu applied Failed Unhealthy: the cause\n\
+         us applied Failed Unknown: the cause\n\
+         za applied Failed Unknown: the cause\n\
+         applied on 3 of 3 clusters",
+    );
+}
+
+/// Helm and Kustomizations judge a template by these fields, and roll a failed release back.
+#[test]
+fn lasting_fault_adds_one_condition_to_the_template_and_changes_nothing_else() {
+    let healthy = |it| target(it, Outcome::Applied, Some(pods(1)));
+    let before = decide(&seen(deployment(true), ["eu", "us"].map(healthy).into())).template;
+    let mut seen = seen(deployment(true), ["eu", "us"].map(|it| faulty(it, pods(1), true)).into());
+    seen.template["status"] = decide(&seen).template.unwrap();
+    let health = kogge_sync::health::health(&seen.template, seen.now);
+    assert_eq!(health.state, kogge_sync::health::State::Current);
+    seen.now = "2026-01-01T00:09:00Z".parse().unwrap();
+    assert_eq!(decide(&seen).template, None, "it is written once");
+    let mut status = seen.template["status"].take();
+    let added = status["conditions"].as_array_mut().unwrap().pop().unwrap();
+    let fields = ["type", "status", "reason", "message"].map(|it| added[it].as_str().unwrap());
+    assert_eq!(fields, ["PodFailure", "True", "OOMKilled", "on eu, us: the cause"]);
+    assert_eq!(Some(status), before);
+}
+
+fn job(end: &str) -> Value {
+    json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "once"}, "spec": {},
+        "status": {"conditions": [{"type": end, "status": "True", "message": "Too many tries."}]}})
+}
+
+#[test]
+fn failed_job_names_the_end_of_its_pod() {
+    let on = |cluster, end| faulty(cluster, job(end)["status"].take(), false);
+    check_items(
+        &seen(job("Failed"), vec![on("eu", "Failed"), on("us", "Complete")]),
+        "eu applied Failed Unhealthy: Too many tries: the cause\n\
+         us applied Current Healthy: \n\
+         applied on 2 of 2 clusters",
+    );
+}
+
+#[test]
+fn job_that_has_ended_never_runs_again_by_its_status() {
+    let on = |cluster, status| target(cluster, Outcome::Applied, Some(status));
+    let complete = on("eu", job("Complete")["status"].take());
+    let targets = vec![complete.clone(), on("us", json!({"active": 1}))];
+    assert_eq!(decide(&seen(job("Complete"), targets)).template, None);
+    assert_eq!(decide(&seen(job("Failed"), vec![complete])).template, None);
+    let mut replaced = job("Failed");
+    replaced["metadata"]["creationTimestamp"] = "2026-01-01T00:00:09Z".into();
+    replaced["status"]["startTime"] = "2026-01-01T00:00:00Z".into();
+    let status = decide(&seen(replaced, vec![on("eu", json!({"active": 1}))])).template;
+    assert_eq!(status.unwrap()["active"], 1, "the end was that of a deleted Job");
+}

@@ -1,0 +1,77 @@
+//! The faults of pods. `kogge check health` and the status of workloads share these rules.
+//!
+//! Reading order: `container` (one container's status), `symptom` (the faults of a pod, with their
+//! times), `image` (the causes of a failed pull), `references` (the objects that a pod needs),
+//! `sign` (the texts, and the patience of a workload's status).
+
+mod container;
+pub mod image;
+pub mod references;
+mod sign;
+mod symptom;
+#[cfg(test)]
+mod tests;
+
+use kogge_model::terminal::is_control;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+pub use self::{
+    container::Container,
+    sign::{Cause, Sign},
+    symptom::{Kind, PROVISION, SETTLE, START, Symptom, has_ended, is_ready, symptoms},
+};
+use crate::json::{condition, list, text};
+
+/// The condition of a template whose pods have a lasting fault on a cluster.
+pub const POD_FAILURE: &str = "PodFailure";
+
+const MAX_EXCERPT_CHARS: usize = 300;
+
+/// The fault of a workload's pods on one cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Fault {
+    /// Kubernetes' word for the fault, such as `CrashLoopBackOff`.
+    pub reason: String,
+    /// One line. It names no pod and no count of restarts, so it stays the same.
+    pub message: String,
+    /// False while the fault may still pass by itself.
+    pub is_lasting: bool,
+}
+
+/// Returns the message of a template's condition [`POD_FAILURE`].
+pub fn of_template(template: &Value) -> Option<&str> {
+    let found = condition(&template["status"], POD_FAILURE)?;
+    (found["status"] == "True").then(|| text(found, "/message"))
+}
+
+/// Returns the kind and the name of a pod's controller, or of the Deployment of that. It needs no
+/// ReplicaSets.
+pub fn workload(pod: &Value) -> Option<(&str, &str)> {
+    let owners = list(pod, "/metadata/ownerReferences");
+    let owner = owners.iter().find(|it| it["controller"] == true)?;
+    let (kind, name) = (text(owner, "/kind"), text(owner, "/name"));
+    let hash = pod["metadata"]["labels"]["pod-template-hash"].as_str();
+    let deployment = hash
+        .filter(|_| kind == "ReplicaSet")
+        .and_then(|it| name.strip_suffix(it)?.strip_suffix('-'));
+    Some(deployment.map_or((kind, name), |it| ("Deployment", it)))
+}
+
+/// Returns a controller's message as one short line with a full stop.
+pub fn excerpt(message: &str) -> String {
+    let words = message.split(|it: char| it.is_whitespace() || is_control(it));
+    let line = words.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(" ");
+    match line.char_indices().nth(MAX_EXCERPT_CHARS) {
+        Some((end, _)) => format!("{} ...", &line[..end]),
+        None if line.is_empty() => "no reason is given.".to_owned(),
+        None => format!("{}.", line.trim_end_matches('.')),
+    }
+}
+
+/// Cuts off the scheduler's attempts to make room, which repeat the reasons.
+pub fn filter_results(message: &str) -> &str {
+    let attempts = [" no new claims", " still not schedulable", " preemption:"];
+    &message[..attempts.iter().filter_map(|it| message.find(it)).min().unwrap_or(message.len())]
+}

@@ -1,0 +1,35 @@
+//! The ConfigMaps, Secrets and volume claims that a pod needs.
+
+use serde_json::Value;
+
+/// Kubernetes adds this ConfigMap to each namespace and pod.
+const ROOT_CA: &str = "kube-root-ca.crt";
+
+/// Returns the names of the objects of a kind without which a pod cannot start. A pod can start
+/// without its `imagePullSecrets`.
+pub fn required<'a>(pod: &'a Value, kind: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let [volume, name, whole, key] = match kind {
+        "ConfigMap" => ["configMap", "name", "configMapRef", "configMapKeyRef"],
+        "Secret" => ["secret", "secretName", "secretRef", "secretKeyRef"],
+        _ => ["persistentVolumeClaim", "claimName", "", ""],
+    };
+    let volumes = items(&pod["spec"]["volumes"]).iter();
+    let mounted = volumes.clone().map(move |it| (&it[volume], name));
+    let projected =
+        volumes.flat_map(|it| items(&it["projected"]["sources"])).map(move |it| &it[volume]);
+    let containers =
+        items(&pod["spec"]["initContainers"]).iter().chain(items(&pod["spec"]["containers"]));
+    let variables = containers.flat_map(move |it| {
+        let single = items(&it["env"]).iter().map(move |it| &it["valueFrom"][key]);
+        items(&it["envFrom"]).iter().map(move |it| &it[whole]).chain(single)
+    });
+    let references = mounted.chain(projected.chain(variables).map(|it| (it, "name")));
+    let names = references
+        .filter(|it| it.0["optional"] != true)
+        .filter_map(|(it, field)| it[field].as_str());
+    names.filter(|it| *it != ROOT_CA)
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}

@@ -49,7 +49,7 @@ pub struct ObservedCluster {
     pub since: Millis,
     pub peer_state: PeerState,
     pub taints: Vec<TimedTaint>,
-    /// Replaces [`Settings::dead_after`] for this cluster.
+    /// Replaces [`Settings::dead_after`] for this cluster. A longer time also binds its observers.
     pub dead_after: Option<Millis>,
     /// Set if an earlier assessment held the cluster.
     pub held: Option<HoldReason>,
@@ -167,7 +167,7 @@ pub fn assess(
     let mut fleet = Fleet { guard, ..Fleet::default() };
     for (cluster, health) in staying.iter().zip(health) {
         if let ClusterHealth::Unreachable { since } = health
-            && cluster.peer_state == PeerState::Unobserved
+            && cluster.peer_state != PeerState::Alive
         {
             let dead_at = since + dead_after(cluster, settings);
             fleet.next_check = Some(earliest(fleet.next_check, dead_at));
@@ -200,12 +200,17 @@ fn dead_after(cluster: &ObservedCluster, settings: &Settings) -> Millis {
 /// A cluster that the hub or another member reaches is alive, whatever others report.
 fn health(now: Millis, it: &ObservedCluster, settings: &Settings) -> ClusterHealth {
     let dead_taint = it.taints.iter().find(|it| has(&it.taint, UNREACHABLE, "NoExecute"));
+    let patience = it.dead_after.filter(|time| settings.dead_after < *time);
+    let is_spared = dead_taint.is_none() && patience.is_some_and(|time| now - it.since < time);
     match (it.link, &it.peer_state) {
         (Link::Ready, _) => ClusterHealth::Healthy { since: it.since },
         (Link::NotReady, _) => ClusterHealth::NotReady,
+        (Link::Unreachable, _) if is_spared => ClusterHealth::Unreachable { since: it.since },
+        (Link::Unknown, _) if is_spared => ClusterHealth::Unknown,
         (_, PeerState::Dead { since, observers }) => {
+            let declared = if patience.is_some() { now } else { *since };
             // The taint keeps the time of the first declaration.
-            let since = dead_taint.and_then(|it| it.since).unwrap_or(*since);
+            let since = dead_taint.and_then(|it| it.since).unwrap_or(declared);
             ClusterHealth::Dead { since, by: DeclaredBy::Observers(observers.clone()) }
         }
         (Link::Unreachable, PeerState::Alive) => ClusterHealth::Unreachable { since: it.since },

@@ -173,18 +173,42 @@ impl Planner<'_> {
             return;
         }
         let departed = placed.tasks.iter().map(|it| it.from.clone()).chain(due.keys().cloned());
-        if let Err(why) = elsewhere(placed, &departed.collect()) {
-            self.check_again_at(self.now + RETRY_INTERVAL);
-            for cluster in due.keys() {
-                self.report(placed, cluster, MoveStatus::NowhereElse(why.clone()));
-            }
-            return;
+        let departed: BTreeSet<String> = departed.collect();
+        if let Err(why) = elsewhere(placed, &departed) {
+            let Some(returned) = self.last_resort(placed, &departed, elsewhere) else {
+                self.check_again_at(self.now + RETRY_INTERVAL);
+                for cluster in due.keys() {
+                    self.report(placed, cluster, MoveStatus::NowhereElse(why.clone()));
+                }
+                return;
+            };
+            self.moves.changes.insert((placed.id.clone(), returned), Change::End);
         }
         self.budget -= 1;
         for (cluster, cause) in &due {
             self.report(placed, cluster, MoveStatus::Moving(cause.why.clone()));
         }
         self.moves.evictions.push(Eviction { id: placed.id.clone(), from: due });
+    }
+
+    /// Finds a cluster that has returned since the template left it, and that can take the template
+    /// before its return delay is over. A template with data does not return by itself.
+    fn last_resort(
+        &self,
+        placed: &Placed,
+        departed: &BTreeSet<String>,
+        elsewhere: &Elsewhere<'_>,
+    ) -> Option<String> {
+        let has_returned = |task: &&Task| {
+            let health = self.fleet.clusters.get(&task.from).map(|it| &it.health);
+            task.failed == Failed::Cluster && matches!(health, Some(ClusterHealth::Healthy { .. }))
+        };
+        let takes_it = |task: &&Task| {
+            let others = departed.iter().filter(|it| **it != task.from).cloned();
+            elsewhere(placed, &others.collect()).is_ok()
+        };
+        let mut returned = placed.tasks.iter().filter(|_| !placed.keeps_data).filter(has_returned);
+        returned.find(takes_it).map(|it| it.from.clone())
     }
 
     /// Returns why the template has to leave the cluster now, or why it stays. `None` if the
@@ -266,6 +290,10 @@ impl Planner<'_> {
 
     fn update_tasks(&mut self, placed: &Placed) {
         for task in &placed.tasks {
+            // The task has ended already if its cluster is the last resort.
+            if self.moves.changes.contains_key(&(placed.id.clone(), task.from.clone())) {
+                continue;
+            }
             let (change, next_check) = change(self.now, placed, task, self.fleet, self.settings);
             if let Some(at) = next_check {
                 self.check_again_at(at);

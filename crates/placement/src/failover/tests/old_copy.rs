@@ -63,6 +63,26 @@ fn template_may_return_when_the_cluster_was_healthy_for_five_minutes() {
 }
 
 #[test]
+fn cluster_that_just_returned_takes_a_template_without_another_place() {
+    let clusters =
+        [cluster_healthy_for("c0", 20), cluster_dead_for("c1", 20), cluster_healthy_for("c2", 900)];
+    let plan_with = |fitting: &str, keeps_data| {
+        let tasks = vec![task(PurgeMode::Gracefully, false)];
+        let behaviour = Some(ClusterFailover::default());
+        let placed = [Placed { behaviour, keeps_data, tasks, ..healthy_on_c1() }];
+        let elsewhere = |_: &Placed, departed: &std::collections::BTreeSet<String>| {
+            if departed.contains(fitting) { Err("no cluster fits".to_owned()) } else { Ok(()) }
+        };
+        let fleet = assess_at_noon(&clusters);
+        let got = plan(NOON, &fleet, &placed, &[], &elsewhere, &Settings::default());
+        (got.evictions.len(), got.changes.into_values().next())
+    };
+    assert_eq!(plan_with("c0", false), (1, Some(Change::End)));
+    assert_eq!(plan_with("c2", false), (1, Some(Change::Purge)), "another cluster fits");
+    assert_eq!(plan_with("c0", true), (0, Some(Change::Purge)), "it has data");
+}
+
+#[test]
 fn template_stays_if_the_cluster_returns_before_it_left() {
     let back = [cluster_healthy_for("c0", 20), cluster_with_link("c1", Link::Ready)];
     let gracefully = task(PurgeMode::Gracefully, false);

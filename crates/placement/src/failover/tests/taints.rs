@@ -39,6 +39,19 @@ fn hub_alone_declares_a_cluster_dead_after_five_minutes() {
 }
 
 #[test]
+fn dead_after_above_five_minutes_also_binds_observers() {
+    let with = |dead_after: i64, unreachable_for: i64| ObservedCluster {
+        dead_after: Some(dead_after * SECOND),
+        since: NOON - unreachable_for * SECOND,
+        ..cluster_dead_for("eu", unreachable_for)
+    };
+    check(&with(600, 599), &["unreachable:NoSchedule Some(0)"]);
+    assert_eq!(assess_at_noon(&[with(600, 599)]).next_check, Some(NOON + SECOND));
+    check(&with(600, 600), &["unreachable:NoExecute Some(0)", "unreachable:NoSchedule Some(0)"]);
+    check(&with(30, 20), &["unreachable:NoExecute Some(20)", "unreachable:NoSchedule Some(0)"]);
+}
+
+#[test]
 fn cluster_that_the_hub_reaches_is_not_dead() {
     check(&ObservedCluster { link: Link::Ready, ..cluster_dead_for("eu", 20) }, &[]);
 }

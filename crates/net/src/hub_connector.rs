@@ -15,7 +15,7 @@ use futures::{
     future::{BoxFuture, select_ok},
 };
 use kogge_gossip::{MemberView, Name, State, View};
-use kogge_model::locks;
+use kogge_model::{locks, names::is_hub};
 use tokio::{
     net::TcpStream,
     sync::watch,
@@ -172,7 +172,7 @@ impl HubConnector {
                 return false;
             }
             if let Some(relay) = &route {
-                tracing::warn!(%relay, "connected to the hub through another member");
+                tracing::warn!(%relay, "{}", describe_relay(relay));
             } else {
                 tracing::info!("connected to the hub directly again");
             }
@@ -190,6 +190,14 @@ impl HubConnector {
     }
 }
 
+fn describe_relay(relay: &Name) -> &'static str {
+    if is_hub(relay.as_str()) {
+        "connected to the hub through its gossip port"
+    } else {
+        "connected to the hub through another member"
+    }
+}
+
 /// Returns the hubs, and the living members that report a link to the hub. The list starts after
 /// this member's own name, so that members ask different relays.
 fn relay_candidates(view: &View) -> Vec<Name> {
@@ -200,4 +208,16 @@ fn relay_candidates(view: &View) -> Vec<Name> {
     let after = names.partition_point(|it| *it < view.from);
     names.rotate_left(after);
     names
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hub_is_not_called_another_member() {
+        let describe = |it| describe_relay(&Name::new(it).unwrap());
+        assert!(describe("hub-1").ends_with("its gossip port"));
+        assert!(describe("eu").ends_with("another member"));
+    }
 }

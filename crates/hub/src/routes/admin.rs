@@ -1,6 +1,7 @@
 //! The routes for users and administrators. RBAC rules for `nonResourceURLs` protect them.
 
 use http::{Method, Response};
+use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::{Body, User};
 use kogge_net::AuthorityError;
 
@@ -8,7 +9,10 @@ use super::{
     Routes,
     response::{Refusal, error, json_answer},
 };
-use crate::pull::{CLUSTERS, FLEET_KEY_PATH, GOSSIP_PATH, RECOVERY_PATH, adopt, cluster_of};
+use crate::{
+    pull::{CLUSTERS, FLEET_KEY_PATH, GOSSIP_PATH, RECOVERY_PATH, adopt, cluster_of},
+    state::kinds::cluster_key,
+};
 
 /// The query that ends a recovery even if the hub may lack objects.
 const FORCE: &str = "force=true";
@@ -40,13 +44,21 @@ impl Routes {
             self.check_member(cluster, &user.uid)?;
         }
         let from = query.and_then(|it| it.strip_prefix("from="));
-        let Some(report) = self.gossip()?.report(from).await else {
+        let Some(mut report) = self.gossip()?.report(from).await else {
             let from = from.unwrap_or("the hub");
             let message =
                 format!("could not get the view of {from}: it is no member, or does not answer");
             return Err(error(404, "NotFound", &message));
         };
+        // A cluster that left as an agent keeps that record when the hub dials it later.
+        report.members.retain(|it| it.state != "Removed" || !self.is_dialled(&it.name));
         Ok(json_answer(&report))
+    }
+
+    fn is_dialled(&self, cluster: &str) -> bool {
+        let found = self.hub.cache.value(&cluster_key(cluster));
+        let found = found.and_then(|it| serde_json::from_value::<Cluster>(it).ok());
+        found.is_some_and(|it| it.spec.sync_mode == SyncMode::Push)
     }
 
     /// Returns the trusted keys of the fleet. A POST starts a rotation.

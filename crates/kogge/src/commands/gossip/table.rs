@@ -1,5 +1,7 @@
 //! Formats a gossip report as a table.
 
+use kogge_checks::prose::count;
+use kogge_model::names::is_hub;
 use kogge_net::{AmountReport, CapacityReport, FleetReport, MemberReport, ServicesReport};
 
 /// The fleet detects failed clusters only if others can connect to this many of its agents.
@@ -28,8 +30,20 @@ pub(super) fn table(report: &FleetReport, wide: bool) -> String {
     text
 }
 
-/// Returns advice if the fleet cannot detect failed clusters without its hub, else an empty text.
+/// Returns the notes below the table, or an empty text.
 pub(super) fn advice(report: &FleetReport) -> String {
+    let is_lost = |it: &MemberReport| !it.hub && it.state == "Dead";
+    let lost = if report.members.iter().any(is_lost) {
+        "\nThe states are those of the agents. A cluster can outlive its agent, and the hub's vote \
+         alone moves no workload.\nTo see which clusters have failed: kogge failover status\n"
+    } else {
+        ""
+    };
+    lost.to_owned() + &port_advice(report)
+}
+
+/// Returns advice if too few agents can observe each other.
+fn port_advice(report: &FleetReport) -> String {
     let clusters = || report.members.iter().filter(|it| !it.hub && it.state == "Alive");
     let closed = clusters().filter(|it| it.dialable == Some(false)).count();
     let all = clusters().count();
@@ -37,12 +51,20 @@ pub(super) fn advice(report: &FleetReport) -> String {
         return String::new();
     }
     format!(
-        "\nOther members cannot connect to {closed} of {all} clusters. While the hub is down, \
-         these exchange little gossip,\nand failed clusters are not detected. Open the gossip port \
-         of at least {} agents, or set an address\nthat others can connect to: kogge agent \
+        "\nOther members cannot connect to {closed} of {}. A cluster that only the hub observes \
+         fails over after five minutes,\nand no failure is detected while the hub is down. Open the \
+         gossip port of at least {}, or set an address\nthat others can connect to: kogge agent \
          --gossip-advertise HOST:PORT\n",
-        MIN_DIALABLE.min(all)
+        count(all, "cluster"),
+        count(MIN_DIALABLE.min(all), "agent")
     )
+}
+
+/// Failover does not count the hub's vote. So a cluster without another one is only unreachable.
+fn state(member: &MemberReport) -> &str {
+    let mut voters = member.links.iter().filter(|it| it.vote == "Down");
+    let is_by_hub_alone = voters.clone().next().is_some() && voters.all(|it| is_hub(&it.from));
+    if member.state == "Dead" && is_by_hub_alone { "Unreachable" } else { &member.state }
 }
 
 fn row(member: &MemberReport, report: &FleetReport, wide: bool) -> Vec<String> {
@@ -59,7 +81,7 @@ fn row(member: &MemberReport, report: &FleetReport, wide: bool) -> Vec<String> {
         if member.vouchers.is_empty() { "-".to_owned() } else { member.vouchers.join(",") };
     let mut cells = vec![
         name,
-        member.state.clone(),
+        state(member).to_owned(),
         member.health.clone(),
         member.incarnation.to_string(),
         last_seen,
@@ -173,6 +195,29 @@ mod tests {
             advice.contains("2 of 4 clusters") && advice.contains("at least 3 agents"),
             "{advice}"
         );
+    }
+
+    fn alone(member: MemberReport) -> FleetReport {
+        let (from, root) = ("hub-1".to_owned(), String::new());
+        FleetReport { from, incarnation: 1, root, local_health: 0, members: vec![member] }
+    }
+
+    #[test]
+    fn advice_for_one_agent_has_no_plural() {
+        let advice = advice(&alone(MemberReport { dialable: Some(false), ..member("eu") }));
+        for part in ["1 of 1 cluster.", "after five minutes", "at least 1 agent,"] {
+            assert!(advice.contains(part), "{advice}");
+        }
+    }
+
+    #[test]
+    fn cluster_that_only_the_hub_votes_down_is_unreachable() {
+        for (voter, want) in [("hub-1", " Unreachable "), ("us", " Dead ")] {
+            let links = vec![LinkReport { from: voter.to_owned(), vote: "Down".to_owned() }];
+            let report = alone(MemberReport { state: "Dead".to_owned(), links, ..member("eu") });
+            assert!(table(&report, false).contains(want));
+            assert!(advice(&report).contains("kogge failover status"));
+        }
     }
 
     #[test]

@@ -2,8 +2,10 @@
 
 mod bench;
 mod ci;
+mod cluster;
 mod decide;
 mod dist;
+mod judge;
 mod kube;
 mod retry;
 mod run;
@@ -26,6 +28,8 @@ enum Task {
     Ci(ci::Args),
     Tidy(tidy::Args),
     Kube(kube::Args),
+    Cluster(cluster::Args),
+    Judge(judge::Args),
     Velero(velero::Args),
     Tools(tools::Args),
     Bench(bench::Args),
@@ -44,6 +48,8 @@ fn main() -> ExitCode {
         Task::Ci(args) => ci::run(&args),
         Task::Tidy(args) => tidy::run(&args),
         Task::Kube(args) => kube::run(&args),
+        Task::Cluster(args) => cluster::run(&args),
+        Task::Judge(args) => judge::run(&args),
         Task::Velero(args) => velero::run(&args),
         Task::Tools(args) => tools::run(&args),
         Task::Bench(args) => bench::run(&args),

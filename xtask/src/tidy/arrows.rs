@@ -66,6 +66,7 @@ const ABOVE: &[(&str, &[&str])] = &[
         ],
     ),
     ("web", &["api", "client", "net", "survey", "why"]),
+    ("testbed", &["testkit"]),
     ("testkit", &[]),
 ];
 

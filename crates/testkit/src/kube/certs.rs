@@ -66,7 +66,8 @@ pub fn sign_client(ca_cert: &str, ca_key: &str, user: &str) -> anyhow::Result<Id
     sign(&issuer, user, None, &[], Usage::ClientAuth)
 }
 
-fn authority() -> CertificateParams {
+/// The parameters of a cluster's certificate authority.
+pub fn authority() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -74,7 +75,8 @@ fn authority() -> CertificateParams {
     params
 }
 
-fn sign(
+/// Signs a certificate for a new key. Kubernetes reads the organization as a group.
+pub fn sign(
     issuer: &Issuer<'_, KeyPair>,
     common_name: &str,
     organization: Option<&str>,

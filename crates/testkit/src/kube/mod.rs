@@ -15,7 +15,7 @@ use std::path::PathBuf;
 
 use sha2::{Digest as _, Sha256};
 
-pub use certs::{Identity, sign_client};
+pub use certs::{Identity, authority, sign, sign_client};
 pub use cluster::{Cluster, Options};
 
 /// Environment variable with a binary to use instead of the one in the cache.

@@ -1,0 +1,12 @@
+//! Tests on real clusters with real containers. They need root, and `cargo xtask cluster fetch`.
+//!
+//! `main_job` is kogge's main use from end to end, and `machine` tests the testbed itself. The long
+//! scenarios of `judge` are compiled only for `cargo xtask judge real`.
+
+#![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
+
+mod fleet;
+#[cfg(feature = "judge")]
+mod judge;
+mod machine;
+mod main_job;

@@ -46,6 +46,11 @@ rules:
     resources: [configmaps]
     resourceNames: [kogge-inventory]
     verbs: [get, create, patch, delete]
+  # The authority with which the hub recognizes this cluster's API server.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kube-root-ca.crt]
+    verbs: [get]
   # Capacity, the fleet view, the archive of Events, and exported endpoints.
   - apiGroups: [""]
     resources: [events, nodes, pods]
@@ -147,7 +152,7 @@ subjects:
     namespace: "kogge-system"
 ---
 # Source: kogge-agent/templates/rbac.yaml
-# The Secret with the agent's identity.
+# The Secret with the agent's identity, and the election of the leader.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -163,6 +168,14 @@ rules:
     resources: [secrets]
     resourceNames: [kogge-agent-identity]
     verbs: [get, create, patch]
+  # Kubernetes cannot limit a create to one name.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [create]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [kogge-agent]
+    verbs: [get, update]
 ---
 # Source: kogge-agent/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -196,9 +209,10 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/part-of: kogge
 spec:
-  # A cluster has one agent.
-  replicas: 1
+  # One agent serves the cluster. A second one waits for its Lease.
+  replicas: 2
   strategy:
+    # The pod of another revision may run without a Lease.
     type: Recreate
   selector:
     matchLabels:
@@ -211,10 +225,22 @@ spec:
         app.kubernetes.io/instance: "kogge-agent"
         app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/part-of: kogge
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
     spec:
       serviceAccountName: kogge-agent
       automountServiceAccountToken: true
       enableServiceLinks: false
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/instance: kogge-agent
+                  app.kubernetes.io/name: kogge-agent
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -223,6 +249,15 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/not-ready
+        operator: Exists
+        tolerationSeconds: 10
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 10
       containers:
         - name: agent
           image: "kogge:0.1.0"
@@ -235,10 +270,15 @@ spec:
             - "--hub=https://hub.example.com:6443"
             - --name=my-cluster
             - --identity-secret=kogge-system/kogge-agent-identity
+            - --pod=kogge-system/$(POD_NAME)
+            - --lease=kogge-system/kogge-agent
             - --gossip-address=0.0.0.0:7947
             - --status-address=0.0.0.0:7948
           env:
             - {name: HOME, value: /tmp}
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
             # Optional, since only the first start needs it.
             - name: KOGGE_TOKEN
               valueFrom:
@@ -254,7 +294,7 @@ spec:
             httpGet: {path: /livez, port: metrics}
             timeoutSeconds: 5
             failureThreshold: 6
-          # The agent is ready once it has joined, also while the hub is down.
+          # The leader is ready once it has joined, also while the hub is down. A standby is ready.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5

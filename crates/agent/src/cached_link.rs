@@ -77,6 +77,11 @@ impl CachedLink {
         Ok(Self { inner, cache: Arc::new(DesiredCache::new(hub, set, file)) })
     }
 
+    /// Deletes the desired state in `dir`, because another agent may have applied a newer one.
+    pub fn discard(dir: &Path) -> Result<(), CacheError> {
+        StateFile::open(dir)?.remove()
+    }
+
     /// The number of failed attempts to store the desired state.
     pub fn write_failures(&self) -> u64 {
         self.cache.write_failures.load(Ordering::Relaxed)

@@ -5,7 +5,8 @@
 //! clusters that connect to the hub. Reading order: [`link`] (the messages between hub and agent),
 //! `tracked_object` (the state of one object), `decide` (the rules, pure), `run` (the loop),
 //! `effects` (writes to the cluster). `scale` adds and removes nodes. [`remote_link`] connects to a
-//! hub over HTTP, and `cached_link` stores the last desired state on disk.
+//! hub over HTTP, and `cached_link` stores the last desired state on disk. [`election`] selects one
+//! of several agents, and [`summary`] prepares the hub for the loss of an agent.
 
 mod autoscaled;
 mod cached_link;
@@ -13,6 +14,7 @@ mod capacity;
 mod config;
 mod decide;
 mod effects;
+pub mod election;
 mod faults;
 mod gossip;
 mod guard;
@@ -30,6 +32,7 @@ mod run;
 mod scale;
 mod secrets;
 mod state;
+pub mod summary;
 mod task_stream;
 mod tracked_object;
 mod view;

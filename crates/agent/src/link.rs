@@ -8,6 +8,7 @@ use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use jiff::Timestamp;
+use kogge_api::fleet::AgentSummary;
 use kogge_client::ObjectKey;
 use kogge_model::Resources;
 use kogge_sync::fault::Fault;
@@ -230,6 +231,12 @@ pub struct ClusterState {
     /// cluster's own slices, which inherit kogge's label from their Service.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepts_slices: bool,
+    /// `None` for older agents, for agents in the hub, and until the agent has read these facts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent: Option<AgentSummary>,
+    /// The number of times that the agents' Lease changed its holder. `None` without an election.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub term: Option<i64>,
 }
 
 /// Services that the cluster exports to others with ServiceExports.

@@ -37,7 +37,7 @@ pub use find_relay::{RelaySearch, find_relay};
 pub use gossip::{Gossip, Options, StartError};
 pub use hub_connector::{GossipReceiver, HubConnector, HubRoute, Tunnel};
 pub use identity::{Identity, Issued, MemberKey, Trust};
-pub use relay::{Destination, RelayResponse, RelayedStream};
+pub use relay::{Destination, RelayResponse, RelayedStream, connect_elsewhere};
 pub use report::{
     AmountReport, CapacityReport, FleetReport, LinkReport, MemberReport, ServicesReport,
 };

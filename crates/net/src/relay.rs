@@ -100,8 +100,7 @@ impl Relay {
         match to {
             Destination::Cluster(address) => {
                 let _permit = self.to_clusters.try_acquire().map_err(|_| full())?;
-                let addresses = lookup_host(address).await?.filter(|it| is_elsewhere(it.ip()));
-                forward(tcp::connect_any(addresses, CONNECT_TIMEOUT), stream).await
+                forward(connect_elsewhere(&address), stream).await
             }
             Destination::Hub => {
                 let _permit = self.to_hub.try_acquire().map_err(|_| full())?;
@@ -144,6 +143,13 @@ impl Drop for Slot<'_> {
             }
         }
     }
+}
+
+/// Connects to `host:port`, which another member has named. Refuses the addresses that only this
+/// machine has.
+pub async fn connect_elsewhere(address: &str) -> io::Result<TcpStream> {
+    let addresses = lookup_host(address).await?.filter(|it| is_elsewhere(it.ip()));
+    tcp::connect_any(addresses, CONNECT_TIMEOUT).await
 }
 
 /// Returns whether an address may be another machine's. Services that listen only for this machine

@@ -15,6 +15,14 @@ cluster:
   provider: ""
   labels: {}
 
+# A second agent on another node takes over if the leader's pod or node is lost. true, false, or
+# auto: true unless `persistence` is on, or `rbac.create` is false. It needs the rights for a Lease.
+standby: auto
+
+# URLs at which other members reach this cluster's API server. While it answers, the cluster is not
+# dead, even without an agent. Default: the endpoints of the Service default/kubernetes.
+apiAdvertise: []
+
 rbac:
   # false if you bind your own roles to the ServiceAccount.
   create: true
@@ -30,7 +38,8 @@ rbac:
   nodeAutoscaler: auto
 
 # The identity is in the Secret NAME-identity. A volume also keeps the last desired state, so that a
-# new pod repairs the cluster while the hub is down. `helm uninstall` keeps both.
+# new pod repairs the cluster while the hub is down. `helm uninstall` keeps both. Two pods cannot
+# share the volume, so there is no standby with it.
 persistence:
   enabled: false
   size: 1Gi
@@ -102,5 +111,7 @@ podLabels: {}
 podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
+# The chart adds 10 s for the taints not-ready and unreachable, unless the list covers them.
 tolerations: []
+# The chart adds a preference for different nodes, unless this has a podAntiAffinity.
 affinity: {}

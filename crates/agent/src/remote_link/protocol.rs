@@ -60,6 +60,11 @@ pub fn tunnel_path(cluster: &str) -> String {
     format!("/kogge/v1/clusters/{cluster}/tunnel")
 }
 
+/// The path on the hub at which an agent announces that it ends, and that another one replaces it.
+pub fn handover_path(cluster: &str) -> String {
+    format!("/kogge/v1/clusters/{cluster}/handover")
+}
+
 /// The query parameter that names the member which relays a post of reports.
 pub const RELAYED_BY: &str = "carried-by";
 

@@ -7,7 +7,10 @@ use http::{Method, Request};
 use kogge_client::{Client, chain, forward::IMPERSONATE_USER, tunnel};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{HubContact, REQUEST_TIMEOUT, RemoteLink, protocol::tunnel_path};
+use super::{
+    HubContact, REQUEST_TIMEOUT, RemoteLink,
+    protocol::{handover_path, tunnel_path},
+};
 
 /// The groups and resources that the hub reads for the fleet view, with the agent's own rights.
 pub const VIEWED: [(&str, &str); 9] = [
@@ -26,7 +29,19 @@ pub const VIEWED: [(&str, &str); 9] = [
 const FIRST_RETRY: Duration = Duration::from_millis(200);
 const LONGEST_RETRY: Duration = Duration::from_secs(10);
 
+/// The time limit for the announcement of a handover, and the time that open requests get after it.
+const HANDOVER_TIME: Duration = Duration::from_secs(1);
+
 impl RemoteLink {
+    /// Asks the hub to keep new requests for the next agent, and lets the open ones finish. A hub of
+    /// an earlier release refuses.
+    pub async fn announce_handover(&self) {
+        let (hub, path) = (self.inner.client.borrow().clone(), handover_path(&self.inner.cluster));
+        if let Ok(Ok(_)) = timeout(HANDOVER_TIME, hub.post_bytes(&path, Vec::new())).await {
+            sleep(HANDOVER_TIME).await;
+        }
+    }
+
     /// Forwards the hub's requests to the cluster whenever the hub is connected. Never returns.
     pub async fn serve_tunnel(&self, cluster: &Client) {
         let (mut contact, mut delay) = (self.contact(), FIRST_RETRY);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::agent::{self, AgentSummary};
 use crate::Condition;
 use crate::meta::{LabelSelector, LocalReference, Object};
 use crate::row::{Column, Row};
@@ -106,6 +107,8 @@ pub struct ClusterStatus {
     pub node_summary: Option<NodeSummary>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resource_summary: Option<ResourceSummary>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<AgentSummary>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -227,6 +230,7 @@ fn status() -> Schema {
                 list("APIs that the cluster serves.", object("An API.", enablement)),
             ),
             ("conditions", conditions()),
+            ("agent", agent::schema()),
             (
                 "nodeSummary",
                 object(

@@ -1,8 +1,10 @@
 //! The kinds that describe the fleet: a Federation lists its clusters, and each has a Cluster.
 
+mod agent;
 mod cluster;
 mod federation;
 
+pub use agent::{AgentSummary, ApiServerAddress};
 pub use cluster::{
     ApiEnablement, ApiResource, Cluster, ClusterAffinity, ClusterSpec, ClusterStatus,
     FieldSelector, NodeSummary, ResourceModel, ResourceModelRange, ResourceSummary, SyncMode,

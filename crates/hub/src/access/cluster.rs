@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
-use http::{Request, Response, StatusCode, header};
+use http::{Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::upgrade;
 use kogge_apiserver::{Body, Permit, Permits, User, request_id, serve::Draining, status::Failure};
@@ -12,7 +12,10 @@ use kogge_client::{
     Client, chain,
     forward::{ResponseBody, splice},
 };
-use tokio::{sync::watch, time::timeout};
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout},
+};
 
 use super::headers;
 
@@ -21,6 +24,12 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The time that a request waits for a connection, for example after a restart of the hub.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The time in which a new agent is expected after a handover.
+const HANDOVER_TIME: Duration = Duration::from_mins(1);
+
+/// `Retry-After` during a handover. kubectl tries ten times, which then covers [`HANDOVER_TIME`].
+const HANDOVER_RETRY_SECONDS: u32 = 5;
 
 /// The open requests of all users to one cluster.
 const MAX_OPEN: usize = 5000;
@@ -44,6 +53,23 @@ struct State {
     /// Counts the clients, so that the end of an old one does not remove its successor.
     generation: u64,
     facts: Facts,
+    /// Set from an agent's announcement that it ends until the next agent serves requests.
+    handover_since: Option<Instant>,
+    /// Whether `client` is that of the agent which ends.
+    is_leaving: bool,
+}
+
+impl State {
+    fn is_handing_over(&self) -> bool {
+        self.handover_since.is_some_and(|it| it.elapsed() < HANDOVER_TIME)
+    }
+
+    /// After a long handover the cluster has an outage, until the new agent's first report.
+    fn end_handover_if_served(&mut self) {
+        if !self.is_leaving && self.facts.outage.is_none() {
+            self.handover_since = None;
+        }
+    }
 }
 
 /// The parts of a Cluster that matter for requests.
@@ -91,6 +117,7 @@ impl ClusterApi {
         self.state.send_if_modified(|it| {
             let has_changed = it.facts.outage != facts.outage;
             it.facts = facts;
+            it.end_handover_if_served();
             has_changed
         });
     }
@@ -99,7 +126,7 @@ impl ClusterApi {
     pub(super) fn close(&self) {
         self.state.send_modify(|it| {
             it.facts.outage = Some("it has left the fleet".to_owned());
-            (it.client, it.generation) = (None, it.generation + 1);
+            (it.client, it.generation, it.handover_since) = (None, it.generation + 1, None);
         });
     }
 
@@ -109,8 +136,19 @@ impl ClusterApi {
         self.state.send_modify(|it| {
             generation = it.generation + 1;
             (it.client, it.generation) = (Some(client), generation);
+            it.is_leaving = false;
+            it.end_handover_if_served();
         });
         Connection { state: self.state.clone(), generation }
+    }
+
+    /// Keeps new requests for the next agent, since the present one ends. A request that still
+    /// fails gets `Retry-After`.
+    pub fn begin_handover(&self) {
+        self.state.send_if_modified(|it| {
+            (it.handover_since, it.is_leaving) = (Some(Instant::now()), true);
+            false
+        });
     }
 
     /// Returns at the next change of the connection or of the outage.
@@ -207,17 +245,24 @@ impl ClusterApi {
     }
 
     async fn send(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Failure> {
+        let may_repeat = may_repeat(&request);
+        let mut is_sent = false;
         let sent = async {
             let client = self.client().await?;
+            is_sent = true;
             let response = timeout(RESPONSE_TIMEOUT, client.forward(request)).await;
             let response = response.map_err(|_| self.too_slow(RESPONSE_TIMEOUT))?;
             response.map_err(|it| self.unavailable(&it.fault.to_string()))
         };
         let response = tokio::select! {
             biased;
-            why = self.interruption(None) => return Err(self.unavailable(&why)),
-            response = sent => response?,
+            why = self.interruption(None) => Err(self.unavailable(&why)),
+            response = sent => response,
         };
+        let response = response.map_err(|it| Failure {
+            retry_after_seconds: it.retry_after_seconds.filter(|_| may_repeat || !is_sent),
+            ..it
+        })?;
         // A caller would take status 401 for a refusal of its own credentials.
         if response.status() == StatusCode::UNAUTHORIZED {
             return Err(self.unavailable("it refuses kogge's credentials"));
@@ -228,8 +273,11 @@ impl ClusterApi {
     /// Waits briefly for the client that has the agent's credentials.
     pub async fn client(&self) -> Result<Client, Failure> {
         let mut state = self.state.subscribe();
-        let connected = timeout(CONNECT_TIMEOUT, state.wait_for(|it| it.client.is_some())).await;
-        connected.ok().and_then(|it| it.ok()?.client.clone()).ok_or_else(|| {
+        let is_usable =
+            |it: &State| it.client.is_some() && !(it.is_leaving && it.is_handing_over());
+        let connected = timeout(CONNECT_TIMEOUT, state.wait_for(is_usable)).await;
+        let client = connected.ok().and_then(|it| it.ok()?.client.clone());
+        client.ok_or_else(|| {
             self.unavailable("its agent is not connected, or is too old to forward requests")
         })
     }
@@ -268,8 +316,13 @@ impl ClusterApi {
     }
 
     pub fn unavailable(&self, why: &str) -> Failure {
+        let is_handing_over = self.state.borrow().is_handing_over();
+        let why = if is_handing_over { "its agent is being replaced" } else { why };
         let message = format!("cluster {} is unavailable: {why}", self.name);
-        Failure::new(503, "ServiceUnavailable", message)
+        Failure {
+            retry_after_seconds: is_handing_over.then_some(HANDOVER_RETRY_SECONDS),
+            ..Failure::new(503, "ServiceUnavailable", message)
+        }
     }
 
     pub fn too_slow(&self, limit: Duration) -> Failure {
@@ -293,6 +346,14 @@ impl ClusterApi {
     }
 }
 
+/// Whether a request that may have arrived can be sent again without harm.
+fn may_repeat(request: &Request<Bytes>) -> bool {
+    let is_upgrade = request.headers().contains_key(header::UPGRADE);
+    let is_eviction =
+        request.method() == Method::POST && request.uri().path().ends_with("/eviction");
+    request.method().is_idempotent() && !is_upgrade || is_eviction
+}
+
 /// Passes a body on. An interruption is an error, so that no client takes half a log for a whole one.
 fn streamed(
     body: ResponseBody,
@@ -307,4 +368,48 @@ fn streamed(
         };
         Ok(chunk.map(|it| (it, (chunks, interruption, permit))))
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a client whose requests get a status. Without one, its connection breaks.
+    fn agent(status: Option<u16>) -> Client {
+        kogge_client::from_service(tower::service_fn(move |_| async move {
+            let response = Response::builder().status(status.ok_or("closed")?);
+            Ok::<_, &str>(response.body(ResponseBody::empty()).unwrap())
+        }))
+    }
+
+    /// Returns the status of a POST, and its `Retry-After`.
+    async fn post(api: &ClusterApi, path: &str) -> (u16, Option<u32>) {
+        match api.send(Request::post(path).body(Bytes::new()).unwrap()).await {
+            Ok(response) => (response.status().as_u16(), None),
+            Err(failure) => (failure.code, failure.retry_after_seconds),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn requests_wait_for_the_next_agent_during_a_handover() {
+        let api = ClusterApi::new("eu", Arc::new(|_| false));
+        let _old = api.connect(agent(Some(200)));
+        api.begin_handover();
+        assert_eq!(post(&api, "/pods").await, (503, Some(HANDOVER_RETRY_SECONDS)));
+        let (held, new) =
+            tokio::join!(post(&api, "/pods"), async { api.connect(agent(Some(201))) });
+        assert_eq!(held, (201, None));
+        drop(new);
+        assert_eq!(post(&api, "/pods").await, (503, None), "this agent announced nothing");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn request_in_flight_is_repeated_only_if_that_is_harmless() {
+        for (path, retry) in [("/pods/a/eviction", Some(HANDOVER_RETRY_SECONDS)), ("/pods", None)] {
+            let api = ClusterApi::new("eu", Arc::new(|_| false));
+            let _old = api.connect(agent(None));
+            let (failed, ()) = tokio::join!(post(&api, path), async { api.begin_handover() });
+            assert_eq!(failed, (503, retry));
+        }
+    }
 }

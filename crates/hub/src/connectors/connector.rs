@@ -166,7 +166,7 @@ impl ClusterConnector {
             return;
         }
         let candidates = self.candidates.borrow().clone();
-        let RelayCandidates { gossip: Some(gossip), names } = candidates else { return };
+        let RelayCandidates { gossip: Some(gossip), names, .. } = candidates else { return };
         let order =
             locks::lock(&self.witnesses).order(&names, self.start() + round, Instant::now());
         let search = find_relay(&gossip, order, &self.destination()).await;

@@ -1,8 +1,11 @@
 //! Opens streams to the clusters that the hub dials, directly or through a relay.
 //!
 //! Reading order: [`ClusterConnectors`] holds all connectors, `connector` is that of one cluster,
-//! and `witnesses` decides which members can confirm that a cluster is down.
+//! and `witnesses` decides which members can confirm that a cluster is down. `api_probe` and
+//! `api_state` use the same relays and witnesses for clusters whose agent dials the hub.
 
+mod api_probe;
+mod api_state;
 mod connector;
 mod witnesses;
 
@@ -11,19 +14,40 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use jiff::Timestamp;
+use kogge_api::fleet::AgentSummary;
 use kogge_client::{Address, Dial, Proxy};
 use kogge_gossip::{Name, State, View};
 use kogge_model::{locks, names::is_hub};
 use kogge_net::Gossip;
-use tokio::sync::watch;
+use tokio::{sync::watch, task::JoinSet};
 
-pub(crate) use self::connector::{ClusterConnector, maintain};
+use self::api_probe::ApiProbe;
+pub(crate) use self::{
+    api_state::ApiState,
+    connector::{ClusterConnector, maintain},
+};
+use crate::reports::Reports;
 
 /// The connectors of all clusters that the hub dials.
 #[derive(Default)]
 pub(crate) struct ClusterConnectors {
     candidates: watch::Sender<RelayCandidates>,
     clusters: Mutex<BTreeMap<String, Arc<ClusterConnector>>>,
+    agents: Mutex<BTreeMap<String, WatchedAgent>>,
+}
+
+/// A cluster whose agent dials the hub, and has sent an [`AgentSummary`].
+struct WatchedAgent {
+    takeover_seconds: u32,
+    /// The probe and its task. `None` if the agent has reported no address or no authority.
+    probe: Option<(Arc<ApiProbe>, JoinSet<()>)>,
+}
+
+/// The evidence about such a cluster, beside the votes on its agent.
+pub(crate) struct ProbedCluster {
+    pub api: ApiState,
+    pub takeover_seconds: u32,
 }
 
 /// The members that may relay.
@@ -32,6 +56,8 @@ pub(crate) struct RelayCandidates {
     gossip: Option<Arc<Gossip>>,
     /// The clusters that are alive and that the hub can send requests to.
     names: Arc<[Name]>,
+    /// The hub's own name as a member.
+    hub: Option<Name>,
 }
 
 impl ClusterConnectors {
@@ -48,7 +74,8 @@ impl ClusterConnectors {
         };
         let names: Vec<Name> =
             view.members.iter().filter(is_candidate).map(|it| it.name.clone()).collect();
-        self.candidates.send_modify(|it| it.names = names.into());
+        self.candidates
+            .send_modify(|it| (it.names, it.hub) = (names.into(), Some(view.from.clone())));
     }
 
     /// Creates a connector to the cluster API at a URL. `None` if the URL is invalid.
@@ -84,6 +111,41 @@ impl ClusterConnectors {
     /// The relay between the hub and a cluster, if they need one.
     pub fn relay(&self, cluster: &str) -> Option<String> {
         locks::lock(&self.clusters).get(cluster)?.relay().map(|it| it.to_string())
+    }
+
+    /// Probes a cluster's API server with the facts from its agent. `None` ends that.
+    pub fn watch_agent(
+        &self,
+        cluster: &str,
+        summary: Option<&AgentSummary>,
+        reports: &Reports,
+        now: fn() -> Timestamp,
+    ) {
+        let mut agents = locks::lock(&self.agents);
+        let running = agents.remove(cluster).and_then(|it| it.probe);
+        let Some(summary) = summary else { return };
+        let takeover_seconds = summary.takeover_seconds;
+        let summary = AgentSummary { takeover_seconds: 0, ..summary.clone() };
+        let is_usable =
+            !summary.api_servers.is_empty() && !summary.certificate_authority.is_empty();
+        let running = running.filter(|it| it.0.summary == summary);
+        let start = || {
+            let (cluster, candidates) = (cluster.to_owned(), self.candidates.subscribe());
+            let observations = Mutex::default();
+            let probe = Arc::new(ApiProbe { cluster, summary, candidates, observations });
+            (probe.clone(), JoinSet::from_iter([probe.run(reports.clone(), now)]))
+        };
+        let probe = running.or_else(|| is_usable.then(start));
+        agents.insert(cluster.to_owned(), WatchedAgent { takeover_seconds, probe });
+    }
+
+    /// The state of each cluster of [`ClusterConnectors::watch_agent`].
+    pub fn probed(&self) -> BTreeMap<String, ProbedCluster> {
+        let probed = |it: &WatchedAgent| ProbedCluster {
+            api: it.probe.as_ref().map_or(ApiState::Unknown, |(probe, _)| probe.state()),
+            takeover_seconds: it.takeover_seconds,
+        };
+        locks::lock(&self.agents).iter().map(|(name, it)| (name.clone(), probed(it))).collect()
     }
 
     /// The members that cannot reach each cluster either.

@@ -12,7 +12,7 @@ use kogge_gossip::Name;
 use tokio::time::Instant;
 
 /// The number of witnesses that the hub looks for. It can lose some of them.
-const WITNESSES: usize = 5;
+pub(super) const WITNESSES: usize = 5;
 
 /// The number of members that are tried in quick succession.
 const BURST: usize = 6;
@@ -55,6 +55,11 @@ impl Witnesses {
     pub fn record_reached(&mut self, name: Name) {
         self.unreachable.clear();
         self.reached.insert(name);
+    }
+
+    /// Records that a member no longer reaches the healthy cluster.
+    pub fn forget(&mut self, name: &Name) {
+        self.reached.remove(name);
     }
 
     /// Records that a server answered a member at the cluster's address, but it was another one.

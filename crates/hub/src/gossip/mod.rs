@@ -3,6 +3,7 @@
 //! The votes of the members become the hub's [`FleetHealth`], so that a cluster does not count as
 //! dead if only the hub cannot reach it.
 
+mod confirm;
 mod fences;
 mod health;
 mod rotation;
@@ -28,6 +29,7 @@ use kogge_net::{
 use tokio::{task::JoinSet, time::MissedTickBehavior};
 
 use self::{
+    confirm::Confirmations,
     fences::Fences,
     health::{HealthTracker, is_cut_off},
     rotation::Rotation,
@@ -280,7 +282,7 @@ async fn remove_deleted_clusters(hub: Shared, fences: Fences) {
 async fn track_health(hub: Shared, gossip: Arc<Gossip>, fleet_health: FleetHealth, last: LastView) {
     let mut interval = tokio::time::interval(CHECK_INTERVAL);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut tracker = HealthTracker::default();
+    let (mut tracker, mut confirmations) = (HealthTracker::default(), Confirmations::default());
     loop {
         interval.tick().await;
         let read = tokio::time::timeout(VIEW_TIMEOUT, gossip.view_and_counters()).await;
@@ -289,7 +291,7 @@ async fn track_health(hub: Shared, gossip: Arc<Gossip>, fleet_health: FleetHealt
         let Some((view, _)) = read.as_deref() else {
             tracing::warn!("gossip does not answer; the votes of other members no longer count");
             fleet_health.set_cut_off(false);
-            for cluster in tracker.reset() {
+            for cluster in tracker.reset().into_iter().chain(hub.connectors.probed().into_keys()) {
                 fleet_health.set(&cluster, None);
             }
             continue;
@@ -304,7 +306,9 @@ async fn track_health(hub: Shared, gossip: Arc<Gossip>, fleet_health: FleetHealt
         fleet_health.set_cut_off(is_cut_off(view) && !reaches_any_cluster(&hub));
         hub.connectors.update_candidates(view);
         let unreachable_from = hub.connectors.unreachable_from();
-        for (cluster, health) in tracker.update(view, unreachable_from, (hub.now)()) {
+        let mut all = tracker.update(view, unreachable_from, (hub.now)()).into_iter().collect();
+        confirmations.apply(&mut all, hub.connectors.probed(), (hub.now)());
+        for (cluster, health) in all {
             fleet_health.set(&cluster, health);
         }
     }

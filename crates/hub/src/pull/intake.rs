@@ -16,6 +16,7 @@ use kogge_agent::{
     link::{ClusterState, MAX_FAULTS, Outcome, Report, WorkloadFault},
     without_values,
 };
+use kogge_api::fleet::AgentSummary;
 use kogge_client::ObjectKey;
 use kogge_model::{locks, terminal::printable};
 use serde::{
@@ -51,6 +52,13 @@ const LONGEST_MESSAGE: usize = 1_024;
 
 /// The characters of a reason, a version or a hash.
 const LONGEST_NAME: usize = 128;
+
+/// The characters of a host with its port, and of the certificates of an authority.
+const LONGEST_ADDRESS: usize = 255;
+const LONGEST_AUTHORITY: usize = 16 << 10;
+
+/// An agent cannot delay the failover of its cluster for longer than a hub without observers does.
+const MAX_TAKEOVER_SECONDS: u32 = 300;
 
 /// The number of events of one autoscaler in one report. An agent keeps as many.
 const MAX_NOTES: usize = 50;
@@ -207,6 +215,16 @@ fn shorten_state(mut state: ClusterState) -> ClusterState {
     if let Some(Err(unready)) = &mut state.ready {
         unready.reason = short_name(std::mem::take(&mut unready.reason).into_owned()).into();
         unready.message = message(std::mem::take(&mut unready.message));
+    }
+    if let Some(agent) = &mut state.agent {
+        agent
+            .api_servers
+            .retain(|it| it.address.len().max(it.server_name.len()) <= LONGEST_ADDRESS);
+        agent.api_servers.truncate(AgentSummary::MAX_ADDRESSES);
+        if LONGEST_AUTHORITY < agent.certificate_authority.len() {
+            agent.certificate_authority.clear();
+        }
+        agent.takeover_seconds = agent.takeover_seconds.min(MAX_TAKEOVER_SECONDS);
     }
     state.faults.truncate(MAX_FAULTS);
     for WorkloadFault { fault, .. } in &mut state.faults {

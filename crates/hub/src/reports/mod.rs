@@ -377,6 +377,7 @@ impl Inner {
                 }
                 ReportEvent::Cluster(cluster)
             }
+            Report::Cluster(state) if self.is_from_replaced_agent(&cluster, &state) => return None,
             Report::Cluster(state) => {
                 self.clusters.insert(cluster.clone(), *state);
                 ReportEvent::Cluster(cluster)
@@ -392,6 +393,13 @@ impl Inner {
                 return None;
             }
         })
+    }
+
+    /// A leader that has lost its API server cannot learn that a standby has replaced it. Its
+    /// failures must not hide the reports of the new leader.
+    fn is_from_replaced_agent(&self, cluster: &str, state: &ClusterState) -> bool {
+        let newest = self.clusters.get(cluster).and_then(|it| it.term);
+        state.term.is_some() && state.term < newest && state.ready != Some(Ok(()))
     }
 
     fn report(&mut self, key: &ObjectKey, cluster: &str) -> &mut ObjectReport {
@@ -447,5 +455,21 @@ mod tests {
         };
         // An event about the other object would have come first.
         assert_eq!(drift.key.name, "restored");
+    }
+
+    #[test]
+    fn failure_of_a_replaced_agent_is_ignored() {
+        let (reports, _events) = Reports::new();
+        let is_ready_after = |term, is_ready: bool| {
+            let unready = Unready { reason: "ClusterNotReachable".into(), message: String::new() };
+            let ready = Some(if is_ready { Ok(()) } else { Err(unready) });
+            let state = ClusterState { ready, term: Some(term), ..ClusterState::default() };
+            reports.record("eu", Report::Cluster(Box::new(state)));
+            reports.ready("eu") == Some(Ok(()))
+        };
+        assert!(is_ready_after(2, true) && is_ready_after(1, false));
+        assert!(!is_ready_after(2, false));
+        // The terms of a Lease that was deleted begin again.
+        assert!(is_ready_after(0, true) && !is_ready_after(0, false));
     }
 }

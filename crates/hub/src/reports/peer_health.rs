@@ -18,6 +18,8 @@ use super::Reports;
 pub enum PeerHealth {
     /// Another cluster reaches it, so it is not dead even if the hub cannot reach it.
     Alive { seen_by: Vec<String> },
+    /// Its agent does not report, but its API server answers these members. The hub may be one.
+    ApiAnswers { seen_by: Vec<String> },
     Dead {
         since: Timestamp,
         /// Three clusters, or all in a fleet of fewer than four. The failure detector ensures that.
@@ -77,11 +79,15 @@ impl FleetHealth {
     pub(crate) fn peer_state(&self, cluster: &str) -> PeerState {
         match locks::lock(&self.observed).clusters.get(cluster) {
             None => PeerState::Unobserved,
-            Some(PeerHealth::Alive { .. }) => PeerState::Alive,
+            Some(PeerHealth::Alive { .. } | PeerHealth::ApiAnswers { .. }) => PeerState::Alive,
             Some(PeerHealth::Dead { since, observers }) => {
                 PeerState::Dead { since: since.as_millisecond(), observers: observers.clone() }
             }
         }
+    }
+
+    pub(crate) fn get(&self, cluster: &str) -> Option<PeerHealth> {
+        locks::lock(&self.observed).clusters.get(cluster).cloned()
     }
 
     /// The clusters that reach a cluster.

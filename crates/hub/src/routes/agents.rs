@@ -1,5 +1,5 @@
-//! The routes for agents that dial the hub: desired state, reports, the tunnel, and admission to
-//! the gossip. Each agent can use only the paths of its own cluster.
+//! The routes for agents that dial the hub: desired state, reports, the tunnel, handovers, and
+//! admission to the gossip. Each agent can use only the paths of its own cluster.
 
 use futures::StreamExt as _;
 use http::{Method, Request, Response, StatusCode};
@@ -74,6 +74,11 @@ impl Routes {
             (&Method::GET, "tunnel") => {
                 self.check_member(name, id)?;
                 self.accept_tunnel(name, id, request)
+            }
+            (&Method::POST, "handover") => {
+                self.check_member(name, id)?;
+                self.hub.apis.get(name).ok_or_else(not_found)?.begin_handover();
+                Ok(json_answer(&Receipt::default()))
             }
             _ => Err(not_found()),
         }

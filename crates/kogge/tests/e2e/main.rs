@@ -36,6 +36,7 @@ mod reported_status;
 mod rollouts;
 mod secrets;
 mod single_clusters;
+mod standby;
 mod tenants;
 mod up;
 mod view;

@@ -26,12 +26,52 @@ app.kubernetes.io/part-of: kogge
 {{ ternary (printf "[%s]" .Values.bindAddress) .Values.bindAddress (contains ":" .Values.bindAddress) }}
 {{- end }}
 
-{{/* The fields of the pod that are passed on as they are. */}}
+{{/* Renders "true" if a standby runs. `helm upgrade --reuse-values` leaves the value unset. */}}
+{{- define "kogge-agent.standby" -}}
+{{- $value := dig "standby" "auto" .Values.AsMap | toString -}}
+{{- $hasVolume := or .Values.persistence.enabled .Values.persistence.existingClaim -}}
+{{- if and (eq $value "true") $hasVolume }}{{ fail "two agents cannot share a volume; set standby or persistence, not both" }}{{ end -}}
+{{- if or (eq $value "true") (and (eq $value "auto") (not $hasVolume) .Values.rbac.create) }}true{{ end -}}
+{{- end }}
+
+{{/* Kubernetes' own default replaces the pod of a lost node only after five minutes. */}}
+{{- define "kogge-agent.tolerations" -}}
+{{- $all := default list .Values.tolerations -}}
+{{- range $key := list "node.kubernetes.io/not-ready" "node.kubernetes.io/unreachable" -}}
+{{- $isCovered := false -}}
+{{- range $.Values.tolerations -}}
+{{- if and (has (default "" .key) (list "" $key)) (has (default "" .effect) (list "" "NoExecute")) }}{{ $isCovered = true }}{{ end -}}
+{{- end -}}
+{{- if not $isCovered -}}
+{{- $all = append $all (dict "key" $key "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 10) -}}
+{{- end -}}
+{{- end -}}
+{{ toYaml $all }}
+{{- end }}
+
+{{/* A preference, since a cluster may have only one node. */}}
+{{- define "kogge-agent.antiAffinity" -}}
+preferredDuringSchedulingIgnoredDuringExecution:
+  - weight: 100
+    podAffinityTerm:
+      topologyKey: kubernetes.io/hostname
+      labelSelector:
+        matchLabels:
+          {{- include "kogge-agent.selector" . | nindent 10 }}
+{{- end }}
+
+{{/* The fields of the pod that come from values of the same name. */}}
 {{- define "kogge-agent.pod" -}}
 {{- $fields := dict "securityContext" .Values.podSecurityContext -}}
-{{- range list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" -}}
+{{- range list "imagePullSecrets" "priorityClassName" "nodeSelector" -}}
 {{- if get $.Values . }}{{ $_ := set $fields . (get $.Values .) }}{{ end -}}
 {{- end -}}
+{{- $_ := set $fields "tolerations" (include "kogge-agent.tolerations" . | fromYamlArray) -}}
+{{- $affinity := deepCopy (default dict .Values.affinity) -}}
+{{- if and (include "kogge-agent.standby" .) (not $affinity.podAntiAffinity) -}}
+{{- $_ := set $affinity "podAntiAffinity" (include "kogge-agent.antiAffinity" . | fromYaml) -}}
+{{- end -}}
+{{- if $affinity }}{{ $_ := set $fields "affinity" $affinity }}{{ end -}}
 {{ toYaml $fields }}
 {{- end }}
 

@@ -1,6 +1,9 @@
 {{- $name := include "kogge-agent.name" . }}
 {{- $host := include "kogge-agent.host" . }}
+{{- $standby := include "kogge-agent.standby" . }}
 {{- $annotations := deepCopy .Values.podAnnotations }}
+{{- /* The emptyDir would keep node autoscalers from removing both nodes. */}}
+{{- if $standby }}{{ $_ := merge $annotations (dict "cluster-autoscaler.kubernetes.io/safe-to-evict" "true") }}{{ end }}
 {{- /* A new token restarts the pod. Its id is not secret. */}}
 {{- with .Values.token }}{{ $_ := set $annotations "kogge.dev/token-id" (splitList "." . | first) }}{{ end }}
 apiVersion: apps/v1
@@ -11,9 +14,10 @@ metadata:
   labels:
     {{- include "kogge-agent.labels" $ | nindent 4 }}
 spec:
-  # A cluster has one agent.
-  replicas: 1
+  # One agent serves the cluster. A second one waits for its Lease.
+  replicas: {{ if $standby }}2{{ else }}1{{ end }}
   strategy:
+    # The pod of another revision may run without a Lease.
     type: Recreate
   selector:
     matchLabels:
@@ -46,6 +50,16 @@ spec:
             - {{ printf "--hub=%s" (required "hub is missing; `kogge token create NAME --helm` prints the command" .Values.hub) | quote }}
             - --name={{ required "cluster.name is missing" .Values.cluster.name }}
             - --identity-secret={{ .Release.Namespace }}/{{ $name }}-identity
+            - --pod={{ .Release.Namespace }}/$(POD_NAME)
+            {{- if $standby }}
+            - --lease={{ .Release.Namespace }}/{{ $name }}
+            {{- if .Values.gossip.service.enabled }}
+            - --label-leader
+            {{- end }}
+            {{- end }}
+            {{- range .Values.apiAdvertise }}
+            - {{ printf "--api-advertise=%s" . | quote }}
+            {{- end }}
             - --gossip-address={{ $host }}:{{ int .Values.gossip.service.port }}
             - --status-address={{ $host }}:7948
             {{- with .Values.cluster }}
@@ -66,6 +80,9 @@ spec:
             {{- end }}
           env:
             - {name: HOME, value: /tmp}
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
             # Optional, since only the first start needs it.
             - name: KOGGE_TOKEN
               valueFrom:
@@ -84,7 +101,7 @@ spec:
             httpGet: {path: /livez, port: metrics}
             timeoutSeconds: 5
             failureThreshold: 6
-          # The agent is ready once it has joined, also while the hub is down.
+          # The leader is ready once it has joined, also while the hub is down. A standby is ready.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5

@@ -37,6 +37,11 @@ rules:
     resources: [configmaps]
     resourceNames: [kogge-inventory]
     verbs: [get, create, patch, delete]
+  # The authority with which the hub recognizes this cluster's API server.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kube-root-ca.crt]
+    verbs: [get]
   # Capacity, the fleet view, the archive of Events, and exported endpoints.
   - apiGroups: [""]
     resources: [events, nodes, pods]
@@ -160,7 +165,7 @@ subjects:
     namespace: {{ $.Release.Namespace | quote }}
 {{- end }}
 ---
-# The Secret with the agent's identity.
+# The Secret with the agent's identity, and the election of the leader.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -173,6 +178,22 @@ rules:
     resources: [secrets]
     resourceNames: [{{ $name }}-identity]
     verbs: [get, create, patch]
+  {{- if include "kogge-agent.standby" . }}
+  # Kubernetes cannot limit a create to one name.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [create]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [{{ $name }}]
+    verbs: [get, update]
+  {{- if .Values.gossip.service.enabled }}
+  # The leader labels its pod for the gossip Service.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [patch]
+  {{- end }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -15,6 +15,10 @@ spec:
   type: {{ .type }}
   selector:
     {{- include "kogge-agent.selector" $ | nindent 4 }}
+    {{- if include "kogge-agent.standby" $ }}
+    # The leader sets this label on its pod.
+    kogge.dev/leader: {{ include "kogge-agent.name" $ | quote }}
+    {{- end }}
   ports:
     - {name: gossip-tcp, port: {{ int .port }}, targetPort: gossip-tcp}
     - {name: gossip-udp, port: {{ int .port }}, targetPort: gossip-udp, protocol: UDP}

@@ -288,6 +288,9 @@ fn fill(status: &mut ClusterStatus, state: &ClusterState) {
             })
             .collect();
     }
+    if state.agent.is_some() {
+        status.agent.clone_from(&state.agent);
+    }
     status.node_summary =
         Some(NodeSummary { total_num: state.nodes_total, ready_num: state.nodes_ready });
     status.resource_summary = Some(ResourceSummary {

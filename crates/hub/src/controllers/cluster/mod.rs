@@ -21,7 +21,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_api::fleet::Cluster;
+use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_client::{Client, DeleteOptions, Error, ObjectKey, Resource, object};
 use kogge_model::locks;
 use serde_json::{Value, json};
@@ -333,6 +333,9 @@ impl Controller for ClusterController {
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         renewal::renew(&self.hub, key).await;
         let seen = self.observe(key);
+        let dialling = seen.cluster.as_ref().filter(|it| it.spec.sync_mode == SyncMode::Pull);
+        let summary = dialling.and_then(|it| it.status.agent.as_ref());
+        self.hub.connectors.watch_agent(&key.name, summary, &self.reports, self.hub.now);
         self.apply(key, decide(&seen)).await?;
         self.connect_api(&key.name);
         Ok(Some(time_until_silent(&seen).unwrap_or(RESYNC)))

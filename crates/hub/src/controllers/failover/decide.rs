@@ -27,14 +27,14 @@ use serde_json::Value;
 use super::taint_policy::{self, POLICY_TAINTS};
 use crate::{
     controllers::cluster::DUPLICATE,
-    reports::failover_status::FailoverStatus,
+    reports::{failover_status::FailoverStatus, peer_health::PeerHealth},
     state::{bindings, kinds::LEAVING},
 };
 
 /// The annotation that approves the failover of a cluster, for one outage.
 pub(super) const APPROVE: &str = "kogge.dev/approve-failover";
 /// The annotation with the time after which the hub alone declares an unreachable cluster dead: a
-/// duration, or `never`.
+/// duration, or `never`. A time above the default also binds observers.
 const DEAD_AFTER: &str = "kogge.dev/dead-after";
 
 /// The conditions of a Cluster that this controller sets.
@@ -145,12 +145,12 @@ pub(super) fn reflect(
     now: Timestamp,
     cluster: &fleet::Cluster,
     assessment: &Assessment,
-    seen_by: &[String],
+    peers: Option<&PeerHealth>,
 ) -> Vec<Effect> {
     let mut effects = reflect_taints(cluster, &assessment.taints);
     let mut conditions = cluster.status.conditions.clone();
     for (condition, reason) in
-        [(dead(cluster, assessment, seen_by), DEAD), (held(cluster, assessment), HELD)]
+        [(dead(cluster, assessment, peers), DEAD), (held(cluster, assessment), HELD)]
     {
         let Some(condition) = condition else { continue };
         let before = find_condition(&cluster.status.conditions, reason).map(|it| it.status);
@@ -194,26 +194,33 @@ fn reflect_taints(cluster: &fleet::Cluster, wanted: &[TimedTaint]) -> Vec<Effect
 fn dead(
     cluster: &fleet::Cluster,
     assessment: &Assessment,
-    seen_by: &[String],
+    peers: Option<&PeerHealth>,
 ) -> Option<Condition> {
     let name = &cluster.metadata.name;
     let before = find_condition(&cluster.status.conditions, DEAD);
-    Some(match &assessment.health {
-        ClusterHealth::Dead { by, .. } => {
+    Some(match (&assessment.health, peers) {
+        (ClusterHealth::Dead { by, .. }, _) => {
             let reason = match by {
                 DeclaredBy::Observers(_) => "DeclaredByObservers",
                 DeclaredBy::Hub => "UnreachableTooLong",
             };
             Condition::new(DEAD, True, reason, format!("{name} {by}"))
         }
-        ClusterHealth::Unreachable { .. } if !seen_by.is_empty() => {
+        (ClusterHealth::Unreachable { .. }, Some(PeerHealth::Alive { seen_by })) => {
             let message = format!(
                 "the hub does not reach {name}, but these members do: {}",
                 seen_by.join(", ")
             );
             Condition::new(DEAD, False, "SeenByOthers", message)
         }
-        ClusterHealth::Unknown => return None,
+        (ClusterHealth::Unreachable { .. }, Some(PeerHealth::ApiAnswers { seen_by })) => {
+            let message = format!(
+                "no agent serves {name}, but its API server answers these members: {}",
+                seen_by.join(", ")
+            );
+            Condition::new(DEAD, False, "SeenByOthers", message)
+        }
+        (ClusterHealth::Unknown, _) => return None,
         _ => {
             before?;
             let message = format!("{name} answers again; workloads that left it may return later");

@@ -256,7 +256,7 @@ impl FailoverController {
         for cluster in &clusters {
             let name = &cluster.metadata.name;
             let Some(assessment) = fleet.clusters.get(name) else { continue };
-            for effect in reflect(at, cluster, assessment, &self.fleet_health.seen_by(name)) {
+            for effect in reflect(at, cluster, assessment, self.fleet_health.get(name).as_ref()) {
                 written = written.and(self.apply(cluster, effect).await);
             }
         }

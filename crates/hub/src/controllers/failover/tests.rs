@@ -101,7 +101,7 @@ fn each_change_of_an_outage_is_one_event() {
     };
     let guard = Some(Guard::Majority { failed: 2, total: 3 });
     let mut run = |assessment: &Assessment| {
-        let effects = reflect(NOON, &eu, assessment, &[]);
+        let effects = reflect(NOON, &eu, assessment, None);
         play(&mut eu, effects)
     };
     assert_eq!(run(&assessment(dead(), guard, false)), ["ClusterDead", "FailoverHeld"]);
@@ -122,7 +122,7 @@ fn held_cluster_names_the_command() {
     let eu = cluster("eu", ("False", "ClusterNotReachable"));
     let dead = ClusterHealth::Dead { since: 0, by: DeclaredBy::Hub };
     let held = assessment(dead, Some(Guard::Majority { failed: 2, total: 3 }), false);
-    let effects = reflect(NOON, &eu, &held, &[]);
+    let effects = reflect(NOON, &eu, &held, None);
     let messages: Vec<&str> = effects
         .iter()
         .filter_map(|it| match it {
@@ -256,7 +256,7 @@ proptest! {
             let well = (0..others).map(|it| observed_cluster(now, 0, &cluster(&format!("c{it}"), states[0]), PeerState::Unobserved));
             let members: Vec<_> = well.chain([observed_cluster(now, 0, &eu, peer_state.clone())]).collect();
             let fleet = assess(now, &members, false, &Settings::default());
-            let effects = reflect(NOON, &eu, &fleet.clusters["eu"], &[]);
+            let effects = reflect(NOON, &eu, &fleet.clusters["eu"], None);
             let count = effects.len();
             play(&mut eu, effects);
             count

@@ -1,10 +1,10 @@
 //! The cluster that the agent serves: that of a kubeconfig, or the one that runs its pod.
 
-use std::{fmt, path::Path};
+use std::{fmt, net::IpAddr, path::Path};
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_agent::rights;
-use kogge_client::Client;
+use kogge_client::{Address, Client};
 
 use crate::{
     commands::join,
@@ -29,6 +29,15 @@ impl Cluster {
         let loaded = loaded.direct(context)?;
         let client = loaded.client(context).await?;
         Ok(Self { client, kubeconfig: Some(loaded), context: context.map(str::to_owned) })
+    }
+
+    /// Returns the address in the kubeconfig, unless only this machine can use it.
+    pub fn address(&self) -> Option<Address> {
+        let server = self.kubeconfig.as_ref()?.server(self.context.as_deref()).ok()?;
+        let is_local = |host: &str| {
+            host == "localhost" || host.parse().is_ok_and(|it: IpAddr| it.is_loopback())
+        };
+        server.parse().ok().filter(|it: &Address| !is_local(&it.host))
     }
 
     /// Returns the name of the context.

@@ -23,12 +23,12 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 /// `NAMESPACE/NAME`
 #[derive(Clone, Debug)]
-pub struct SecretName {
-    namespace: String,
-    name: String,
+pub struct ObjectName {
+    pub namespace: String,
+    pub name: String,
 }
 
-impl FromStr for SecretName {
+impl FromStr for ObjectName {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -43,7 +43,7 @@ impl FromStr for SecretName {
 
 pub struct IdentitySecret {
     cluster: Client,
-    secret: SecretName,
+    secret: ObjectName,
     used_tokens: BTreeSet<String>,
     /// The identity that the Secret has, as JSON.
     saved: Vec<u8>,
@@ -52,7 +52,7 @@ pub struct IdentitySecret {
 impl IdentitySecret {
     /// Copies the Secret's identity to the data directory, unless that has a newer one. Fails if the
     /// Secret cannot be written, so that no token is spent on an identity that would be lost.
-    pub async fn restore(cluster: &Client, name: &SecretName, dir: &Path) -> anyhow::Result<Self> {
+    pub async fn restore(cluster: &Client, name: &ObjectName, dir: &Path) -> anyhow::Result<Self> {
         let failed = || format!("could not use Secret {}/{}", name.namespace, name.name);
         let found = match cluster.get(&Resource::secrets(), &name.namespace, &name.name).await {
             Err(error) if error.is_not_found() => Value::Null,

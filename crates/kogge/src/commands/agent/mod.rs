@@ -4,7 +4,7 @@
 //! Reading order: this file starts and stops the agent, `startup` finds its identity, `enroll` gets
 //! certificates with a `request` each, `identity` and `identity_secret` store them, `cluster` and
 //! `hub_proxy` connect to both ends. `upkeep` has the loops beside the agent. `status` serves health
-//! checks and `metrics`.
+//! checks and `metrics`. `standby` waits while another agent serves the cluster.
 
 pub mod cluster;
 mod enroll;
@@ -14,6 +14,7 @@ pub mod identity;
 mod identity_secret;
 mod metrics;
 mod request;
+mod standby;
 mod startup;
 pub mod status;
 mod upkeep;
@@ -25,10 +26,12 @@ use std::{
     sync::Arc,
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use kogge_agent::{
     CachedLink, Config, GossipTap, Namespaces,
+    election::Leadership,
     remote_link::{Dismissal, RemoteLink},
+    summary::SummaryLink,
 };
 use kogge_client::Client;
 use tokio::sync::watch;
@@ -37,10 +40,10 @@ use self::{
     cluster::Cluster,
     hub_proxy::HubProxy,
     identity::Identity,
-    identity_secret::SecretName,
+    identity_secret::ObjectName,
     metrics::AgentMetrics,
     status::Status,
-    upkeep::{REMEMBERED, remember, renew_for_ever, report_route},
+    upkeep::{remember, remembered, renew_for_ever, report_route},
 };
 use super::{join, unjoin};
 use crate::{clock, data_dir, stop::Stop};
@@ -76,10 +79,12 @@ pub struct Args {
     data_dir: Option<PathBuf>,
     /// Secret on the cluster for a copy of the agent's identity, so that a new pod needs no token
     #[arg(long, value_name = "NAMESPACE/NAME")]
-    identity_secret: Option<SecretName>,
+    identity_secret: Option<ObjectName>,
     /// Namespaces, as a,b, in which the agent manages objects [default: all]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = namespace)]
     namespaces: Vec<String>,
+    #[command(flatten)]
+    standby: standby::StandbyArgs,
     #[command(flatten)]
     facts: join::Facts,
     #[command(flatten)]
@@ -117,84 +122,133 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let status = Status::default();
     tokio::select! {
         () = status.serve(args.gossip.status_address) => Ok(()),
-        ended = Box::pin(join_and_serve(&dir, args, &status, &mut stop, out)) => ended,
+        ended = Box::pin(lead_and_serve(&dir, args, &status, &mut stop, out)) => ended,
     }
 }
 
-async fn join_and_serve(
+/// The inputs of an agent that serves its cluster.
+struct Running<'a> {
+    dir: &'a Path,
+    args: &'a Args,
+    status: &'a Status,
+    cluster: &'a Cluster,
+    /// `None` without an election.
+    leadership: Option<&'a Leadership>,
+}
+
+/// Waits for the Lease, if there is one, and releases it however the agent ends.
+async fn lead_and_serve(
     dir: &Path,
     args: &Args,
     status: &Status,
     stop: &mut Stop,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
-    let cluster = Cluster::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
-    let (identity, secret) = tokio::select! {
+    let mut cluster = Cluster::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
+    let leadership = tokio::select! {
         () = stop.requested() => return Ok(()),
-        ready = args.identity_with_secret(dir, &cluster) => ready?,
+        leadership = args.standby.lead(dir, &cluster, status) => leadership?,
     };
-    let saving = async {
-        match secret {
-            Some(secret) => secret.follow(dir).await,
+    if let Some(leadership) = &leadership {
+        cluster.client = leadership.client();
+    }
+    let running = Running { dir, args, status, cluster: &cluster, leadership: leadership.as_ref() };
+    let ended = tokio::select! {
+        () = running.lost_lease() => Err(anyhow!("another agent has taken the Lease")),
+        ended = Box::pin(running.join_and_serve(stop, out)) => ended,
+    };
+    if let Some(leadership) = leadership {
+        leadership.release().await;
+    }
+    ended
+}
+
+impl Running<'_> {
+    async fn lost_lease(&self) {
+        match self.leadership {
+            Some(leadership) => leadership.lost().await,
             None => std::future::pending().await,
         }
-    };
-    tokio::select! {
-        () = saving => Ok(()),
-        ended = Box::pin(serve(dir, identity, cluster.client, args, status, stop, out)) => ended,
     }
-}
 
-/// Runs the agent until the process is stopped or the cluster leaves the fleet.
-async fn serve(
-    dir: &Path,
-    identity: Identity,
-    member: Client,
-    args: &Args,
-    status: &Status,
-    stop: &mut Stop,
-    out: &mut dyn Write,
-) -> anyhow::Result<()> {
-    let (name, hub) = (identity.name.clone(), identity.hub.clone());
-    let proxy = Arc::new(HubProxy::open(&hub).await?);
-    let remembered = identity::read(&dir.join(REMEMBERED)).unwrap_or_else(|error| {
-        tracing::warn!(error = format!("{error:#}"), "could not read the copy of the hub's state");
-        None
-    });
-    let client = identity.client(&proxy).await?;
-    let remote = RemoteLink::new(&name, &identity.hub_id, client, remembered.unwrap_or_default());
-    let remote = Arc::new(remote);
-    let cached = Arc::new(CachedLink::open(remote.clone(), dir, &identity.hub_id)?);
-    let metrics = AgentMetrics::new(&identity, cached.clone(), remote.clone(), proxy.clone());
-    let metrics = Arc::new(metrics);
-    status.set_running(metrics.clone());
-    let (tap, announcements) = GossipTap::new(metrics.clone());
-    let tap = Arc::new(tap);
-    let (_running, stopped) = watch::channel(());
-    let config = Config {
-        cluster: name.clone(),
-        client: member.clone(),
-        link: tap.clone(),
-        now: clock::now,
-    };
-    let (agent, namespaces) = (identity.clone(), Namespaces::new(args.namespaces.clone()));
-    writeln!(out, "{name} is a member of the fleet at {hub}")?;
-    out.flush()?;
-    tokio::select! {
-        () = stop.requested() => proxy.leave_gossip().await,
-        () = kogge_agent::run_in(config, namespaces.clone(), stopped) => {}
-        () = metrics.run() => {}
-        () = renew_for_ever(dir, identity, &remote, &proxy, &metrics) => {}
-        () = gossip::run(&args.gossip, dir, &agent, &proxy, announcements) => {}
-        () = report_route(&proxy, &remote, &tap) => {}
-        () = remote.serve_tunnel(&member) => {}
-        () = remember(dir, &remote) => {}
-        dismissal = remote.dismissed() => {
-            cached.forget()?;
-            return leave(&name, &dismissal, &member, &namespaces, out).await;
+    async fn join_and_serve(&self, stop: &mut Stop, out: &mut dyn Write) -> anyhow::Result<()> {
+        let (identity, secret) = tokio::select! {
+            () = stop.requested() => return Ok(()),
+            ready = self.args.identity_with_secret(self.dir, self.cluster) => ready?,
+        };
+        let saving = async {
+            match secret {
+                Some(secret) => secret.follow(self.dir).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            () = saving => Ok(()),
+            ended = Box::pin(self.serve(identity, stop, out)) => ended,
         }
     }
-    Ok(())
+
+    /// Runs the agent until the process is stopped or the cluster leaves the fleet.
+    async fn serve(
+        &self,
+        identity: Identity,
+        stop: &mut Stop,
+        out: &mut dyn Write,
+    ) -> anyhow::Result<()> {
+        let Self { dir, args, cluster, .. } = *self;
+        let (name, hub) = (identity.name.clone(), identity.hub.clone());
+        let proxy = Arc::new(HubProxy::open(&hub).await?);
+        let client = identity.client(&proxy).await?;
+        let remote = Arc::new(RemoteLink::new(&name, &identity.hub_id, client, remembered(dir)));
+        let cached = Arc::new(CachedLink::open(remote.clone(), dir, &identity.hub_id)?);
+        let metrics = AgentMetrics::new(&identity, cached.clone(), remote.clone(), proxy.clone());
+        let metrics = Arc::new(metrics);
+        self.status.set_running(metrics.clone());
+        let (tap, announcements) = GossipTap::new(metrics.clone());
+        let (tap, term) = (Arc::new(tap), self.leadership.map(Leadership::term));
+        let summary = Arc::new(SummaryLink::new(tap.clone(), args.standby.pod(), term));
+        let api_servers = args.standby.api_servers(cluster);
+        let (_running, stopped) = watch::channel(());
+        let client = cluster.client.clone();
+        let config =
+            Config { cluster: name.clone(), client, link: summary.clone(), now: clock::now };
+        let (agent, namespaces) = (identity.clone(), Namespaces::new(args.namespaces.clone()));
+        writeln!(out, "{name} is a member of the fleet at {hub}")?;
+        out.flush()?;
+        tokio::select! {
+            () = self.hand_over(stop, &summary, &remote) => proxy.leave_gossip().await,
+            () = kogge_agent::run_in(config, namespaces.clone(), stopped) => {}
+            () = metrics.run() => {}
+            () = summary.run(&cluster.client, &api_servers) => {}
+            () = renew_for_ever(dir, identity, &remote, &proxy, &metrics) => {}
+            () = gossip::run(&args.gossip, dir, &agent, &proxy, announcements) => {}
+            () = report_route(&proxy, &remote, &tap) => {}
+            () = self.serve_tunnel(&remote) => {}
+            () = remember(dir, &remote) => {}
+            dismissal = remote.dismissed() => {
+                cached.forget()?;
+                return leave(&name, &dismissal, &cluster.client, &namespaces, out).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// A leader that may have been replaced closes its tunnel, which would displace the new one.
+    async fn serve_tunnel(&self, remote: &RemoteLink) {
+        let serve = || remote.serve_tunnel(&self.cluster.client);
+        match self.leadership {
+            Some(leadership) => leadership.while_safe(serve).await,
+            None => serve().await,
+        }
+    }
+
+    /// Returns after a signal, when the hub keeps its requests for the next agent.
+    async fn hand_over(&self, stop: &mut Stop, summary: &SummaryLink, remote: &RemoteLink) {
+        stop.requested().await;
+        if summary.has_successor() && self.leadership.is_none_or(Leadership::is_safe) {
+            remote.announce_handover().await;
+        }
+    }
 }
 
 /// Removes kogge's labels from the cluster, unless another agent serves it. The workloads keep

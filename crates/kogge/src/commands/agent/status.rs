@@ -4,7 +4,10 @@
 
 use std::{
     net::SocketAddr,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -35,12 +38,18 @@ const PATHS: &str = "not found; the paths are /healthz, /livez, /readyz, /metric
 pub struct Status {
     /// Set when the agent has its certificate and runs.
     agent: Arc<OnceLock<Arc<AgentMetrics>>>,
+    /// A standby is ready, so that `helm --wait` and rollouts end.
+    is_standby: Arc<AtomicBool>,
     registry: Registry,
 }
 
 impl Status {
     pub(super) fn set_running(&self, agent: Arc<AgentMetrics>) {
         self.agent.get_or_init(|| agent);
+    }
+
+    pub(super) fn set_standby(&self, is_standby: bool) {
+        self.is_standby.store(is_standby, Ordering::Relaxed);
     }
 
     /// Never returns. The agent also works while its address is in use.
@@ -74,6 +83,7 @@ impl Status {
 
     async fn answer(&self, path: &str) -> Response<Full<Bytes>> {
         match path {
+            "/readyz" if self.is_standby.load(Ordering::Relaxed) => text(StatusCode::OK, "standby"),
             "/readyz" if self.agent.get().is_none() => text(
                 StatusCode::SERVICE_UNAVAILABLE,
                 "the agent waits for its cluster, or for its certificate from the hub",

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 
 use kogge_agent::{
     GossipTap,
-    remote_link::{HubContact, RemoteLink},
+    remote_link::{HubContact, RecoveryHints, RemoteLink},
 };
 use tokio::time::sleep;
 
@@ -51,6 +51,15 @@ pub(super) async fn report_route(proxy: &HubProxy, remote: &RemoteLink, tap: &Go
             else => return,
         }
     }
+}
+
+/// Reads the copy of the hub's state. The agent also starts without it.
+pub(super) fn remembered(dir: &Path) -> RecoveryHints {
+    let read = identity::read(&dir.join(REMEMBERED)).unwrap_or_else(|error| {
+        tracing::warn!(error = format!("{error:#}"), "could not read the copy of the hub's state");
+        None
+    });
+    read.unwrap_or_default()
 }
 
 /// Stores the copy of the hub's state whenever it changes.

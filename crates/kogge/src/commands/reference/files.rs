@@ -32,6 +32,7 @@ const AGENT: &[[&str; 2]] = &[
     ["kept.key", "the key of `kept`"],
     ["remembered.json", "the Cluster's labels, region and taints, for a hub that loses its state"],
     ["lock", "locked while an agent runs"],
+    ["holder.json", "the agent's name in the Lease of `--lease`"],
     ["gossip/member.json", "the agent's key for gossip, and its admission by the hub"],
     ["gossip/incarnation", "the number of the agent's life in the gossip"],
     ["gossip/port", "the gossip port"],

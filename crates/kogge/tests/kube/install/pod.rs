@@ -45,7 +45,7 @@ impl Node<'_> {
         path
     }
 
-    /// Starts the pod of a Deployment's present template, and waits for all its probes.
+    /// Starts the first pod of a Deployment's present template, and waits for all its probes.
     pub fn run(&self, namespace: &str, deployment: &str) -> Pod {
         let object = wait_until(SOON, "the new pod exists", || self.find(namespace, deployment));
         let dir = tempfile::tempdir_in(self.dir).unwrap().keep();
@@ -58,7 +58,9 @@ impl Node<'_> {
         });
         let mut command = sandbox::command(mounts.collect(), &object["spec"]["securityContext"]);
         let line = items(&container["command"]).chain(items(&container["args"]));
-        command.args(line.map(|it| it.as_str().unwrap()));
+        let expand =
+            |it: &Value| it.as_str().unwrap().replace("$(POD_NAME)", object::name(&object));
+        command.args(line.map(expand));
         command.env("KUBERNETES_SERVICE_HOST", "127.0.0.1");
         command.env("KUBERNETES_SERVICE_PORT", self.api_port);
         command.envs(items(&container["env"]).filter_map(|it| self.variable(namespace, it)));
@@ -81,13 +83,13 @@ impl Node<'_> {
 
     fn find(&self, namespace: &str, deployment: &str) -> Option<Value> {
         let found = self.get(namespace, &["deployment", deployment])?;
-        let status = &found["status"];
+        let (status, replicas) = (&found["status"], &found["spec"]["replicas"]);
         let is_current = status["observedGeneration"] == found["metadata"]["generation"]
-            && status["replicas"] == 1
-            && status["updatedReplicas"] == 1;
+            && status["replicas"] == *replicas
+            && status["updatedReplicas"] == *replicas;
         let selector = format!("-l=app.kubernetes.io/instance={deployment}");
         let pods = is_current.then(|| self.get(namespace, &["pods", &selector]))??;
-        pods["items"].as_array().filter(|it| it.len() == 1).map(|it| it[0].clone())
+        pods["items"].as_array().filter(|it| *replicas == it.len()).map(|it| it[0].clone())
     }
 
     fn secret(&self, namespace: &str, name: &str) -> Option<BTreeMap<String, Vec<u8>>> {

@@ -95,7 +95,11 @@ impl Fleet {
         let here: SocketAddr = (Ipv4Addr::LOCALHOST, port).into();
         forward(host.listen(here).unwrap(), here);
         let binary = kubectl::or_skip(Version::V1_37).unwrap();
-        let kubectl = Kubectl { binary, kubeconfig: kubeconfig.to_owned() };
+        self.join_beside(host, name, Kubectl { binary, kubeconfig: kubeconfig.to_owned() });
+    }
+
+    /// Starts an agent for the cluster of `kubectl`, which runs elsewhere.
+    pub fn join_beside(&mut self, host: Host, name: &str, kubectl: Kubectl) {
         let args = self.hub.token(name);
         let dir = self.dir.path().to_owned();
         let agent = run_agent(&host, &dir, name, &kubectl, &args, 1);
@@ -105,12 +109,17 @@ impl Fleet {
         self.members.push(member);
     }
 
-    /// Starts a cluster without an agent on a host of its own. The hub connects to it.
-    pub fn join_push_cluster(&self, host: &Host, name: &str) -> Cluster {
-        let listener = host.listen((host.address(), 0).into()).unwrap();
+    /// Starts a cluster that other hosts reach, at port 6443.
+    pub fn start_cluster(&self, host: &Host, name: &str) -> Cluster {
+        let listener = host.listen((host.address(), 6443).into()).unwrap();
         let binary = on(host, self.dir.path(), name, &kubectl::or_skip(Version::V1_37).unwrap());
         let outside = Kubectl { binary, kubeconfig: PathBuf::new() };
-        let cluster = Cluster::start_at(listener, self.dir.path(), name, &outside);
+        Cluster::start_at(listener, self.dir.path(), name, &outside)
+    }
+
+    /// Starts a cluster without an agent on a host of its own. The hub connects to it.
+    pub fn join_push_cluster(&self, host: &Host, name: &str) -> Cluster {
+        let cluster = self.start_cluster(host, name);
         let joined = joined(name, &cluster.kubectl.kubeconfig);
         self.hub.apply(&format!("{name}.json"), &joined);
         cluster

@@ -1,0 +1,192 @@
+//! The loss of an agent is not the death of its cluster: a standby takes over, or the cluster's API
+//! server answers for it.
+#![cfg(target_os = "linux")]
+
+use std::{path::Path, thread};
+
+use kogge_testkit::{
+    Process, TempDir,
+    manifests::{NAMESPACE, deployment, policy},
+    wait_until,
+};
+use serde_json::Value;
+
+use crate::{
+    common::{Kubectl, SOON},
+    hosts::{self, count, find_member},
+    pulled::{Hub, Member, admit_admins, agent},
+};
+
+/// Waits until a condition of the Cluster `eu` contains a text.
+#[track_caller]
+fn wait_condition(hub: &Kubectl, kind: &str, text: &str) -> String {
+    let path = format!(
+        "jsonpath={{range .status.conditions[?(@.type==\"{kind}\")]}}{{.status}} {{.reason}} {{.message}}{{end}}"
+    );
+    hub.wait(&["get", "cluster", "eu", "-o", &path], text)
+}
+
+#[track_caller]
+fn assert_never_dead(hub: &Kubectl) {
+    let events = hub.ok(&["get", "events", "-A"]);
+    assert!(!events.contains("ClusterDead") && !events.contains("FailedOver"), "{events}");
+}
+
+/// The cluster `eu` with two agents, and the cluster `us`, which observes it. No member can try
+/// the API server of `eu`, which listens on loopback.
+struct Fleet {
+    leader: Process,
+    standby: Process,
+    eu: Member,
+    _us: (Process, Member),
+    hub: Hub,
+    args: Vec<String>,
+    dir: TempDir,
+}
+
+impl Fleet {
+    fn or_skip() -> Option<Self> {
+        let dir = tempfile::tempdir().expect("temp dir");
+        let hub = Hub::or_skip(dir.path(), "24h")?;
+        let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
+        let observer =
+            agent(&dir.path().join("us"), &us.kubectl.kubeconfig, &hub.local_token("us"));
+        let mut args = hub.local_token("eu");
+        args.extend(["--lease=default/agent", "--identity-secret=default/agent"].map(String::from));
+        let mut leader = agent(&dir.path().join("first"), &eu.kubectl.kubeconfig, &args);
+        leader.wait_log("is a member of the fleet", SOON);
+        let standby = start_standby(&dir.path().join("second"), &eu, &args);
+        let placed = policy("web").on(&["eu"]).single();
+        hub.apply("web.yaml", &format!("{NAMESPACE}{placed}{}", deployment("web", 1)));
+        eu.kubectl.wait(&["get", "deployment", "web", "-n", "shop"], "1/1");
+        let takeover = "-o=jsonpath={.status.agent.takeoverSeconds}";
+        hub.kubectl.wait(&["get", "cluster", "eu", takeover], "30");
+        let it = Self { leader, standby, eu, _us: (observer, us), hub, args, dir };
+        it.wait_observed();
+        Some(it)
+    }
+
+    fn wait_observed(&self) {
+        wait_until(SOON, "us observes eu", || {
+            let view = self.hub.ok(&["gossip", "-o", "json"]);
+            let view: Value = serde_json::from_str(&view).ok()?;
+            let is_seen = find_member(&view, "eu")["vouchers"].as_array()?.contains(&"us".into());
+            (is_seen && count(&view, "Alive") == 3).then_some(())
+        });
+    }
+
+    #[track_caller]
+    fn assert_served(&self, replicas: &str) {
+        self.hub.kubectl.ok(&["scale", "deployment", "web", "-n", "shop", "--replicas", replicas]);
+        let ready = format!("{replicas}/{replicas}");
+        self.eu.kubectl.wait(&["get", "deployment", "web", "-n", "shop"], &ready);
+        wait_condition(&self.hub.kubectl, "Ready", "True");
+        self.wait_observed();
+    }
+}
+
+fn start_standby(dir: &Path, cluster: &Member, args: &[String]) -> Process {
+    let mut standby = agent(dir, &cluster.kubectl.kubeconfig, args);
+    standby.wait_log("this agent is a standby", SOON);
+    standby
+}
+
+#[track_caller]
+fn assert_ends(agent: &mut Process, is_success: bool) {
+    let status = agent.wait_exit(SOON).expect("waited").expect("the agent ends");
+    assert_eq!(status.success(), is_success, "{}", agent.log());
+}
+
+#[test]
+fn standby_takes_over_without_a_failover() {
+    let Some(mut fleet) = Fleet::or_skip() else { return };
+    // A frozen leader closes no connection, as on a lost node.
+    fleet.leader.signal("STOP").expect("frozen");
+    fleet.assert_served("2");
+    fleet.leader.signal("CONT").expect("thawed");
+    assert_ends(&mut fleet.leader, false);
+
+    // The first agent returns with the files of its earlier term, and takes over in turn.
+    let first = fleet.dir.path().join("first");
+    let _first = start_standby(&first, &fleet.eu, &fleet.args);
+    wait_until(SOON, "the old desired state is gone", || {
+        (!first.join("kept").exists()).then_some(())
+    });
+    fleet.standby.kill().expect("killed");
+    fleet.assert_served("3");
+    assert_never_dead(&fleet.hub.kubectl);
+}
+
+#[test]
+fn cluster_is_dead_if_no_standby_takes_over() {
+    let Some(mut fleet) = Fleet::or_skip() else { return };
+    fleet.standby.kill().expect("killed");
+    fleet.leader.kill().expect("killed");
+    wait_condition(&fleet.hub.kubectl, "Ready", "AgentSilent");
+    assert_never_dead(&fleet.hub.kubectl);
+    wait_condition(&fleet.hub.kubectl, "Dead", "True DeclaredByObservers");
+}
+
+#[test]
+fn drain_outlasts_the_handover_of_the_agent() {
+    let Some(mut fleet) = Fleet::or_skip() else { return };
+    admit_admins(&fleet.eu.kubectl);
+    let hub = &fleet.hub.kubectl;
+    let node = hub.wait(&["get", "pods", "-n", "shop", "-o=jsonpath={..nodeName}"], ".eu");
+    // The standby starts so late that the cluster has an outage meanwhile.
+    fleet.standby.signal("STOP").expect("frozen");
+    fleet.leader.terminate().expect("stopped");
+    assert_ends(&mut fleet.leader, true);
+    thread::scope(|scope| {
+        let drain = scope.spawn(|| hub.run(&["drain", node.trim(), "--ignore-daemonsets"]));
+        wait_condition(hub, "Ready", "AgentSilent");
+        fleet.standby.signal("CONT").expect("thawed");
+        let output = drain.join().expect("no panic").expect("the drain succeeds");
+        assert!(output.contains("evicted") && output.contains("drained"), "{output}");
+    });
+}
+
+#[test]
+fn both_agents_end_when_their_cluster_leaves() {
+    let Some(mut fleet) = Fleet::or_skip() else { return };
+    fleet.hub.ok(&["unjoin", "eu"]);
+    assert_ends(&mut fleet.leader, true);
+    assert_ends(&mut fleet.standby, true);
+    assert!(fleet.hub.kubectl.run(&["get", "cluster", "eu"]).is_err(), "nobody joins again");
+
+    let is_listed_as_removed = || fleet.hub.ok(&["gossip"]).contains("Removed");
+    wait_until(SOON, "eu is removed", || is_listed_as_removed().then_some(()));
+    let kubeconfig = fleet.eu.kubectl.kubeconfig.to_str().expect("text");
+    fleet.hub.ok(&["join", "eu", "--cluster-kubeconfig", kubeconfig]);
+    wait_until(SOON, "eu is not listed as removed", || (!is_listed_as_removed()).then_some(()));
+}
+
+#[test]
+fn cluster_is_alive_while_its_own_api_server_answers() {
+    let Some((mut fleet, mut hosts)) = hosts::Fleet::or_skip(4) else { return };
+    let (control_plane, worker) = (hosts.remove(0), hosts.remove(0));
+    fleet.join(hosts, &[]);
+    let cluster = fleet.start_cluster(&control_plane, "eu");
+    let Kubectl { binary, kubeconfig } = &cluster.kubectl;
+    let kubectl = Kubectl { binary: binary.clone(), kubeconfig: kubeconfig.clone() };
+    fleet.join_beside(worker, "eu", kubectl);
+    fleet.wait_all_alive();
+    let addresses = ["get", "cluster", "eu", "-o=jsonpath={.status.agent.apiServers}"];
+    fleet.hub.kubectl.wait(&addresses, &control_plane.address().to_string());
+
+    // Only the other members reach the API server.
+    fleet.cut(&fleet.hub.host, &control_plane);
+    fleet.member_mut("eu").agent.kill().expect("killed");
+    hosts::wait_state(fleet.member("c01"), "eu", "Dead");
+    let answers = "False SeenByOthers no agent serves eu, but its API server answers these members";
+    wait_condition(&fleet.hub.kubectl, "Dead", &format!("{answers}: c0"));
+    fleet.hub.process.kill().expect("killed");
+    fleet.reconnect(&fleet.hub.host, &control_plane);
+    fleet.hub.restart();
+    wait_condition(&fleet.hub.kubectl, "Dead", &format!("{answers}: hub-"));
+    assert_never_dead(&fleet.hub.kubectl);
+
+    drop(cluster);
+    let _other = fleet.start_cluster(&control_plane, "other");
+    wait_condition(&fleet.hub.kubectl, "Dead", "True DeclaredByObservers");
+}

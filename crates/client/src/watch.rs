@@ -4,14 +4,14 @@
 //! an error it starts over with a new `Reset`. A reader that compares this with its own state
 //! misses nothing, deletions included.
 
-use std::time::Duration;
+use std::{mem, time::Duration};
 
-use futures::{Stream, StreamExt as _, TryStreamExt as _, stream::BoxStream};
+use futures::{Stream, StreamExt as _, TryStreamExt as _, future::BoxFuture, stream::BoxStream};
 use http::{Method, Request, header};
 use kube::api::WatchEvent as RawEvent;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::time::Instant;
+use tokio::{sync::mpsc, task::JoinHandle, time::Instant};
 
 use crate::{
     client::{Client, JSON, encode, request},
@@ -91,18 +91,19 @@ pub fn watch_as<T: Send + 'static>(
     scope: Scope,
     convert: fn(Value) -> T,
 ) -> impl Stream<Item = WatchEvent<T>> + Send {
-    let (send, receive) = tokio::sync::mpsc::channel(64);
-    let task =
-        tokio::spawn(
-            async move { follow(&client, &resource, &scope, &Output { send, convert }).await },
-        );
-    let abort = AbortOnDrop(task);
+    let (send, receive) = mpsc::channel(64);
+    let abort =
+        start(client, resource, scope, Box::new(Converted { send, convert, listed: vec![] }));
     futures::stream::unfold((receive, abort), |(mut receive, abort)| async move {
         receive.recv().await.map(|event| (event, (receive, abort)))
     })
 }
 
-struct AbortOnDrop(tokio::task::JoinHandle<()>);
+fn start(client: Client, resource: Resource, scope: Scope, mut to: Box<dyn Output>) -> AbortOnDrop {
+    AbortOnDrop(tokio::spawn(async move { follow(&client, &resource, &scope, &mut *to).await }))
+}
+
+struct AbortOnDrop(JoinHandle<()>);
 
 impl Drop for AbortOnDrop {
     fn drop(&mut self) {
@@ -110,29 +111,63 @@ impl Drop for AbortOnDrop {
     }
 }
 
-struct Output<T> {
-    send: tokio::sync::mpsc::Sender<WatchEvent<T>>,
-    convert: fn(Value) -> T,
+/// Receives the objects of a watch. As a trait object, it keeps the watch from being compiled once
+/// for each type of object.
+trait Output: Send {
+    /// Starts a new list.
+    fn clear(&mut self);
+    /// Adds an object to the list.
+    fn push(&mut self, object: Value);
+    /// Passes an event on, a `Reset` with the list. Returns false if the reader is gone.
+    fn send(&mut self, event: WatchEvent) -> BoxFuture<'_, bool>;
 }
 
-async fn follow<T>(client: &Client, resource: &Resource, scope: &Scope, output: &Output<T>) {
-    let Output { send, convert } = output;
+struct Converted<T> {
+    send: mpsc::Sender<WatchEvent<T>>,
+    convert: fn(Value) -> T,
+    listed: Vec<T>,
+}
+
+impl<T: Send> Output for Converted<T> {
+    fn clear(&mut self) {
+        self.listed = Vec::new();
+    }
+
+    fn push(&mut self, object: Value) {
+        self.listed.push((self.convert)(object));
+    }
+
+    fn send(&mut self, event: WatchEvent) -> BoxFuture<'_, bool> {
+        let event = match event {
+            WatchEvent::Reset { version, .. } => {
+                WatchEvent::Reset { items: mem::take(&mut self.listed), version }
+            }
+            WatchEvent::Applied(object) => WatchEvent::Applied((self.convert)(object)),
+            WatchEvent::Deleted(object) => WatchEvent::Deleted((self.convert)(object)),
+            WatchEvent::Broken(error) => WatchEvent::Broken(error),
+        };
+        let send = &self.send;
+        Box::pin(async move { send.send(event).await.is_ok() })
+    }
+}
+
+async fn follow(client: &Client, resource: &Resource, scope: &Scope, output: &mut dyn Output) {
     let mut backoff = FIRST_RETRY;
     loop {
         let listed = tokio::select! {
-            listed = list(client, resource, scope, *convert) => listed,
+            listed = list(client, resource, scope, output) => listed,
             () = client.aborted() => continue,
         };
         let error = match listed {
-            Ok((items, mut version)) => {
+            Ok(mut version) => {
                 backoff = FIRST_RETRY;
-                if send.send(WatchEvent::Reset { items, version: version.clone() }).await.is_err() {
+                if !output.send(WatchEvent::Reset { items: vec![], version: version.clone() }).await
+                {
                     return;
                 }
                 loop {
                     let opened = Instant::now();
                     match events(client, resource, scope, &mut version, output).await {
-                        Ok(()) if send.is_closed() => return,
                         // A proxy may end every watch at once.
                         Ok(()) => tokio::time::sleep_until(opened + MIN_INTERVAL).await,
                         Err(error) => break error,
@@ -146,7 +181,7 @@ async fn follow<T>(client: &Client, resource: &Resource, scope: &Scope, output: 
             tokio::time::sleep(FIRST_RETRY).await;
             continue;
         }
-        if send.send(WatchEvent::Broken(error)).await.is_err() {
+        if !output.send(WatchEvent::Broken(error)).await {
             return;
         }
         tokio::time::sleep(backoff).await;
@@ -154,13 +189,14 @@ async fn follow<T>(client: &Client, resource: &Resource, scope: &Scope, output: 
     }
 }
 
-async fn list<T>(
+/// Passes all objects to `output`, and returns their resourceVersion.
+async fn list(
     client: &Client,
     resource: &Resource,
     scope: &Scope,
-    convert: fn(Value) -> T,
-) -> Result<(Vec<T>, String), Error> {
-    let mut items = Vec::new();
+    output: &mut dyn Output,
+) -> Result<String, Error> {
+    output.clear();
     let mut next = String::new();
     loop {
         let path = format!("{}?limit=500{}{next}", base(resource, scope), scope.selectors());
@@ -177,22 +213,24 @@ async fn list<T>(
         let mut page =
             page.map_err(|error| Error::new("list", base(resource, scope), Fault::from(error)))?;
         if let Some(Value::Array(more)) = page.get_mut("items").map(Value::take) {
-            items.extend(more.into_iter().map(|item| convert(with_kind(item, resource))));
+            for item in more {
+                output.push(with_kind(item, resource));
+            }
         }
         match page.pointer("/metadata/continue").and_then(Value::as_str) {
             Some(token) if !token.is_empty() => next = format!("&continue={}", encode(token)),
-            _ => return Ok((items, resource_version(&page).to_owned())),
+            _ => return Ok(resource_version(&page).to_owned()),
         }
     }
 }
 
 /// Runs one watch request until the server ends it. Sets `version` to that of the last event.
-async fn events<T>(
+async fn events(
     client: &Client,
     resource: &Resource,
     scope: &Scope,
     version: &mut String,
-    Output { send, convert }: &Output<T>,
+    output: &mut dyn Output,
 ) -> Result<(), Error> {
     let path = format!(
         "{}?watch=true&allowWatchBookmarks=true&timeoutSeconds={TIMEOUT_SECONDS}&resourceVersion={version}{}",
@@ -220,11 +258,11 @@ async fn events<T>(
         let event = match event {
             RawEvent::Added(object) | RawEvent::Modified(object) => {
                 resource_version(&object).clone_into(version);
-                WatchEvent::Applied(convert(with_kind(object, resource)))
+                WatchEvent::Applied(with_kind(object, resource))
             }
             RawEvent::Deleted(object) => {
                 resource_version(&object).clone_into(version);
-                WatchEvent::Deleted(convert(with_kind(object, resource)))
+                WatchEvent::Deleted(with_kind(object, resource))
             }
             RawEvent::Bookmark(mark) => {
                 *version = mark.metadata.resource_version;
@@ -232,7 +270,7 @@ async fn events<T>(
             }
             RawEvent::Error(status) => return Err(failed(kube::Error::Api(status))),
         };
-        if send.send(event).await.is_err() {
+        if !output.send(event).await {
             return Ok(());
         }
     }

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use futures::FutureExt as _;
 use kogge_model::locks;
 use tokio::{
     sync::watch,
@@ -67,7 +68,8 @@ impl Cache {
         }
         let entry = entries.entry(key).or_insert_with(|| {
             let ((sender, receiver), mut task) = (watch::channel(T::default()), JoinSet::new());
-            task.spawn(fill(sender));
+            // Boxed, so that tokio's task is compiled once for all values.
+            task.spawn(fill(sender).boxed());
             Entry { receiver: Box::new(receiver), read, max_idle, _task: task }
         });
         entry.read = read;

@@ -91,7 +91,7 @@ pub struct Target {
     pub context: Option<String>,
     /// The file is read once, since it may be a pipe.
     #[arg(skip)]
-    loaded: OnceLock<Loaded>,
+    loaded: OnceLock<Box<Loaded>>,
 }
 
 impl Target {
@@ -123,7 +123,7 @@ impl Target {
         let loaded = Loaded::find(self.kubeconfig.as_deref(), up)?.context(
             "no kubeconfig was found; start a fleet with: kogge up, or set a file with --kubeconfig",
         )?;
-        Ok(self.loaded.get_or_init(|| loaded))
+        Ok(self.loaded.get_or_init(|| Box::new(loaded)))
     }
 }
 

@@ -64,7 +64,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         None => data_dir::default().map(|it| it.join(default)),
     };
     let findings = if args.agent {
-        decide::agent(&observe::agent(&dir("agent")?, &args.target).await)
+        decide::agent(&Box::pin(observe::agent(&dir("agent")?, &args.target)).await)
     } else if args.hub {
         let address = args.bind_address.unwrap_or(Ipv4Addr::LOCALHOST.into());
         let listen = Listen { address, port: args.port, gossip_port: args.gossip_port };

@@ -62,7 +62,15 @@ preferredDuringSchedulingIgnoredDuringExecution:
 
 {{/* The fields of the pod that come from values of the same name. */}}
 {{- define "kogge-agent.pod" -}}
-{{- $fields := dict "securityContext" .Values.podSecurityContext -}}
+{{- $context := .Values.podSecurityContext | default dict -}}
+{{- /* OpenShift refuses fixed ids, and assigns its own. An installed pod keeps the owner of its files. */ -}}
+{{- if and (.Capabilities.APIVersions.Has "security.openshift.io/v1") (eq (int $context.runAsUser) 65532) -}}
+{{- $installed := lookup "apps/v1" "Deployment" .Release.Namespace (include "kogge-agent.name" .) -}}
+{{- if not (dig "spec" "template" "spec" "securityContext" "runAsUser" 0 $installed) -}}
+{{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- end -}}
+{{- end -}}
+{{- $fields := dict "securityContext" $context -}}
 {{- range list "imagePullSecrets" "priorityClassName" "nodeSelector" -}}
 {{- if get $.Values . }}{{ $_ := set $fields . (get $.Values .) }}{{ end -}}
 {{- end -}}

@@ -40,6 +40,20 @@ fn charts_pass_the_linter() {
 }
 
 #[test]
+fn openshift_assigns_the_ids_of_the_pods() {
+    let Some(shell) = Shell::or_skip() else { return };
+    for chart in CHARTS {
+        let line = format!("helm template {}", with_everything(chart));
+        assert!(shell.ok(&line).contains("runAsUser: 65532"));
+        let rendered = shell.ok(&format!("{line} --api-versions security.openshift.io/v1"));
+        assert!(
+            rendered.contains("runAsNonRoot: true") && !rendered.contains("65532"),
+            "{rendered}"
+        );
+    }
+}
+
+#[test]
 fn binary_has_every_flag_of_the_charts() {
     let Some(shell) = Shell::or_skip() else { return };
     for chart in CHARTS {

@@ -41,7 +41,9 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     match args.unit.as_deref() {
         Some("kogge") => tests.args(["--package", "kogge", "--bins"]),
         // The package `kogge` has no library. Its dependencies have the features of the workspace.
-        Some(unit) => tests.args(["--package", "kogge", "--lib", "--package", &format!("kogge-{unit}")]),
+        Some(unit) => {
+            tests.args(["--package", "kogge", "--lib", "--package", &format!("kogge-{unit}")])
+        }
         None => tests.arg("--workspace"),
     };
     tools::fetch();

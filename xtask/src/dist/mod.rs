@@ -56,7 +56,12 @@ pub fn check(binary: &Path) -> anyhow::Result<()> {
 
 /// Returns the files that it wrote to `out`. `native` is the binary for this machine. It prints the
 /// manual pages and completions of all packages.
-fn build(platforms: &[Platform], profile: &str, native: &Path, out: &Path) -> anyhow::Result<Vec<PathBuf>> {
+fn build(
+    platforms: &[Platform],
+    profile: &str,
+    native: &Path,
+    out: &Path,
+) -> anyhow::Result<Vec<PathBuf>> {
     fs::create_dir_all(out).with_context(|| format!("could not create {}", out.display()))?;
     let host = Platform::host()?;
     let mut files = Vec::new();

@@ -78,6 +78,8 @@ struct Inner {
     recovery_hints: watch::Sender<RecoveryHints>,
     /// The hub's last [`Receipt`] has asked for metrics.
     sends_metrics: AtomicBool,
+    /// The term in the hub's last [`Receipt`]. Each receipt counts as a change.
+    term: watch::Sender<Option<i64>>,
 }
 
 impl RemoteLink {
@@ -95,6 +97,7 @@ impl RemoteLink {
             relay: Mutex::default(),
             recovery_hints: watch::Sender::new(recovery_hints),
             sends_metrics: AtomicBool::new(false),
+            term: watch::Sender::new(None),
         });
         let sending = AbortOnDrop(tokio::spawn(inner.clone().send_for_ever()));
         Self { inner, _sending: sending }
@@ -119,6 +122,12 @@ impl RemoteLink {
     pub fn set_relay(&self, member: Option<String>) {
         *locks::lock(&self.inner.relay) = member;
         self.inner.wake.notify_one();
+    }
+
+    /// Returns when a receipt of the hub has a term for which `is_successor` holds.
+    pub async fn replaced(&self, is_successor: impl Fn(i64) -> bool) {
+        // The sender lives as long as `self`.
+        let _ = self.inner.term.subscribe().wait_for(|it| it.is_some_and(&is_successor)).await;
     }
 
     /// Returns when the hub dismisses this agent.
@@ -302,6 +311,7 @@ impl Inner {
                 Ok(Ok(receipt)) => {
                     let receipt: Receipt = serde_json::from_str(&receipt).unwrap_or_default();
                     self.sends_metrics.store(receipt.metrics, Ordering::Relaxed);
+                    self.term.send_replace(receipt.term);
                     None
                 }
                 Ok(Err(error)) => Some(error.chain()),

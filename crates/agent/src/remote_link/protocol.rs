@@ -39,6 +39,9 @@ pub enum HubMessage {
 pub struct Receipt {
     /// The hub reads reports with metrics. Older hubs would log a warning for each.
     pub metrics: bool,
+    /// The term of the cluster's newest leader. `None` without an election, and from older hubs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub term: Option<i64>,
 }
 
 /// The end of an agent's work.

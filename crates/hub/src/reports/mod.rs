@@ -236,6 +236,11 @@ impl Reports {
         self.lock().clusters.get(cluster).and_then(|it| it.ready.clone())
     }
 
+    /// The term of the cluster's newest leader, if its agents elect one.
+    pub fn term(&self, cluster: &str) -> Option<i64> {
+        self.lock().clusters.get(cluster)?.term
+    }
+
     /// Whether the agent may receive imported slices. `None` unless the cluster is ready.
     pub fn accepts_slices(&self, cluster: &str) -> Option<bool> {
         self.lock()
@@ -395,7 +400,7 @@ impl Inner {
         })
     }
 
-    /// A leader that has lost its API server cannot learn that a standby has replaced it. Its
+    /// A leader that has lost its API server learns only from the hub that it is replaced. Its
     /// failures must not hide the reports of the new leader.
     fn is_from_replaced_agent(&self, cluster: &str, state: &ClusterState) -> bool {
         let newest = self.clusters.get(cluster).and_then(|it| it.term);

@@ -168,7 +168,7 @@ impl Routes {
         self.reports.record_contact(name, relay, (self.hub.now)());
         let recorded = self.intake.record(&self.hub, &self.reports, name, &bytes.to_bytes());
         recorded.map_err(|it| error(400, "BadRequest", &format!("reports: {it}")))?;
-        Ok(json_answer(&Receipt { metrics: true }))
+        Ok(json_answer(&Receipt { metrics: true, term: self.reports.term(name) }))
     }
 }
 

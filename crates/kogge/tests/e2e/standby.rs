@@ -2,7 +2,7 @@
 //! server answers for it.
 #![cfg(target_os = "linux")]
 
-use std::{path::Path, thread};
+use std::{fs, path::Path, thread};
 
 use kogge_testkit::{
     Process, TempDir,
@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::{
     common::{Kubectl, SOON},
     hosts::{self, count, find_member},
-    pulled::{Hub, Member, admit_admins, agent},
+    pulled::{Hub, Member, admit_admins, agent, gate::Gate},
 };
 
 /// Waits until a condition of the Cluster `eu` contains a text.
@@ -37,6 +37,8 @@ fn assert_never_dead(hub: &Kubectl) {
 struct Fleet {
     leader: Process,
     standby: Process,
+    /// The leader's connection to its API server.
+    gate: Gate,
     eu: Member,
     _us: (Process, Member),
     hub: Hub,
@@ -53,7 +55,9 @@ impl Fleet {
             agent(&dir.path().join("us"), &us.kubectl.kubeconfig, &hub.local_token("us"));
         let mut args = hub.local_token("eu");
         args.extend(["--lease=default/agent", "--identity-secret=default/agent"].map(String::from));
-        let mut leader = agent(&dir.path().join("first"), &eu.kubectl.kubeconfig, &args);
+        let gated = dir.path().join("gated.kubeconfig");
+        let gate = open_gate(&eu, &gated);
+        let mut leader = agent(&dir.path().join("first"), &gated, &args);
         leader.wait_log("is a member of the fleet", SOON);
         let standby = start_standby(&dir.path().join("second"), &eu, &args);
         let placed = policy("web").on(&["eu"]).single();
@@ -61,7 +65,7 @@ impl Fleet {
         eu.kubectl.wait(&["get", "deployment", "web", "-n", "shop"], "1/1");
         let takeover = "-o=jsonpath={.status.agent.takeoverSeconds}";
         hub.kubectl.wait(&["get", "cluster", "eu", takeover], "30");
-        let it = Self { leader, standby, eu, _us: (observer, us), hub, args, dir };
+        let it = Self { leader, standby, gate, eu, _us: (observer, us), hub, args, dir };
         it.wait_observed();
         Some(it)
     }
@@ -83,6 +87,18 @@ impl Fleet {
         wait_condition(&self.hub.kubectl, "Ready", "True");
         self.wait_observed();
     }
+}
+
+/// Writes a kubeconfig that leads to a cluster through the returned gate.
+fn open_gate(cluster: &Member, kubeconfig: &Path) -> Gate {
+    let config = fs::read(&cluster.kubectl.kubeconfig).expect("read");
+    let mut config: Value = serde_json::from_slice(&config).expect("JSON");
+    let server = &mut config["clusters"][0]["cluster"]["server"];
+    let address = server.as_str().expect("a URL").trim_start_matches("https://");
+    let gate = Gate::open(address.parse().expect("an address"));
+    *server = format!("https://{}", gate.address()).into();
+    fs::write(kubeconfig, config.to_string()).expect("written");
+    gate
 }
 
 fn start_standby(dir: &Path, cluster: &Member, args: &[String]) -> Process {
@@ -114,6 +130,16 @@ fn standby_takes_over_without_a_failover() {
     });
     fleet.standby.kill().expect("killed");
     fleet.assert_served("3");
+    assert_never_dead(&fleet.hub.kubectl);
+}
+
+#[test]
+fn leader_without_its_api_server_ends_when_the_hub_has_a_newer_one() {
+    let Some(mut fleet) = Fleet::or_skip() else { return };
+    fleet.gate.cut();
+    assert_ends(&mut fleet.leader, false);
+    assert!(fleet.leader.log().contains("another agent has taken the Lease"));
+    fleet.assert_served("2");
     assert_never_dead(&fleet.hub.kubectl);
 }
 

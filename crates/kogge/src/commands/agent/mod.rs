@@ -126,6 +126,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     }
 }
 
+const REPLACED: &str = "another agent has taken the Lease";
+
 /// The inputs of an agent that serves its cluster.
 struct Running<'a> {
     dir: &'a Path,
@@ -154,7 +156,7 @@ async fn lead_and_serve(
     }
     let running = Running { dir, args, status, cluster: &cluster, leadership: leadership.as_ref() };
     let ended = tokio::select! {
-        () = running.lost_lease() => Err(anyhow!("another agent has taken the Lease")),
+        () = running.lost_lease() => Err(anyhow!(REPLACED)),
         ended = Box::pin(running.join_and_serve(stop, out)) => ended,
     };
     if let Some(leadership) = leadership {
@@ -169,6 +171,14 @@ impl Running<'_> {
             Some(leadership) => leadership.lost().await,
             None => std::future::pending().await,
         }
+    }
+
+    /// Returns when the hub has a newer leader. A leader without its API server cannot read that in
+    /// the Lease. One that renews stays, since the terms of a deleted Lease begin again.
+    async fn replaced(&self, remote: &RemoteLink) {
+        let is_successor =
+            |term| self.leadership.is_some_and(|it| it.term() < term && !it.is_safe());
+        remote.replaced(is_successor).await;
     }
 
     async fn join_and_serve(&self, stop: &mut Stop, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -224,6 +234,7 @@ impl Running<'_> {
             () = gossip::run(&args.gossip, dir, &agent, &proxy, announcements) => {}
             () = report_route(&proxy, &remote, &tap) => {}
             () = self.serve_tunnel(&remote) => {}
+            () = self.replaced(&remote) => return Err(anyhow!(REPLACED)),
             () = remember(dir, &remote) => {}
             dismissal = remote.dismissed() => {
                 cached.forget()?;

@@ -35,7 +35,7 @@ enum Command {
     #[command(after_long_help = examples::HUB)]
     Hub(Box<hub::Args>),
     #[command(after_long_help = examples::AGENT)]
-    Agent(agent::Args),
+    Agent(Box<agent::Args>),
     #[command(after_long_help = examples::TOKEN)]
     Token(token::Args),
     #[command(after_long_help = examples::CHART)]

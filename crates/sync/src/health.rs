@@ -11,9 +11,9 @@ use serde_json::Value;
 
 pub use self::workloads::{is_serving, own_replicas};
 use crate::{
+    end::has_ended,
     fault::{self, Fault},
     json::{condition, group, list, number, text},
-    status::has_ended,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -22,4 +22,5 @@ pub mod prune;
 pub mod status;
 pub mod strip;
 
+mod end;
 mod json;

@@ -12,7 +12,7 @@ const CORE: &[(&str, &[&str])] = &[
     ("autoscale", &["model", "scheduling"]),
     ("gossip", &["model"]),
     ("sync", &["model"]),
-    ("checks", &["model"]),
+    ("checks", &["model", "sync"]),
     ("cost", &["model"]),
     ("backup", &["model"]),
     ("goyaml", &[]),

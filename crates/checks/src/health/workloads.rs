@@ -175,8 +175,7 @@ fn refusal<'a>(workload: &'a Object, warnings: &Warnings<'a>, now: Timestamp) ->
         let event = warnings.newest(workload, |it| it["reason"] == "FailedCreate")?;
         (created < desired && is_settled(workload, SETTLE, now)).then(|| &event["message"])?
     };
-    // The first part has the random name of the pod.
-    Some(text(message).split_once(" is forbidden: ").map_or(text(message), |it| it.1))
+    Some(kogge_sync::fault::refusal(text(message)))
 }
 
 fn refusals(cluster: &Cluster, now: Timestamp) -> impl Iterator<Item = (&Object, &str)> {
@@ -289,7 +288,8 @@ mod tests {
 
     #[test]
     fn set_without_pods_is_reported_unless_it_needs_none() {
-        let set = |kind, status| object(kind, "db", json!({"spec": {}, "status": status}));
+        let set =
+            |kind, status| object(kind, "db", json!({"spec": {"replicas": 1}, "status": status}));
         let never = "Its controller has never handled it, so it has no pods.";
         for kind in [STATEFUL_SET, DAEMON_SET] {
             check(&NO_PODS, &[set(kind, json!({}))], never);

@@ -70,6 +70,11 @@ pub fn excerpt(message: &str) -> String {
     }
 }
 
+/// Cuts the random name of the pod off the API server's reason for refusing it.
+pub fn refusal(message: &str) -> &str {
+    message.split_once(" is forbidden: ").map_or(message, |it| it.1)
+}
+
 /// Cuts off the scheduler's attempts to make room, which repeat the reasons.
 pub fn filter_results(message: &str) -> &str {
     let attempts = [" no new claims", " still not schedulable", " preemption:"];

@@ -213,3 +213,13 @@ fn an_object_with_a_deletion_timestamp_is_terminating() {
         json!({"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"deletionTimestamp": "t"}});
     assert_eq!(health(&object, Timestamp::UNIX_EPOCH).state, State::Terminating);
 }
+
+#[test]
+fn deployment_names_the_refusal_of_its_pods() {
+    let failure = json!({"type": "ReplicaFailure", "status": "True",
+        "message": "pods \"web-7d4-x\" is forbidden: exceeded quota: team"});
+    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment",
+        "status": {"observedGeneration": 0, "conditions": [failure]}});
+    let want = Health::new(State::InProgress, "0 of 1 created: exceeded quota: team");
+    assert_eq!(health(&deployment, Timestamp::UNIX_EPOCH), want);
+}

@@ -3,7 +3,10 @@
 use serde_json::Value;
 
 use super::{Health, State, holds};
-use crate::json::{condition, group, number, text};
+use crate::{
+    fault::{excerpt, refusal},
+    json::{condition, group, number, text},
+};
 
 /// Reports the first count below `want`, such as "1 of 3 ready".
 fn short(status: &Value, want: i64, counts: &[(&str, &str)]) -> Option<Health> {
@@ -32,6 +35,15 @@ fn surplus(status: &Value, want: i64) -> Option<Health> {
 }
 
 pub(super) fn deployment(object: &Value) -> Health {
+    let found = rollout(object);
+    let failure = holds(&object["status"], "ReplicaFailure");
+    match failure.filter(|_| found.state != State::Current) {
+        Some(it) => found.because(excerpt(refusal(text(it, "/message"))).trim_end_matches('.')),
+        None => found,
+    }
+}
+
+fn rollout(object: &Value) -> Health {
     let (status, want) = (&object["status"], desired_replicas(object));
     let progressing = condition(status, "Progressing");
     if let Some(stuck) = progressing.filter(|it| it["reason"] == "ProgressDeadlineExceeded") {

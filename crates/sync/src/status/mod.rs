@@ -24,9 +24,9 @@ pub use self::{
     custom::compact,
     kinds::{is_aggregated, is_reported},
     lost::of_dead_cluster,
-    others::{has_ended, is_finished, takes_end_back},
     unscheduled::{Unscheduled, unscheduled},
 };
+pub use crate::end::{has_ended, is_finished, takes_end_back};
 use crate::json::number;
 
 /// The object on the hub that gets the status.

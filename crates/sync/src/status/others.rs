@@ -17,32 +17,6 @@ fn insert_time<'a>(status: &mut Map<String, Value>, field: &str, time: Option<&'
     }
 }
 
-/// Whether a Job or a Pod has ended. This stays true if its cluster is lost.
-pub fn has_ended(kind: &str, status: &Value) -> bool {
-    if kind == "Pod" {
-        return matches!(text(status, "/phase"), "Succeeded" | "Failed");
-    }
-    let ended = |it: &Value| it["type"] == "Complete" || it["type"] == "Failed";
-    list(status, "/conditions").iter().any(|it| ended(it) && it["status"] == "True")
-}
-
-/// Whether a template is a Job or a Pod that runs once, and has done so.
-pub fn is_finished(template: &Value) -> bool {
-    crate::pod::has_finished(template)
-        || template["kind"] == "Job" && has_ended("Job", &template["status"])
-}
-
-/// Whether a new status would make a Job that has ended run again, or hide its failure.
-///
-/// An end from before the Job's creation does not count. It belongs to a deleted Job of that name.
-pub fn takes_end_back(template: &Value, new: &Value) -> bool {
-    let old = &template["status"];
-    let has_failed = |it| condition(it, "Failed").is_some_and(|it| it["status"] == "True");
-    let is_own = text(template, "/metadata/creationTimestamp") <= text(old, "/startTime");
-    let is_kept = has_ended("Job", new) && (has_failed(new) || !has_failed(old));
-    template["kind"] == "Job" && has_ended("Job", old) && is_own && !is_kept
-}
-
 /// A Job is complete if it is complete on all clusters, and failed if it has failed on one.
 pub(super) fn job(
     template: &Template<'_>,

@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-use super::{Template, conditions, finish, kinds, others::has_ended};
+use super::{Template, conditions, finish, has_ended, kinds};
 use crate::health::SCHEDULED;
 
 /// The reason for a template without a cluster.

@@ -140,7 +140,7 @@ fn serve(dir: &Path, size: &Size) -> anyhow::Result<()> {
 
 fn down(dir: &Path) -> anyhow::Result<()> {
     let is_testbed = ["owner.log", "keeper.pid"].iter().any(|it| dir.join(it).exists());
-    let is_empty = fs::read_dir(dir).map_or(true, |mut it| it.next().is_none());
+    let is_empty = fs::read_dir(dir).map_or(!dir.exists(), |mut it| it.next().is_none());
     ensure!(is_testbed || is_empty, "{} is not the folder of a testbed", dir.display());
     Pid::read(&dir.join("owner.pid")).map_or(Ok(()), |it| it.end(Signal::KILL))?;
     site::remove(dir)

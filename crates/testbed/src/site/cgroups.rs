@@ -79,11 +79,7 @@ fn create(folder: &Path) -> anyhow::Result<()> {
 /// Passes the controllers of cgroup v2 on to the nodes.
 fn delegate(folder: &Path) -> anyhow::Result<()> {
     let controllers = fs::read_to_string(folder.join("cgroup.controllers"))?;
-    ensure!(
-        controllers.contains("memory"),
-        "with cgroup v2, real nodes must start from the root cgroup: \
-         echo $$ >{MOUNTS}/cgroup.procs moves a shell there"
-    );
+    ensure!(controllers.contains("memory"), "the cgroup of real nodes has no memory controller");
     let enabled: Vec<_> = controllers.split_whitespace().map(|it| format!("+{it}")).collect();
     Ok(fs::write(folder.join("cgroup.subtree_control"), enabled.join(" "))?)
 }

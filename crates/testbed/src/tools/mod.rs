@@ -36,6 +36,15 @@ pub fn check_machine() -> anyhow::Result<()> {
     PROGRAMS.into_iter().try_for_each(check_program)?;
     let namespaces = ["--net", "--mount", "--pid", "--cgroup", "--fork", "true"];
     run::output(Command::new("unshare").args(namespaces)).context("could not make namespaces")?;
+    ensure!(Path::new("/proc/sys/net/bridge").exists(), "real nodes need the module br_netfilter");
+    // Only the root cgroup lacks this file. Any other one with processes cannot have nodes below it.
+    let own = fs::read_to_string("/proc/self/cgroup")?;
+    let v2 = own.trim().strip_prefix("0::").map(|it| format!("/sys/fs/cgroup{it}/cgroup.type"));
+    ensure!(
+        !v2.is_some_and(|it| Path::new(&it).exists()),
+        "with cgroup v2, real nodes must start from the root cgroup: \
+         echo $$ >/sys/fs/cgroup/cgroup.procs moves a shell there"
+    );
     Ok(())
 }
 

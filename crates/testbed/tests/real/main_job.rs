@@ -29,6 +29,8 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
     fleet.step("its restored Deployment and StatefulSet start", |it| restore(it));
     fleet.step("a workload serves from us-1 only", |it| deploy_cart(it));
     fleet.step("us-1 is killed, and that workload serves from eu-1", |it| {
+        // The agent of eu-1 confirms the loss sooner, unless its first probe of us-1 has failed.
+        it.hub("kubectl annotate cluster us-1 kogge.dev/dead-after=1m")?;
         it.cluster("us-1").kill()?;
         it.wait_page("eu-1", "shop", "cart", "Welcome to nginx!")
     });
@@ -127,13 +129,11 @@ fn delete(fleet: &Fleet) -> Result<()> {
 
 fn logs_and_exec(fleet: &Fleet) -> Result<()> {
     for cluster in CLUSTERS {
-        let list = format!("kubectl -n my-project get pods -l kogge.dev/cluster={cluster} -o name");
-        let pod = wait("only the new pod is left", || {
-            let pods = fleet.hub(&list)?;
-            ensure!(pods.lines().count() == 1, "the pods are: {pods}");
-            Ok(pods)
-        })?;
-        let exec = format!("kubectl -n my-project exec {pod} -- wget -qO- http://web/index.html");
+        // The list may still have the pod of the deleted Deployment.
+        let pod =
+            format!("$(kubectl -n my-project get pods -l kogge.dev/cluster={cluster} -o name)");
+        let exec =
+            format!("kubectl -n my-project exec \"{pod}\" -- wget -qO- http://web/index.html");
         wait_for("The second version", || fleet.hub(&exec))?;
         wait_for("url:/index.html", || fleet.hub(&format!("kubectl -n my-project logs {pod}")))?;
     }

@@ -2,10 +2,11 @@
 //!
 //! Most share one fleet, in which each has its own namespace and restores the nodes that it breaks.
 
+// Tests run in the order of their names. The first two modules share one installation that way.
+mod apps;
 mod nodes;
 mod testbed;
 mod versions;
-mod workloads;
 
 use std::sync::{Mutex, PoisonError};
 

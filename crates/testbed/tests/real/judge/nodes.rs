@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use kogge_testbed::run::throughout;
 
 use super::{create_namespace, export_cart, on_shared_fleet, pods, request_cart, workload};
@@ -20,13 +20,20 @@ fn leader_node(fleet: &Fleet) -> Result<String> {
     wait("an agent leads", || fleet.on("eu-1", find))
 }
 
-/// Replaces both agents of `eu-1` until they run on different nodes, as after their installation.
+/// Replaces an agent of `eu-1` until both run on different nodes, as after their installation.
 fn spread_agents(fleet: &Fleet) -> Result<()> {
-    let nodes = "kubectl -n kogge-system get pods -o custom-columns=:.spec.nodeName --no-headers";
-    if fleet.on("eu-1", &format!("{nodes} | sort -u"))?.lines().count() < 2 {
-        let first = "$(kubectl -n kogge-system get pods -o name | sed -n 1p)";
-        fleet.on("eu-1", &format!("kubectl -n kogge-system delete {first}"))?;
-    }
+    let nodes = "kubectl -n kogge-system get pods -o 'jsonpath={.items[*].spec.nodeName}'";
+    let delete =
+        "kubectl -n kogge-system delete $(kubectl -n kogge-system get pods -o name | sed -n 1p)";
+    wait("the agents run on two nodes", || {
+        let nodes = fleet.on("eu-1", nodes)?;
+        match nodes.split(' ').collect::<Vec<_>>()[..] {
+            [first, second] if first != second => return Ok(()),
+            [_, _] => drop(fleet.on("eu-1", delete)?),
+            _ => {}
+        }
+        bail!("they run on {nodes}")
+    })?;
     fleet.wait_rollout("eu-1", "kogge-system", "deployment/kogge-agent")?;
     fleet.wait_ready("eu-1")
 }

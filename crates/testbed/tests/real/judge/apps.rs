@@ -1,28 +1,31 @@
 //! Workloads with real containers: their crashes, their load, and their traffic between clusters.
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 
 use super::{create_namespace, export_cart, on_shared_fleet, request_cart, workload};
 use crate::fleet::{contains, wait, wait_for};
 
-/// The kind, the name, the fields of the container, and the words that `kogge why` must print.
+/// The kind, the name, the fields of the container, and the words in the cluster's line of `why`.
 const BROKEN: [(&str, &str, &str, &[&str]); 5] = [
-    ("Deployment", "crash", "image: 'busybox:1', command: ['false']", &["app", "CrashLoopBackOff"]),
-    ("StatefulSet", "set", "image: 'busybox:1', command: ['false']", &["app", "CrashLoopBackOff"]),
+    ("Deployment", "crash", "image: 'busybox:1', command: ['false']", CRASH),
+    ("StatefulSet", "set", "image: 'busybox:1', command: ['false']", CRASH),
     (
         "Deployment",
         "memory",
         "image: 'busybox:1', command: [tail, /dev/zero], resources: {limits: {memory: 32Mi}}",
-        &["app", "OOMKilled"],
+        &["unhealthy", "container app", "OOMKilled"],
     ),
-    ("Deployment", "image", "image: 'busybox:missing'", &["busybox:missing", "pull"]),
+    ("Deployment", "image", "image: 'busybox:missing'", &["unhealthy", "busybox:missing", "pull"]),
+    // It is unhealthy only after five minutes, since an autoscaler may add a node.
     (
         "Deployment",
         "large",
         "image: 'nginx:1.29', resources: {requests: {memory: 1000Ti}}",
-        &["Insufficient memory"],
+        &["Unschedulable", "Insufficient memory"],
     ),
 ];
+
+const CRASH: &[&str] = &["unhealthy", "container app", "CrashLoopBackOff"];
 
 #[test]
 fn why_names_the_cause_of_each_broken_workload() {
@@ -36,13 +39,12 @@ fn why_names_the_cause_of_each_broken_workload() {
         });
         for (kind, name, _, words) in BROKEN {
             let why = format!("kogge why {}/{name} -n broken || true", kind.to_lowercase());
-            fleet.step(&format!("why reports {kind} {name} as unhealthy, with {words:?}"), |it| {
+            fleet.step(&format!("why reports {kind} {name}: {}", words.join(", ")), |it| {
                 wait("why names the cause", || {
                     let text = it.hub(&why)?;
                     let line = text.lines().find(|it| it.trim_start().starts_with("eu-1"));
-                    let line = line.unwrap_or(&text).split_once("unhealthy").map(|it| it.1);
-                    ensure!(line.is_some(), "it is not unhealthy:\n{text}");
-                    words.iter().try_for_each(|word| contains(line.unwrap_or_default(), word))
+                    let line = line.with_context(|| format!("eu-1 has no line in:\n{text}"))?;
+                    words.iter().try_for_each(|word| contains(line, word))
                 })
             });
         }

@@ -111,7 +111,8 @@ podLabels: {}
 podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
-# The chart adds 10 s for the taints not-ready and unreachable, unless the list covers them.
+# The chart adds 10 s for the taints not-ready and unreachable, unless the list covers them or the
+# agent has no Lease.
 tolerations: []
 # The chart adds a preference for different nodes, unless this has a podAntiAffinity.
 affinity: {}

@@ -73,13 +73,15 @@ async fn in_time<T>(request: impl Future<Output = Result<T, Error>>) -> Result<T
 
 impl Candidate {
     /// Waits until this agent holds the Lease. Before that, calls `on_other` whenever it reads that
-    /// another agent holds the Lease or was the last to hold it.
+    /// another agent holds the Lease or was the last to hold it. It follows such an agent only once
+    /// `can_follow` returns true.
     ///
     /// # Errors
     /// The first error of `on_other`.
     pub async fn acquire<E>(
         self,
         mut on_other: impl FnMut(&str) -> Result<(), E>,
+        can_follow: impl AsyncFn() -> bool,
     ) -> Result<Leadership, E> {
         let (mut observation, mut last_error) = (Observation::default(), String::new());
         loop {
@@ -87,11 +89,14 @@ impl Candidate {
             match in_time(self.read()).await {
                 Ok(found) => {
                     let last = lease::last_holder(&found);
-                    if !last.is_empty() && last != self.identity {
+                    let is_other = !last.is_empty() && last != self.identity;
+                    if is_other {
                         on_other(last)?;
                     }
                     let sent = Instant::now();
-                    if observation.is_free(&found, &self.identity, sent) {
+                    if observation.is_free(&found, &self.identity, sent)
+                        && (!is_other || can_follow().await)
+                    {
                         taken = in_time(self.hold(found)).await.map(|it| it.zip(Some(sent)));
                     }
                 }

@@ -63,7 +63,7 @@ impl Server {
 }
 
 async fn lead(candidate: Candidate) -> Leadership {
-    candidate.acquire(|_| Ok::<_, Infallible>(())).await.unwrap()
+    candidate.acquire(|_| Ok::<_, Infallible>(()), async || true).await.unwrap()
 }
 
 async fn writes(leadership: &Leadership) -> Result<(), String> {
@@ -140,7 +140,7 @@ async fn candidate_learns_whether_another_agent_led_meanwhile() {
             others.push(it.to_owned());
             Ok::<_, Infallible>(())
         };
-        server.candidate(identity).0.acquire(record).await.unwrap().release().await;
+        server.candidate(identity).0.acquire(record, async || true).await.unwrap().release().await;
         others
     };
     assert!(others_before("first").await.is_empty());

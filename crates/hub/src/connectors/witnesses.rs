@@ -17,7 +17,9 @@ pub(super) const WITNESSES: usize = 5;
 /// The number of members that are tried in quick succession.
 const BURST: usize = 6;
 
-/// The time after which a member is tried again, and another burst may begin.
+/// The time after which a member is tried again, and another burst may begin. It doubles up to
+/// [`RETRY`]. A member may refuse a cluster that has only just joined.
+const FIRST_RETRY: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_mins(5);
 
 /// The time for which a failed attempt counts. While a cluster is unreachable from a member, the
@@ -28,6 +30,7 @@ const RECENT: Duration = Duration::from_secs(20);
 pub(super) struct Witnesses {
     reached: BTreeSet<Name>,
     tried: BTreeMap<Name, Instant>,
+    first_try: Option<Instant>,
     /// When each member last failed to reach the cluster.
     unreachable: BTreeMap<Name, Instant>,
     /// When a connection through each member last led to another server.
@@ -38,7 +41,10 @@ impl Witnesses {
     /// Returns the next member to try while the cluster is healthy. `start` differs between
     /// clusters.
     pub fn next(&self, names: &[Name], start: usize, now: Instant) -> Option<Name> {
-        let is_recent = |it: &&Instant| now.duration_since(**it) < RETRY;
+        let is_recent = |it: &&Instant| {
+            let pause = it.duration_since(self.first_try.unwrap_or(now));
+            now.duration_since(**it) < pause.clamp(FIRST_RETRY, RETRY)
+        };
         let known = names.iter().filter(|it| self.reached.contains(*it)).count();
         if WITNESSES <= known || BURST <= self.tried.values().filter(is_recent).count() {
             return None;
@@ -86,6 +92,7 @@ impl Witnesses {
     }
 
     pub fn record_try(&mut self, name: Name, now: Instant) {
+        self.first_try.get_or_insert(now);
         self.tried.insert(name, now);
     }
 
@@ -160,6 +167,17 @@ mod tests {
             "some witnesses are gone"
         );
         assert_eq!(witnesses.next(&[], 6, now + RETRY), None);
+    }
+
+    #[test]
+    fn a_member_that_fails_is_tried_again_soon_and_then_rarely() {
+        let (mut witnesses, start, all) = (Witnesses::default(), Instant::now(), names("a"));
+        let is_tried = |second: &u64| {
+            let now = start + Duration::from_secs(*second);
+            witnesses.next(&all, 0, now).map(|it| witnesses.record_try(it, now)).is_some()
+        };
+        let tries: Vec<u64> = (0..1000).filter(is_tried).collect();
+        assert_eq!(tries, [0, 10, 20, 40, 80, 160, 320, 620, 920]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Decides whether the votes on an agent also hold for its cluster. Pure.
 //!
-//! A cluster is alive while its API server answers. If the attempts prove nothing, the votes count
+//! The votes are void while its API server answers. If the attempts prove nothing, the votes count
 //! after the time in which another agent would have taken over.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,6 +49,7 @@ fn confirm(voted: Option<PeerHealth>, it: ProbedCluster, now: Timestamp) -> Opti
         (Some(PeerHealth::Alive { .. }), _) => voted,
         (_, ApiState::Answers(members)) => Some(PeerHealth::ApiAnswers {
             seen_by: members.iter().map(ToString::to_string).collect(),
+            takeover_seconds: it.takeover_seconds,
         }),
         (_, ApiState::Pending) => None,
         (Some(PeerHealth::Dead { since, .. }), ApiState::Unknown)
@@ -86,7 +87,7 @@ mod tests {
     fn cluster_is_dead_only_after_its_api_server_has_stopped_answering() {
         let it = &mut Confirmations::default();
         let answers = ApiState::Answers(vec![Name::new("us").unwrap()]);
-        let alive = PeerHealth::ApiAnswers { seen_by: vec!["us".to_owned()] };
+        let alive = PeerHealth::ApiAnswers { seen_by: vec!["us".to_owned()], takeover_seconds: 30 };
         assert_eq!(health(it, ApiState::Pending, 1), None);
         assert_eq!(health(it, answers, 4000), Some(alive));
         assert_eq!(health(it, ApiState::Down, 5000), Some(dead(5000)));

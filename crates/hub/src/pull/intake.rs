@@ -217,9 +217,7 @@ fn shorten_state(mut state: ClusterState) -> ClusterState {
         unready.message = message(std::mem::take(&mut unready.message));
     }
     if let Some(agent) = &mut state.agent {
-        agent
-            .api_servers
-            .retain(|it| it.address.len().max(it.server_name.len()) <= LONGEST_ADDRESS);
+        agent.api_servers.retain(|it| is_host(&it.address) && is_host(&it.server_name));
         agent.api_servers.truncate(AgentSummary::MAX_ADDRESSES);
         if LONGEST_AUTHORITY < agent.certificate_authority.len() {
             agent.certificate_authority.clear();
@@ -232,6 +230,12 @@ fn shorten_state(mut state: ClusterState) -> ClusterState {
         fault.message = message(printable(&fault.message));
     }
     state
+}
+
+/// Whether a text is a host with an optional port. It becomes part of a URL, and must add no path.
+fn is_host(text: &str) -> bool {
+    let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b".-_:[]".contains(&it);
+    (1..=LONGEST_ADDRESS).contains(&text.len()) && text.bytes().all(is_allowed)
 }
 
 fn short_name(text: String) -> String {
@@ -275,6 +279,17 @@ impl<'de, F: FnMut(&RawValue)> Visitor<'de> for Each<F> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_agent_names_only_hosts_as_its_api_servers() {
+        let names = ["kubernetes", "fd00::1", "a.internal/admin?", "me@a", ""];
+        let servers =
+            names.map(|it| serde_json::json!({"address": "[fd00::1]:6443", "serverName": it}));
+        let agent = serde_json::from_value(serde_json::json!({"apiServers": servers})).ok();
+        let kept = shorten_state(ClusterState { agent, ..ClusterState::default() }).agent.unwrap();
+        let kept: Vec<_> = kept.api_servers.iter().map(|it| it.server_name.as_str()).collect();
+        assert_eq!(kept, names[..2]);
+    }
 
     #[test]
     fn rate_limit_refills_with_time() {

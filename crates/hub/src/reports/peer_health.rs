@@ -19,7 +19,7 @@ pub enum PeerHealth {
     /// Another cluster reaches it, so it is not dead even if the hub cannot reach it.
     Alive { seen_by: Vec<String> },
     /// Its agent does not report, but its API server answers these members. The hub may be one.
-    ApiAnswers { seen_by: Vec<String> },
+    ApiAnswers { seen_by: Vec<String>, takeover_seconds: u32 },
     Dead {
         since: Timestamp,
         /// Three clusters, or all in a fleet of fewer than four. The failure detector ensures that.
@@ -79,7 +79,13 @@ impl FleetHealth {
     pub(crate) fn peer_state(&self, cluster: &str) -> PeerState {
         match locks::lock(&self.observed).clusters.get(cluster) {
             None => PeerState::Unobserved,
-            Some(PeerHealth::Alive { .. } | PeerHealth::ApiAnswers { .. }) => PeerState::Alive,
+            // The loss of an agent outside the cluster shows nothing about its nodes.
+            Some(PeerHealth::Alive { .. } | PeerHealth::ApiAnswers { takeover_seconds: 0, .. }) => {
+                PeerState::Alive
+            }
+            Some(PeerHealth::ApiAnswers { takeover_seconds, .. }) => {
+                PeerState::OnlyApi { takeover: i64::from(*takeover_seconds) * 1000 }
+            }
             Some(PeerHealth::Dead { since, observers }) => {
                 PeerState::Dead { since: since.as_millisecond(), observers: observers.clone() }
             }

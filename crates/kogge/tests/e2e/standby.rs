@@ -134,6 +134,19 @@ fn standby_takes_over_without_a_failover() {
 }
 
 #[test]
+fn leader_that_restarts_without_its_hub_goes_on_repairing() {
+    let Some(mut fleet) = Fleet::or_skip() else { return };
+    fleet.hub.process.kill().expect("killed");
+    fleet.leader.terminate().expect("stopped");
+    assert_ends(&mut fleet.leader, true);
+    fleet.standby.wait_log("this agent waits for the hub before it takes the Lease", SOON);
+    let eu = &fleet.eu.kubectl;
+    eu.ok(&["delete", "deployment", "web", "-n", "shop"]);
+    let _leader = agent(&fleet.dir.path().join("first"), &eu.kubeconfig, &fleet.args);
+    eu.wait(&["get", "deployment", "web", "-n", "shop"], "1/1");
+}
+
+#[test]
 fn leader_without_its_api_server_ends_when_the_hub_has_a_newer_one() {
     let Some(mut fleet) = Fleet::or_skip() else { return };
     fleet.gate.cut();

@@ -25,6 +25,12 @@ pub enum PeerState {
     #[default]
     Unobserved,
     Alive,
+    /// The API server answers, but no agent reports, although another one should have taken over.
+    /// The cluster may have lost all its nodes.
+    OnlyApi {
+        /// The time in which another agent takes over.
+        takeover: Millis,
+    },
     Dead {
         since: Millis,
         observers: Vec<String>,
@@ -194,7 +200,13 @@ pub(super) fn earliest(one: Option<Millis>, other: Millis) -> Millis {
 }
 
 fn dead_after(cluster: &ObservedCluster, settings: &Settings) -> Millis {
-    cluster.dead_after.unwrap_or(settings.dead_after)
+    match cluster.peer_state {
+        // Kubernetes needs more than one `dead_after` to replace the pods of a lost node.
+        PeerState::OnlyApi { takeover } => {
+            cluster.dead_after.unwrap_or(3 * settings.dead_after).max(takeover)
+        }
+        _ => cluster.dead_after.unwrap_or(settings.dead_after),
+    }
 }
 
 /// A cluster that the hub or another member reaches is alive, whatever others report.
@@ -214,15 +226,17 @@ fn health(now: Millis, it: &ObservedCluster, settings: &Settings) -> ClusterHeal
             ClusterHealth::Dead { since, by: DeclaredBy::Observers(observers.clone()) }
         }
         (Link::Unreachable, PeerState::Alive) => ClusterHealth::Unreachable { since: it.since },
-        (Link::Unreachable, PeerState::Unobserved) => match dead_taint {
-            Some(taint) => {
-                ClusterHealth::Dead { since: taint.since.unwrap_or(now), by: DeclaredBy::Hub }
+        (Link::Unreachable, PeerState::Unobserved | PeerState::OnlyApi { .. }) => {
+            match dead_taint {
+                Some(taint) => {
+                    ClusterHealth::Dead { since: taint.since.unwrap_or(now), by: DeclaredBy::Hub }
+                }
+                None if dead_after(it, settings) <= now - it.since => {
+                    ClusterHealth::Dead { since: now, by: DeclaredBy::Hub }
+                }
+                None => ClusterHealth::Unreachable { since: it.since },
             }
-            None if dead_after(it, settings) <= now - it.since => {
-                ClusterHealth::Dead { since: now, by: DeclaredBy::Hub }
-            }
-            None => ClusterHealth::Unreachable { since: it.since },
-        },
+        }
         (Link::Unknown, _) => ClusterHealth::Unknown,
     }
 }
@@ -242,7 +256,7 @@ fn guard(
     for (cluster, health) in clusters.iter().zip(health) {
         let lost = match health {
             ClusterHealth::Dead { since, .. } => Some(*since),
-            ClusterHealth::Unreachable { since } if cluster.peer_state != PeerState::Alive => {
+            ClusterHealth::Unreachable { since } if cluster.peer_state == PeerState::Unobserved => {
                 Some(*since)
             }
             _ => None,

@@ -29,8 +29,6 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
     fleet.step("its restored Deployment and StatefulSet start", |it| restore(it));
     fleet.step("a workload serves from us-1 only", |it| deploy_cart(it));
     fleet.step("us-1 is killed, and that workload serves from eu-1", |it| {
-        // The agent of eu-1 confirms the loss sooner, unless its first probe of us-1 has failed.
-        it.hub("kubectl annotate cluster us-1 kogge.dev/dead-after=1m")?;
         it.cluster("us-1").kill()?;
         it.wait_page("eu-1", "shop", "cart", "Welcome to nginx!")
     });

@@ -34,7 +34,13 @@ app.kubernetes.io/part-of: kogge
 {{- if or (eq $value "true") (and (eq $value "auto") (not $hasVolume) .Values.rbac.create) }}true{{ end -}}
 {{- end }}
 
-{{/* Kubernetes' own default replaces the pod of a lost node only after five minutes. */}}
+{{/* Renders "true" if the pods use a Lease. A single pod needs it too: its successor may start while it still runs. */}}
+{{- define "kogge-agent.lease" -}}
+{{- $hasVolume := or .Values.persistence.enabled .Values.persistence.existingClaim -}}
+{{- if or (include "kogge-agent.standby" .) (and .Values.rbac.create (not $hasVolume)) }}true{{ end -}}
+{{- end }}
+
+{{/* Kubernetes' own default replaces the pod of a lost node only after five minutes. Only a Lease makes less safe. */}}
 {{- define "kogge-agent.tolerations" -}}
 {{- $all := default list .Values.tolerations -}}
 {{- range $key := list "node.kubernetes.io/not-ready" "node.kubernetes.io/unreachable" -}}
@@ -42,7 +48,7 @@ app.kubernetes.io/part-of: kogge
 {{- range $.Values.tolerations -}}
 {{- if and (has (default "" .key) (list "" $key)) (has (default "" .effect) (list "" "NoExecute")) }}{{ $isCovered = true }}{{ end -}}
 {{- end -}}
-{{- if not $isCovered -}}
+{{- if and (not $isCovered) (include "kogge-agent.lease" $) -}}
 {{- $all = append $all (dict "key" $key "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 10) -}}
 {{- end -}}
 {{- end -}}

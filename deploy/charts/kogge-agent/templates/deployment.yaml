@@ -1,6 +1,7 @@
 {{- $name := include "kogge-agent.name" . }}
 {{- $host := include "kogge-agent.host" . }}
 {{- $standby := include "kogge-agent.standby" . }}
+{{- $lease := include "kogge-agent.lease" . }}
 {{- $annotations := deepCopy .Values.podAnnotations }}
 {{- /* The emptyDir would keep node autoscalers from removing both nodes. */}}
 {{- if $standby }}{{ $_ := merge $annotations (dict "cluster-autoscaler.kubernetes.io/safe-to-evict" "true") }}{{ end }}
@@ -17,8 +18,15 @@ spec:
   # One agent serves the cluster. A second one waits for its Lease.
   replicas: {{ if $standby }}2{{ else }}1{{ end }}
   strategy:
+    {{- $installed := lookup "apps/v1" "Deployment" .Release.Namespace $name | dig "spec" "template" "" | toJson }}
+    {{- if and $lease (contains "--lease=" $installed) }}
+    # Recreate would wait for ever for the pod of a lost node.
+    type: RollingUpdate
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 100%}
+    {{- else }}
     # The pod of another revision may run without a Lease.
     type: Recreate
+    {{- end }}
   selector:
     matchLabels:
       {{- include "kogge-agent.selector" . | nindent 6 }}
@@ -51,11 +59,11 @@ spec:
             - --name={{ required "cluster.name is missing" .Values.cluster.name }}
             - --identity-secret={{ .Release.Namespace }}/{{ $name }}-identity
             - --pod={{ .Release.Namespace }}/$(POD_NAME)
-            {{- if $standby }}
+            {{- if $lease }}
             - --lease={{ .Release.Namespace }}/{{ $name }}
-            {{- if .Values.gossip.service.enabled }}
-            - --label-leader
             {{- end }}
+            {{- if and $standby .Values.gossip.service.enabled }}
+            - --label-leader
             {{- end }}
             {{- range .Values.apiAdvertise }}
             - {{ printf "--api-advertise=%s" . | quote }}

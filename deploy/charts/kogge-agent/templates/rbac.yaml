@@ -178,7 +178,7 @@ rules:
     resources: [secrets]
     resourceNames: [{{ $name }}-identity]
     verbs: [get, create, patch]
-  {{- if include "kogge-agent.standby" . }}
+  {{- if include "kogge-agent.lease" . }}
   # Kubernetes cannot limit a create to one name.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -187,7 +187,7 @@ rules:
     resources: [leases]
     resourceNames: [{{ $name }}]
     verbs: [get, update]
-  {{- if .Values.gossip.service.enabled }}
+  {{- if and .Values.gossip.service.enabled (include "kogge-agent.standby" .) }}
   # The leader labels its pod for the gossip Service.
   - apiGroups: [""]
     resources: [pods]

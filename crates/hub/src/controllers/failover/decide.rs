@@ -213,7 +213,7 @@ fn dead(
             );
             Condition::new(DEAD, False, "SeenByOthers", message)
         }
-        (ClusterHealth::Unreachable { .. }, Some(PeerHealth::ApiAnswers { seen_by })) => {
+        (ClusterHealth::Unreachable { .. }, Some(PeerHealth::ApiAnswers { seen_by, .. })) => {
             let message = format!(
                 "no agent serves {name}, but its API server answers these members: {}",
                 seen_by.join(", ")

@@ -149,7 +149,7 @@ async fn lead_and_serve(
     let mut cluster = Cluster::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let leadership = tokio::select! {
         () = stop.requested() => return Ok(()),
-        leadership = args.standby.lead(dir, &cluster, status) => leadership?,
+        leadership = Box::pin(args.standby.lead(dir, (&cluster, args.hub.as_deref()), status)) => leadership?,
     };
     if let Some(leadership) = &leadership {
         cluster.client = leadership.client();

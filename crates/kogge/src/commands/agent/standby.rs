@@ -1,13 +1,14 @@
 //! Several agents for one cluster: the flags, and the wait for the Lease.
 
-use std::path::Path;
+use std::{path::Path, sync::Once, time::Duration};
 
 use kogge_agent::{
     CachedLink,
     election::{Candidate, Leadership},
     summary::{ApiServers, OwnPod},
 };
-use kogge_client::Address;
+use kogge_client::{Address, Credentials};
+use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::{cluster::Cluster, gossip, identity, identity_secret::ObjectName, status::Status};
@@ -15,6 +16,8 @@ use crate::clock;
 
 /// The file with the agent's name in the Lease. The lock of the directory makes it unique.
 const HOLDER: &str = "holder.json";
+
+const HUB_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The flags that let a cluster outlive the loss of its agent.
 #[derive(Debug, clap::Args)]
@@ -39,22 +42,33 @@ impl StandbyArgs {
     pub async fn lead(
         &self,
         dir: &Path,
-        cluster: &Cluster,
+        (cluster, hub): (&Cluster, Option<&str>),
         status: &Status,
     ) -> anyhow::Result<Option<Leadership>> {
         let Some(ObjectName { namespace, name }) = self.lease.clone() else { return Ok(None) };
         let (client, identity) = (cluster.client.clone(), self.holder(dir)?);
         let candidate = Candidate { client, namespace, name, identity, now: clock::now };
         let mut is_standby = false;
-        let leadership = candidate.acquire(|leader| {
+        let on_other = |leader: &str| {
             if std::mem::replace(&mut is_standby, true) {
                 return Ok(());
             }
             tracing::info!(leader, "this agent is a standby");
             status.set_standby(true);
             forget_earlier_term(dir)
-        });
-        let leadership = leadership.await?;
+        };
+        let reported = Once::new();
+        let can_follow = async || {
+            let Some(hub) = hub else { return true };
+            let is_up = answers(hub).await;
+            if !is_up {
+                reported.call_once(|| {
+                    tracing::warn!("this agent waits for the hub before it takes the Lease");
+                });
+            }
+            is_up
+        };
+        let leadership = candidate.acquire(on_other, can_follow).await?;
         status.set_standby(false);
         tracing::info!("this agent is the leader");
         Ok(Some(leadership))
@@ -85,6 +99,19 @@ impl StandbyArgs {
             ApiServers { given: self.api_advertise.clone(), detects: false }
         }
     }
+}
+
+/// Whether the hub answers. Without it a new leader would have no desired state, and would keep
+/// the last leader, which has one, from going on after its restart.
+async fn answers(hub: &str) -> bool {
+    // The request has no credentials, and its answer is not used.
+    let server = hub.to_owned();
+    let anonymous =
+        Credentials { server, insecure_skip_tls_verification: true, ..Credentials::default() };
+    // The agent reports an unusable address when it starts.
+    let Ok(client) = kogge_client::from_token(&anonymous, None).await else { return true };
+    let answer = timeout(HUB_TIMEOUT, client.raw("/livez")).await;
+    answer.is_ok_and(|it| !it.is_err_and(|error| error.is_unreachable()))
 }
 
 /// Deletes the files that another leader makes obsolete. An old desired state would undo newer

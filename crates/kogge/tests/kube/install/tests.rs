@@ -54,6 +54,19 @@ fn openshift_assigns_the_ids_of_the_pods() {
 }
 
 #[test]
+fn only_an_agent_with_a_lease_is_replaced_early() {
+    let Some(shell) = Shell::or_skip() else { return };
+    for (value, has_lease) in
+        [("standby=false", true), ("persistence.enabled=true", false), ("rbac.create=false", false)]
+    {
+        let values = format!("hub=https://hub.example.com,cluster.name=eu,{value}");
+        let rendered = shell.ok(&format!("helm template $(kogge chart agent) --set {values}"));
+        let found = ["--lease=", "tolerationSeconds"].map(|it| rendered.contains(it));
+        assert_eq!(found, [has_lease; 2], "{value}");
+    }
+}
+
+#[test]
 fn binary_has_every_flag_of_the_charts() {
     let Some(shell) = Shell::or_skip() else { return };
     for chart in CHARTS {

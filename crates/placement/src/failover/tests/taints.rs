@@ -39,6 +39,21 @@ fn hub_alone_declares_a_cluster_dead_after_five_minutes() {
 }
 
 #[test]
+fn cluster_whose_api_server_answers_without_any_agent_is_dead_after_fifteen_minutes() {
+    let silent_for = |seconds: i64, dead_after: Option<i64>| ObservedCluster {
+        since: NOON - seconds * SECOND,
+        peer_state: PeerState::OnlyApi { takeover: 120 * SECOND },
+        dead_after: dead_after.map(|it| it * SECOND),
+        ..cluster_with_link("eu", Link::Unreachable)
+    };
+    let dead = ["unreachable:NoExecute Some(0)", "unreachable:NoSchedule Some(0)"];
+    check(&silent_for(899, None), &dead[1..]);
+    check(&silent_for(900, None), &dead);
+    check(&silent_for(119, Some(30)), &dead[1..]);
+    check(&silent_for(120, Some(30)), &dead);
+}
+
+#[test]
 fn dead_after_above_five_minutes_also_binds_observers() {
     let with = |dead_after: i64, unreachable_for: i64| ObservedCluster {
         dead_after: Some(dead_after * SECOND),

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{
     Container, Fault, Kind, PROVISION, START, Symptom, excerpt, filter_results, has_ended, image,
-    references::required, symptoms,
+    references::required, symptoms, workload,
 };
 use crate::json::text;
 
@@ -60,6 +60,10 @@ impl Sign {
             return signs;
         }
         if has_ended(pod) {
+            // Other controllers replace such a pod, and an evicted one stays for weeks.
+            if workload(pod).is_some_and(|(kind, _)| kind != "Job") {
+                return signs;
+            }
             let (since, until) = (Timestamp::UNIX_EPOCH, Timestamp::MAX);
             return Vec::from_iter(exit(pod).map(|it| Self { cause: it.into(), since, until }));
         }

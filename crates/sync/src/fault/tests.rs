@@ -142,6 +142,15 @@ fn autoscaler_has_five_minutes_to_add_a_node() {
 }
 
 #[test]
+fn evicted_pod_of_a_deployment_explains_nothing() {
+    let mut pod = restarted(0, &exit("Error", 137), &json!({}));
+    pod["status"]["phase"] = "Failed".into();
+    pod["metadata"]["ownerReferences"] =
+        json!([{"kind": "ReplicaSet", "name": "a", "controller": true}]);
+    assert_eq!(shown(&[pod], 60), "");
+}
+
+#[test]
 fn failed_pod_explains_its_job_and_a_deleted_pod_nothing() {
     let mut pod = restarted(0, &exit("Error", 3), &json!({}));
     pod["status"]["phase"] = "Failed".into();

@@ -74,18 +74,17 @@ fn entry(config: &Value, item: &str, name: &str) -> Option<Value> {
 }
 
 /// Returns the URL of a cluster's entry. A server without a scheme has TLS if the context has any
-/// setting for it.
+/// setting for it, or credentials, which must not travel in clear text by mistake.
 pub fn server_url(cluster: &Value, user: &Value) -> String {
     let server = text(cluster, "/server");
     if server.contains("://") {
         return server.to_owned();
     }
-    let has = |entry, field| {
-        ["", "-data"].iter().any(|it| !text(entry, &format!("/{field}{it}")).is_empty())
-    };
-    let has_tls = has(cluster, "certificate-authority")
-        || has(user, "client-certificate")
-        || cluster["insecure-skip-tls-verify"] == true;
+    let is_set = |it: &Value| !it.is_null() && it != "" && it != false;
+    let fields =
+        ["certificate-authority", "certificate-authority-data", "insecure-skip-tls-verify"];
+    let has_tls = fields.iter().any(|it| is_set(&cluster[it]))
+        || user.as_object().is_some_and(|it| it.values().any(is_set));
     format!("{}://{server}", if has_tls { "https" } else { "http" })
 }
 
@@ -120,6 +119,8 @@ mod tests {
         let settings = read(cluster, "{token: '', client-key-data: \"YQ\\n==\"}").await.unwrap();
         assert_eq!(settings.config.cluster_url, "https://a:6443/");
         assert_eq!((settings.config.root_cert, settings.config.tls_server_name), (None, None));
+        let with_token = read("{server: 'a:80'}", "{token: t}").await.unwrap();
+        assert_eq!(with_token.config.cluster_url, "https://a:80/");
         assert_eq!(settings.user, json!({"client-key-data": "YQ=="}));
         assert_eq!(
             read("{server: 'a:80'}", "null").await.unwrap().config.cluster_url,

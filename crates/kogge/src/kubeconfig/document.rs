@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use anyhow::{Context as _, anyhow, bail, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use kogge_model::yaml::{self, Reading};
 use serde_json::{Value, json};
 
@@ -34,19 +34,28 @@ impl Section {
     }
 }
 
-/// Reads a file. An error never quotes it, since it has credentials.
+/// Reads a file that the caller will rewrite. An error never quotes it, since it has credentials.
 pub fn read(path: &Path) -> anyhow::Result<Value> {
-    let config = crate::text::read_file(path).and_then(|it| parse(&it));
+    read_up_to(path, 1)
+}
+
+/// Like [`read`], but ignores further YAML documents, as kubectl does.
+pub fn read_first(path: &Path) -> anyhow::Result<Value> {
+    read_up_to(path, usize::MAX)
+}
+
+fn read_up_to(path: &Path, documents: usize) -> anyhow::Result<Value> {
+    let config = crate::text::read_file(path).and_then(|it| parse(&it, documents));
     config.with_context(|| format!("could not read kubeconfig {}", path.display()))
 }
 
-fn parse(text: &str) -> anyhow::Result<Value> {
-    let documents = yaml::documents(text, Reading::Kubectl);
-    let config = match &mut documents.map_err(|it| anyhow!("line {} is not valid", it.line))?[..] {
-        [] => json!({}),
-        [only] => only.value.take(),
-        _ => bail!("it has more than one YAML document"),
-    };
+fn parse(text: &str, most: usize) -> anyhow::Result<Value> {
+    let documents = yaml::documents(text, Reading::Kubectl).map_err(|it| {
+        let fault = if it.reason.contains("duplicate") { "repeats a key" } else { "is not valid" };
+        anyhow!("line {} {fault}", it.line)
+    })?;
+    ensure!(documents.len() <= most, "it has more than one YAML document");
+    let config = documents.into_iter().next().map_or_else(|| json!({}), |it| it.value);
     let is_config = config.is_object() && config.get("kind").is_none_or(|it| it == "Config");
     ensure!(is_config, "it is not a kubeconfig");
     for Section { list, .. } in [CLUSTERS, CONTEXTS, USERS] {

@@ -36,15 +36,15 @@ impl Loaded {
         Self::merge(vec![path.to_owned()])
     }
 
-    /// Loads `flag`, or else the files in `KUBECONFIG`, or else the first that exists of `other` and
-    /// `~/.kube/config`.
+    /// Loads `flag`, or else the files in `KUBECONFIG`. Without both, loads the first that exists of
+    /// `other` and `~/.kube/config`.
     pub fn find(flag: Option<&Path>, other: Option<PathBuf>) -> anyhow::Result<Option<Self>> {
         if let Some(path) = flag {
             return Self::file(path).map(Some);
         }
         let listed = env::var_os("KUBECONFIG").unwrap_or_default();
         let mut files: Vec<PathBuf> = env::split_paths(&listed).filter(|it| it.exists()).collect();
-        if files.is_empty() {
+        if listed.is_empty() {
             let home = env::home_dir().map(|it| it.join(".kube/config"));
             files.extend([other, home].into_iter().flatten().find(|it| it.exists()));
         }
@@ -53,7 +53,7 @@ impl Loaded {
 
     /// The first file that has a current context, or an entry of a name, wins.
     fn merge(files: Vec<PathBuf>) -> anyhow::Result<Self> {
-        let read = files.iter().map(|it| Ok(with_absolute_paths(document::read(it)?, it)?));
+        let read = files.iter().map(|it| Ok(with_absolute_paths(document::read_first(it)?, it)?));
         let all = read.collect::<anyhow::Result<Vec<Value>>>()?;
         let current = all.iter().map(|it| text(it, "/current-context")).find(|it| !it.is_empty());
         let mut config = json!({"current-context": current});

@@ -15,13 +15,14 @@ use http_body_util::BodyExt as _;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use kogge_client::{Client, forward::ResponseBody};
+use kogge_testkit::{Process, process::Leash};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, runtime::Runtime};
 
 use crate::{
-    common::{Kubectl, kogge, up_with},
+    common::{Kubectl, SOON, kogge, up_with},
     proxy::{Proxy, behind},
-    pulled::{Hub, Member},
+    pulled::{Hub, Member, agent},
 };
 
 fn join(fleet: &Kubectl, other: &Kubectl, args: &[&str]) -> Output {
@@ -140,6 +141,36 @@ fn a_join_that_the_hub_cannot_use_is_undone() {
     unreachable();
     assert_eq!(stored(), before);
     hub.kubectl.ok(&["wait", "cluster/eu", "--for=condition=Ready", "--timeout=60s"]);
+}
+
+#[test]
+fn an_interrupted_join_is_undone() {
+    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let dir = dir.path();
+    let Some(hub) = Hub::or_skip(dir, "24h") else { return };
+    let member = Member::start(dir, "eu", &hub.kubectl);
+    let join = behind(join_with(&hub, dir, &proxy.entries(&member.kubectl)), &proxy.url());
+    let mut join = Process::spawn("join", join, &dir.join("join.log"), Leash::Watchdog).unwrap();
+    join.wait_log("Waiting until eu is Ready", SOON);
+    join.terminate().unwrap();
+    assert!(!join.wait_exit(SOON).unwrap().unwrap().success());
+    assert!(join.log().contains("eu was not joined: the command was interrupted"));
+    check_undone(&hub, &member);
+}
+
+#[test]
+fn the_last_report_of_an_agent_does_not_end_a_join() {
+    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let dir = dir.path();
+    let Some(hub) = Hub::or_skip(dir, "24h") else { return };
+    let member = Member::start(dir, "eu", &hub.kubectl);
+    let mut first = agent(&dir.join("agent"), &member.kubectl.kubeconfig, &hub.local_token("eu"));
+    hub.kubectl.wait(&["get", "cluster", "eu"], "True");
+    let mut join = behind(join_with(&hub, dir, &proxy.entries(&member.kubectl)), &proxy.url());
+    check(join.arg("--timeout=8s"), Some("its agent has ended meanwhile"));
+    first.wait_exit(SOON).unwrap().unwrap();
+    let _again = agent(&dir.join("agent"), &member.kubectl.kubeconfig, &["agent".to_owned()]);
+    hub.kubectl.shows("get cluster eu", "Pull True");
 }
 
 #[test]

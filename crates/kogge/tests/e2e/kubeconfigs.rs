@@ -3,7 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use kogge_testkit::{Process, process::Leash};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::{
     common::{SOON, kogge},
@@ -29,7 +29,7 @@ fn split(dir: &Path, config: &Value) -> String {
         entry[field] = field.into();
     }
     fs::write(sub.join("second"), second.to_string()).unwrap();
-    fs::write(dir.join("first"), json!({"current-context": name}).to_string()).unwrap();
+    fs::write(dir.join("first"), format!("current-context: {name}\n---\nignored: true\n")).unwrap();
     ["missing", "first", "sub/second"].map(|it| dir.join(it).display().to_string()).join(":")
 }
 
@@ -70,6 +70,17 @@ fn several_files_with_relative_paths_work_in_commands_and_agents() {
     for line in ["token create asia", "failover status", "gossip", "backup list"] {
         run(kogge(), line, &of_hub);
     }
+}
+
+#[test]
+fn a_missing_file_in_the_variable_selects_no_other_kubeconfig() {
+    let home = tempfile::tempdir().unwrap();
+    fs::create_dir(home.path().join(".kube")).unwrap();
+    fs::write(home.path().join(".kube/config"), "{}").unwrap();
+    let mut unjoin = kogge();
+    unjoin.args(["unjoin", "eu"]).env("HOME", home.path()).env_remove("XDG_DATA_HOME");
+    let output = unjoin.env("KUBECONFIG", home.path().join("typo")).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("no kubeconfig was found"));
 }
 
 #[test]

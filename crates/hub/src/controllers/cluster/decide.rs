@@ -107,6 +107,9 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     if seen.running.as_ref() != wanted {
         if seen.running.is_some() {
             effects.push(Effect::StopAgent);
+        } else if seen.state.is_some() {
+            // They are from an agent that dialled the hub, and prove nothing about these credentials.
+            effects.push(Effect::DiscardReports);
         }
         if let Some(access) = wanted {
             effects.push(Effect::StartAgent(access.clone()));

@@ -50,7 +50,7 @@ impl Cluster {
     pub async fn join(&self, hub: &Client) -> anyhow::Result<()> {
         let name = &self.name;
         if let Some((join, object)) = &self.joining {
-            join.write(hub, object, None)
+            join.write(hub, object, None, std::future::pending())
                 .await
                 .with_context(|| format!("could not join {name}"))?;
         }

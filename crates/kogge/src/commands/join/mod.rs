@@ -27,6 +27,7 @@ use self::{changes::Changes, ready::Readiness};
 use crate::{
     commands::hub::archive::age,
     kubeconfig::{Access, Loaded, Target},
+    stop::Stop,
 };
 
 const APPLY: Apply<'_> = Apply { manager: "kogge-join", force: true, dry_run: false };
@@ -88,7 +89,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         connect(&args.cluster_kubeconfig, args.cluster_context.as_deref()).await?;
     let join = Join { name: args.name.clone(), cluster, address, take_over: args.take_over };
     let object = join.check(&hub, &args.facts).await?;
-    join.write(&hub, &object, (!args.no_wait).then_some(args.timeout)).await?;
+    let (timeout, mut stop) = ((!args.no_wait).then_some(args.timeout), Stop::listen()?);
+    join.write(&hub, &object, timeout, stop.requested()).await?;
     writeln!(out, "{} joined the fleet", args.name)?;
     eprintln!(
         "To allow logs and exec for the hub's administrators, run this on the cluster:\n  kubectl \
@@ -147,14 +149,19 @@ impl Join {
     }
 
     /// Joins the cluster, or changes nothing. With `timeout`, it must be Ready within that time.
+    /// The end of `stop` undoes the join too.
     pub async fn write(
         &self,
         hub: &Client,
         object: &Value,
         timeout: Option<Duration>,
+        stop: impl Future<Output = ()>,
     ) -> anyhow::Result<()> {
         let mut changes = Changes::default();
-        let joined = self.try_write(hub, object, timeout, &mut changes).await;
+        let joined = tokio::select! {
+            joined = self.try_write(hub, object, timeout, &mut changes) => joined,
+            () = stop => Err(anyhow!("the command was interrupted")),
+        };
         let Err(error) = joined else { return Ok(()) };
         Err(match changes.undo().await {
             Ok(()) => error.context(format!("{} was not joined", self.name)),
@@ -187,6 +194,7 @@ impl Join {
             release(&self.cluster, changes).await?;
         }
         let Some(timeout) = timeout else { return Ok(()) };
+        eprintln!("Waiting until {} is Ready.", self.name);
         if credentials != direct && readiness.wait(WITHOUT_PROXY.min(timeout)).await.is_err() {
             let proxied = secret_object(&self.name, &credentials);
             hub.apply(&secrets, &proxied, APPLY).await.context(failed)?;

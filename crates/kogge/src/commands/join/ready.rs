@@ -18,13 +18,16 @@ pub(super) struct Readiness<'a> {
     clusters: &'a Resource,
     name: &'a str,
     was_ready: bool,
+    had_agent: bool,
 }
 
 impl<'a> Readiness<'a> {
     /// Call this before the join writes to the hub.
     pub async fn before(hub: &'a Client, clusters: &'a Resource, name: &'a str) -> Self {
-        let was_ready = hub.get(clusters, "", name).await.is_ok_and(|it| fault(&it).is_none());
-        Self { hub, clusters, name, was_ready }
+        let before = hub.get(clusters, "", name).await.unwrap_or_default();
+        let (was_ready, had_agent) =
+            (fault(&before).is_none(), before["spec"]["syncMode"] == "Pull");
+        Self { hub, clusters, name, was_ready, had_agent }
     }
 
     pub async fn wait(&self, limit: Duration) -> anyhow::Result<()> {
@@ -37,12 +40,16 @@ impl<'a> Readiness<'a> {
             let cluster = cluster.context("could not read the cluster's state on the hub")?;
             let Some(fault) = fault(&cluster) else { return Ok(()) };
             if limit <= start.elapsed() {
-                bail!(
-                    "the cluster is not Ready after {}s: {fault}; if the hub cannot reach its API \
-                     server, {}",
-                    limit.as_secs(),
-                    super::use_agent(self.name)
-                );
+                let advice = if self.had_agent {
+                    "its agent has ended meanwhile, so start that again unless it runs in a pod"
+                        .into()
+                } else {
+                    format!(
+                        "if the hub cannot reach its API server, {}",
+                        super::use_agent(self.name)
+                    )
+                };
+                bail!("the cluster is not Ready after {}s: {fault}; {advice}", limit.as_secs());
             }
             sleep(POLL_INTERVAL).await;
         }

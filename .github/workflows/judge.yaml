@@ -17,7 +17,7 @@ jobs:
     container:
       image: rust:1.95-bookworm
       options: --privileged --cgroupns=host
-      volumes: [/scratch]
+      volumes: [/scratch, "/lib/modules:/lib/modules:ro"]
     env:
       TMPDIR: /scratch
       XDG_CACHE_HOME: /scratch/cache
@@ -26,12 +26,13 @@ jobs:
       - name: Install the programs that fetch the others
         run: |
           apt-get update -qq
-          apt-get install -qq --no-install-recommends iproute2 npm python3-pip
+          apt-get install -qq --no-install-recommends iproute2 kmod npm python3-pip
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
       - name: Run the scenarios
         run: |
+          modprobe br_netfilter
           # With cgroup v2, only the root cgroup may have both processes and nodes.
           echo $$ >/sys/fs/cgroup/cgroup.procs
           cargo xtask judge real

@@ -13,7 +13,16 @@ pub struct Args {}
 
 pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
     run::checked(&mut run::cargo(&["fmt", "--all", "--check"]))?;
-    let clippy = ["clippy", "--workspace", "--all-targets", "--", "--deny", "warnings"];
+    let clippy = [
+        "clippy",
+        "--workspace",
+        "--all-targets",
+        "--features",
+        "kogge-testbed/judge",
+        "--",
+        "--deny",
+        "warnings",
+    ];
     run::checked(&mut run::cargo(&clippy))?;
     // Without advisories, whose list is downloaded on every run.
     run::checked(&mut run::cargo(&["deny", "check", "licenses", "bans", "sources"]))?;

@@ -11,7 +11,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kogge-agent
     app.kubernetes.io/instance: "kogge-agent"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: kogge
 automountServiceAccountToken: false
 ---
@@ -24,7 +24,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kogge-agent
     app.kubernetes.io/instance: "kogge-agent"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: kogge
 rules:
   # Health, version and served kinds.
@@ -102,7 +102,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kogge-agent
     app.kubernetes.io/instance: "kogge-agent"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: kogge
 rules:
   - apiGroups: ["*"]
@@ -121,7 +121,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kogge-agent
     app.kubernetes.io/instance: "kogge-agent"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: kogge
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -140,7 +140,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kogge-agent
     app.kubernetes.io/instance: "kogge-agent"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: kogge
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -161,7 +161,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kogge-agent
     app.kubernetes.io/instance: "kogge-agent"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: kogge
 rules:
   - apiGroups: [""]
@@ -186,7 +186,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kogge-agent
     app.kubernetes.io/instance: "kogge-agent"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: kogge
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -206,7 +206,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kogge-agent
     app.kubernetes.io/instance: "kogge-agent"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/part-of: kogge
 spec:
   # One agent serves the cluster. A second one waits for its Lease.
@@ -223,7 +223,7 @@ spec:
       labels:
         app.kubernetes.io/name: kogge-agent
         app.kubernetes.io/instance: "kogge-agent"
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/part-of: kogge
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
@@ -260,7 +260,7 @@ spec:
         tolerationSeconds: 10
       containers:
         - name: agent
-          image: "kogge:0.1.0"
+          image: "kogge:0.3.0"
           imagePullPolicy: IfNotPresent
           command: [/usr/local/bin/kogge, agent]
           args:

@@ -72,11 +72,8 @@ fn run(objects: &str) -> Result<()> {
 
 async fn measure(step: &str, mode: &str, server: &str, directory: &Path) -> Result<()> {
     let (location, keys) = location(directory, mode == "encrypted")?;
-    let credentials = Credentials {
-        server: server.to_owned(),
-        token: NAME.to_owned(),
-        ..Credentials::default()
-    };
+    let credentials =
+        Credentials { server: server.to_owned(), token: NAME.to_owned(), ..Credentials::default() };
     let client = kogge_client::from_token_without_proxy(&credentials).await?;
     let start = Instant::now();
     let (objects, note) = match step {

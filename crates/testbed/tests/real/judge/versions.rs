@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use kogge_testbed::{Shape, tools};
 
 use super::{alone, create_namespace, pods};
-use crate::fleet::{self, Fleet, TAG, contains, wait, wait_for};
+use crate::fleet::{self, Fleet, contains, wait, wait_for};
 
 /// Environment variable with the binary of an older kogge, from which the upgrade starts. Without
 /// it, the upgrade goes from one tag of the tested binary to another.
@@ -20,7 +20,9 @@ fn install(binary: &Path, version: &str) -> Option<Fleet> {
     let shape = |name| Shape { version: version.to_owned(), ..Shape::new(name, 1) };
     let mut fleet = Fleet::start(&CLUSTERS.map(shape))?;
     fleet.step("the hub runs on eu-1", |it| {
-        it.use_binary(binary, &[TAG])?;
+        // The charts of an older binary name the image of its version.
+        let printed = std::process::Command::new(binary).arg("--version").output()?.stdout;
+        it.use_binary(binary, &[String::from_utf8(printed)?.trim().trim_start_matches("kogge ")])?;
         it.install_hub("eu-1")
     });
     fleet.step("eu-1 has joined by the agent's chart", |it| it.join_by_chart("eu-1", ""));

@@ -4,8 +4,6 @@ use std::{error::Error as StdError, io};
 
 use rustls::CertificateError;
 
-use crate::login::NoLogin;
-
 /// A failed request and its fault.
 #[derive(Debug, thiserror::Error)]
 #[error("could not {verb} {target}")]
@@ -51,6 +49,11 @@ pub enum Fault {
     #[error("the API server cannot be trusted: {0}")]
     Untrusted(String),
 }
+
+/// The reason why a user has no credentials. It quotes none.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct NoLogin(pub String);
 
 /// The reason why no client could be created.
 #[derive(Debug, thiserror::Error)]

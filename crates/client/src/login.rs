@@ -1,4 +1,4 @@
-//! The credentials of a kubeconfig's user. Those from a file or a credential plugin are renewed.
+//! The credentials of a kubeconfig's user, and their renewal from a file or a credential plugin.
 //!
 //! As in kubectl, a plugin runs again when its result expires or the server refuses it.
 
@@ -18,7 +18,7 @@ use rustls::{pki_types::UnixTime, sign::CertifiedKey};
 use serde_json::{Value, json};
 use tokio::{process::Command, sync::Mutex, time::Instant};
 
-use crate::{object::text, tls};
+use crate::{error::NoLogin, object::text, tls};
 
 /// The interval at which a token file is read. The kubelet replaces that of a pod.
 const FILE_INTERVAL: Duration = Duration::from_mins(1);
@@ -28,11 +28,6 @@ const MARGIN: Duration = Duration::from_secs(30);
 
 /// The shortest time between two runs of a plugin whose results are refused or have expired.
 const SHORTEST: Duration = Duration::from_secs(2);
-
-/// The reason why a user has no credentials. It quotes none.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct NoLogin(pub String);
 
 #[derive(Clone, Default)]
 pub(crate) struct Credential {

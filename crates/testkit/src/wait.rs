@@ -4,6 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 const PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(800);
 
 /// A moment on the machine's own clock. Tests may pause tokio's clock, but other processes run on.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +25,7 @@ fn now() -> Instant {
     Instant::now()
 }
 
-/// Checks `condition` every 10 ms until it returns `Some`, and returns the value.
+/// Checks `condition` until it returns `Some`, and returns the value.
 ///
 /// # Panics
 /// When `deadline` has passed. The message contains `what`.
@@ -69,21 +70,37 @@ pub(crate) fn poll<T, E>(
     end: Deadline,
     mut ask: impl FnMut() -> Result<Option<T>, E>,
 ) -> Result<Option<T>, E> {
+    let start = now();
     loop {
-        let over = end.is_over();
+        let (over, asked) = (end.is_over(), now());
         if let Some(found) = ask()? {
             return Ok(Some(found));
         }
         if over {
             return Ok(None);
         }
-        thread::sleep(PAUSE);
+        thread::sleep(pause(now() - asked, now() - start));
     }
+}
+
+/// A check that runs kubectl would otherwise take a whole core from the servers that it waits for.
+/// The pause grows with the wait, so that a short wait stays short.
+fn pause(check: Duration, waited: Duration) -> Duration {
+    (4 * check).min(waited / 2).clamp(PAUSE, LONGEST_PAUSE)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_slow_check_in_a_long_wait_pauses_long() {
+        let millis = Duration::from_millis;
+        assert_eq!(pause(millis(0), millis(9000)), PAUSE);
+        assert_eq!(pause(millis(100), millis(100)), millis(50));
+        assert_eq!(pause(millis(100), millis(9000)), millis(400));
+        assert_eq!(pause(millis(5000), millis(9000)), LONGEST_PAUSE);
+    }
 
     #[test]
     fn the_value_is_returned() {

@@ -33,8 +33,8 @@ const KOGGE: &str = "KOGGE_BINARY";
 /// another seed, or more `PROPTEST_CASES`, to search for new failures.
 const SEED: (&str, &str) = ("PROPTEST_RNG_SEED", "20261128");
 
-/// The number of tests that run at a time for each core, since most of them wait.
-const TESTS_PER_CORE: usize = 2;
+/// The number of tests that nextest runs at a time.
+const THREADS: &str = "NEXTEST_TEST_THREADS";
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let mut tests = runner()?;
@@ -65,19 +65,17 @@ fn has_nextest() -> bool {
 /// Returns `cargo nextest run` where it is installed, and else `cargo test`. With both, a failed
 /// test gets a second try.
 fn runner() -> anyhow::Result<Command> {
-    let mut runner = if has_nextest() {
-        run::cargo(&["nextest", "run"])
-    } else {
-        let program = std::env::current_exe().context("could not find this program")?;
-        let program = program.to_str().context("the path of this program is not UTF-8")?;
-        let second_try = format!("target.'cfg(all())'.runner = [{program:?}, \"retry\"]");
-        run::cargo(&["test", "--config", &second_try])
-    };
-    let threads = TESTS_PER_CORE * std::thread::available_parallelism().map_or(1, usize::from);
-    for name in ["NEXTEST_TEST_THREADS", "RUST_TEST_THREADS"] {
-        runner.envs(std::env::var_os(name).is_none().then(|| (name, threads.to_string())));
+    if has_nextest() {
+        // Most tests wait. Its configuration lets the others run alone, which cargo cannot do.
+        let threads = 2 * std::thread::available_parallelism().map_or(1, usize::from);
+        let mut nextest = run::cargo(&["nextest", "run"]);
+        nextest.envs(std::env::var_os(THREADS).is_none().then(|| (THREADS, threads.to_string())));
+        return Ok(nextest);
     }
-    Ok(runner)
+    let program = std::env::current_exe().context("could not find this program")?;
+    let program = program.to_str().context("the path of this program is not UTF-8")?;
+    let second_try = format!("target.'cfg(all())'.runner = [{program:?}, \"retry\"]");
+    Ok(run::cargo(&["test", "--config", &second_try]))
 }
 
 /// Builds the binary as the tests do, and returns its path.

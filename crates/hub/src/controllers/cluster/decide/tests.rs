@@ -64,7 +64,9 @@ fn server_of_a_token_is_recorded_before_the_token_is_sent() {
     };
     seen.running = None;
     seen.unrecorded = Some(unrecorded.clone());
-    let want = [Effect::RecordEndpoint(unrecorded), Effect::StartAgent(access())];
+    // The reports of an agent that dialled the hub go first.
+    let want =
+        [Effect::RecordEndpoint(unrecorded), Effect::DiscardReports, Effect::StartAgent(access())];
     assert_eq!(play(&mut seen), want);
 }
 

@@ -1,6 +1,6 @@
 # For `promtool test rules`: faults that the test cannot play in time, and alerts that must stay silent.
 # Series have one sample a minute.
-rule_files: [../../../../../deploy/prometheus/rules.yaml]
+rule_files: [../../../../../../deploy/prometheus/rules.yaml]
 tests:
 - name: the disk fills, the files run out, and a limit refuses clients
   interval: 1m

@@ -1,7 +1,5 @@
-//! Converts stored objects into the planner's input (`kogge_placement::failover`), and its output
-//! into effects. Pure.
-
-use std::collections::{BTreeMap, BTreeSet};
+//! Converts Clusters for the planner (`kogge_placement::failover`), and its assessments into
+//! effects. Pure.
 
 use jiff::Timestamp;
 use kogge_agent::link::NOT_REACHABLE;
@@ -9,26 +7,18 @@ use kogge_api::{
     Condition,
     ConditionStatus::{self, False, True},
     find_condition, fleet, set_condition,
-    work::{APPLICATION_FAILURE, EvictionTask, ResourceBinding},
 };
-use kogge_client::{ObjectKey, object};
 use kogge_placement::{
-    Placement,
     cluster::Taint,
     failover::{
-        Assessment, Cause, ClusterHealth, DeclaredBy, Failed, Guard, HoldReason, Link, Millis,
-        MoveStatus, ObservedCluster, PeerState, Placed, Task, TimedTaint, UNREACHABLE,
-        preserve_state,
+        Assessment, ClusterHealth, DeclaredBy, Guard, HoldReason, Link, Millis, ObservedCluster,
+        PeerState, TimedTaint, UNREACHABLE,
     },
-    policy::{Failover, PurgeMode},
 };
-use serde_json::Value;
 
 use super::taint_policy::{self, POLICY_TAINTS};
 use crate::{
-    controllers::cluster::DUPLICATE,
-    reports::{failover_status::FailoverStatus, peer_health::PeerHealth},
-    state::{bindings, kinds::LEAVING},
+    controllers::cluster::DUPLICATE, reports::peer_health::PeerHealth, state::kinds::LEAVING,
 };
 
 /// The annotation that approves the failover of a cluster, for one outage.
@@ -43,11 +33,6 @@ const HELD: &str = "FailoverHeld";
 
 /// The cluster controller's reason until the cluster's first answer.
 const CONNECTING: &str = "Connecting";
-
-/// Reason and producer of a task, as in Karmada.
-const CLUSTER: (&str, &str) = ("TaintUntolerated", "TaintManager");
-const APPLICATION: (&str, &str) =
-    (APPLICATION_FAILURE, "resource-binding-application-failover-controller");
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Effect {
@@ -254,179 +239,4 @@ fn held(cluster: &fleet::Cluster, assessment: &Assessment) -> Option<Condition> 
         _ if before.is_true() => Condition::new(HELD, False, "NothingHeld", ""),
         _ => return None,
     })
-}
-
-/// Converts a template and its binding for the planner.
-pub(super) fn placed(
-    id: String,
-    template: &Value,
-    binding: &ResourceBinding,
-    unhealthy: BTreeMap<String, Millis>,
-) -> Placed {
-    let spec = &binding.spec;
-    let placement = spec.placement.clone().and_then(|it| serde_json::from_value(it).ok());
-    let placement: Placement = placement.unwrap_or_default();
-    let failover = spec.failover.clone().and_then(|it| serde_json::from_value(it).ok());
-    let failover: Failover = failover.unwrap_or_default();
-    Placed {
-        id,
-        clusters: spec.clusters.iter().map(|it| it.name.clone()).collect(),
-        tolerations: placement.cluster_tolerations,
-        behaviour: failover.cluster,
-        application: failover.application,
-        unhealthy,
-        keeps_data: keeps_data(template),
-        finished: kogge_sync::status::is_finished(template),
-        healthy: is_healthy(binding),
-        tasks: spec.graceful_eviction_tasks.iter().map(task).collect(),
-    }
-}
-
-fn task(it: &EvictionTask) -> Task {
-    Task {
-        from: it.from_cluster.clone(),
-        failed: if it.reason == APPLICATION_FAILURE {
-            Failed::Application
-        } else {
-            Failed::Cluster
-        },
-        since: it.creation_timestamp.map_or(0, Timestamp::as_millisecond),
-        purge: serde_json::from_value(it.purge_mode.clone().into()).unwrap_or_default(),
-        grace: it.grace_period_seconds.map(|it| Millis::from(it) * 1_000),
-        purged: it.purged_at.is_some(),
-    }
-}
-
-/// Whether the template has data that stays on its cluster: it is a volume claim, or its pods mount
-/// one.
-fn keeps_data(template: &Value) -> bool {
-    let claims = template.pointer("/spec/volumeClaimTemplates").and_then(Value::as_array);
-    template["kind"] == "PersistentVolumeClaim"
-        || claims.is_some_and(|it| !it.is_empty())
-        || bindings::dependencies(template).iter().any(|it| it.kind == "PersistentVolumeClaim")
-}
-
-/// Whether every cluster reports the template healthy, as it is placed now.
-fn is_healthy(binding: &ResourceBinding) -> bool {
-    let status = &binding.status;
-    let healthy = |name: &str| {
-        let mut items = status.aggregated_status.iter().filter(|it| it.cluster_name == name);
-        items.any(|it| it.applied && it.health == "Healthy")
-    };
-    let clusters = &binding.spec.clusters;
-    status.scheduler_observed_generation == binding.metadata.generation
-        && !clusters.is_empty()
-        && clusters.iter().all(|it| healthy(&it.name))
-}
-
-/// Creates the task that moves a template off a cluster. `last` is its last status there.
-pub(super) fn eviction_task(
-    now: Timestamp,
-    binding: &ResourceBinding,
-    (cluster, cause): (&str, &Cause),
-    last: Option<&Value>,
-) -> EvictionTask {
-    let spec = &binding.spec;
-    let failover = spec.failover.clone().and_then(|it| serde_json::from_value(it).ok());
-    let failover: Failover = failover.unwrap_or_default();
-    let (behaviour, (reason, producer)) = match cause.failed {
-        Failed::Cluster => (failover.cluster, CLUSTER),
-        Failed::Application => (failover.application.map(|it| it.behaviour), APPLICATION),
-    };
-    let behaviour = behaviour.unwrap_or_default();
-    let purge = match behaviour.purge_mode.unwrap_or_default() {
-        PurgeMode::Directly => "Directly",
-        PurgeMode::Gracefully => "Gracefully",
-        PurgeMode::Never => "Never",
-    };
-    let rules = behaviour.state_preservation.unwrap_or_default().rules;
-    let kept = preserve_state(&rules, last.unwrap_or(&Value::Null));
-    let mut message = cause.why.clone();
-    if !kept.missing.is_empty() {
-        message.push_str(&format!(
-            "; some of its state was not preserved: {}",
-            kept.missing.join(", ")
-        ));
-    }
-    EvictionTask {
-        from_cluster: cluster.to_owned(),
-        purge_mode: purge.to_owned(),
-        replicas: spec.clusters.iter().find(|it| it.name == cluster).and_then(|it| it.replicas),
-        reason: reason.to_owned(),
-        message,
-        producer: producer.to_owned(),
-        grace_period_seconds: behaviour.grace_period_seconds,
-        creation_timestamp: Timestamp::from_second(now.as_second()).ok(),
-        preserved_label_state: kept.labels,
-        clusters_before_failover: spec.clusters.iter().map(|it| it.name.clone()).collect(),
-        purged_at: None,
-    }
-}
-
-/// Describes a template's moves: a line for each cluster, and the reason of the first that waits.
-pub(super) fn describe(statuses: &[(&str, &MoveStatus)], tasks: &[EvictionTask]) -> FailoverStatus {
-    let waiting = statuses.iter().find(|(_, it)| **it != MoveStatus::Moved);
-    let line = |(cluster, status): &(&str, &MoveStatus)| {
-        let mut line = format!("{cluster}: it {status}");
-        let task = tasks.iter().find(|it| it.from_cluster == **cluster);
-        match (status, task) {
-            (MoveStatus::Moved, Some(task)) if task.keeps_place() => {
-                line.push_str(&format!(" {}; the old copy still runs there", task.message));
-            }
-            (MoveStatus::Moved, Some(task)) => line.push_str(&format!(" {}", task.message)),
-            (
-                MoveStatus::TaintTolerated { until, .. } | MoveStatus::UnhealthyTolerated { until },
-                _,
-            ) => {
-                if let Ok(until) = Timestamp::from_millisecond(*until) {
-                    line.push_str(&format!(", until {until:.0}"));
-                }
-            }
-            _ => {}
-        }
-        line
-    };
-    FailoverStatus {
-        done: waiting.is_none(),
-        reason: waiting.map_or("Moved", |it| it.1.reason()).to_owned(),
-        message: statuses.iter().map(line).collect::<Vec<_>>().join("\n"),
-    }
-}
-
-/// The part of a binding that shows where its template is.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct BindingState {
-    pub clusters: Vec<String>,
-    pub has_tasks: bool,
-    /// The clusters where it is unhealthy. `None` if it may not leave them for that.
-    pub unhealthy: Option<BTreeSet<String>>,
-}
-
-/// Whether the policy moves the template off clusters where it is unhealthy. An object without
-/// replicas would serve no better elsewhere.
-fn may_leave_unhealthy(binding: &Value) -> bool {
-    let has = |pointer| binding.pointer(pointer).is_some();
-    has("/spec/failover/application") && has("/spec/replicas")
-}
-
-impl BindingState {
-    pub fn of(binding: &Value) -> Self {
-        let list = |pointer| binding.pointer(pointer).and_then(Value::as_array);
-        let names = list("/spec/clusters").into_iter().flatten();
-        Self {
-            clusters: names.map(|it| object::text(it, "/name").to_owned()).collect(),
-            has_tasks: list("/spec/gracefulEvictionTasks").is_some_and(|it| !it.is_empty()),
-            unhealthy: may_leave_unhealthy(binding).then(|| {
-                let items = list("/status/aggregatedStatus").into_iter().flatten();
-                let unhealthy =
-                    items.filter(|it| it["applied"] == true && it["health"] == "Unhealthy");
-                unhealthy.map(|it| object::text(it, "/clusterName").to_owned()).collect()
-            }),
-        }
-    }
-}
-
-/// The binding that holds a template's placement.
-pub(super) fn binding_of(template: &ObjectKey) -> ObjectKey {
-    bindings::key_for(template)
 }

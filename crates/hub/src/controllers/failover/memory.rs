@@ -10,7 +10,7 @@ use kogge_client::ObjectKey;
 use kogge_placement::failover::{Millis, Placed};
 use tokio::time::Instant;
 
-use super::decide::BindingState;
+use super::moves::BindingState;
 
 /// A restarted hub rebuilds it from the store.
 #[derive(Default)]

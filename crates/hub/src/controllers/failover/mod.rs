@@ -1,12 +1,13 @@
 //! Taints failed clusters, moves workloads off them, and reports why others stay.
 //!
-//! The rules are in the planner (`kogge_placement::failover`). [`decide`] converts stored objects
-//! into its input, and its output into effects. This file reads and writes around them. A move is
-//! an eviction task in the binding. The placement controller then chooses the new clusters, in one
-//! write. [`taint_policy`] adds the taints of ClusterTaintPolicies.
+//! The rules are in the planner (`kogge_placement::failover`). [`decide`] converts its input and
+//! output for clusters, and [`moves`] for templates. This file reads and writes around them. A move
+//! is an eviction task in the binding. The placement controller then chooses the new clusters, in
+//! one write. [`taint_policy`] adds the taints of ClusterTaintPolicies.
 
 mod decide;
 mod memory;
+mod moves;
 pub(crate) mod taint_policy;
 #[cfg(test)]
 mod tests;
@@ -32,11 +33,9 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use self::{
-    decide::{
-        APPROVE, BindingState, Effect, binding_of, describe, eviction_task, observed_cluster,
-        placed, reflect,
-    },
+    decide::{APPROVE, Effect, observed_cluster, reflect},
     memory::{Memory, Subject, without_usage},
+    moves::{BindingState, describe, eviction_task, placed},
     taint_policy::{POLICY_TAINTS, TaintPolicies},
 };
 use crate::{
@@ -176,7 +175,7 @@ impl FailoverController {
         known: Option<((u64, u64), Arc<Subject>)>,
     ) -> Option<((u64, u64), Arc<Subject>)> {
         let template = self.hub.cache.get(&key)?;
-        let binding = self.hub.cache.get(&binding_of(&key))?;
+        let binding = self.hub.cache.get(&bindings::key_for(&key))?;
         let revisions = (template.revision, binding.revision);
         let unhealthy = locks::lock(&self.memory).unhealthy.get(&key).cloned().unwrap_or_default();
         let is_unchanged = |it: &((u64, u64), Arc<Subject>)| {
@@ -303,7 +302,7 @@ impl FailoverController {
     }
 
     async fn write_tasks(&self, it: &Subject, tasks: &[EvictionTask]) -> Result<(), Error> {
-        let key = binding_of(&it.key);
+        let key = bindings::key_for(&it.key);
         let resource = self.hub.resource(BINDING_VERSION, &key.kind).await?;
         let list = if tasks.is_empty() { Value::Null } else { json!(tasks) };
         let patch = json!({

@@ -11,7 +11,10 @@ use kogge_placement::failover::{
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::decide::{APPROVE, Effect, describe, eviction_task, observed_cluster, placed, reflect};
+use super::{
+    decide::{APPROVE, Effect, observed_cluster, reflect},
+    moves::{describe, eviction_task, placed},
+};
 
 const NOON: Timestamp = Timestamp::constant(1_750_000_000, 0);
 

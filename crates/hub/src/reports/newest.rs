@@ -1,0 +1,110 @@
+//! Stores the newest report about each object, cluster and autoscaler.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use kogge_agent::link::{ClusterState, Report};
+use kogge_client::ObjectKey;
+use kogge_sync::status::{compact, is_aggregated};
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::{ObjectReport, ReceivedSample, ReportEvent, faults::ClusterFaults};
+
+/// The longest status of a custom resource that is kept, in bytes. Some list every step they took.
+const LONGEST_CUSTOM_STATUS: usize = 32 << 10;
+
+/// The longest status of any other object, or of an autoscaler.
+const LONGEST_STATUS: usize = 256 << 10;
+
+#[derive(Default)]
+pub(super) struct Newest {
+    pub objects: BTreeMap<ObjectKey, BTreeMap<String, ObjectReport>>,
+    /// Without their faults.
+    pub clusters: BTreeMap<String, ClusterState>,
+    pub faults: ClusterFaults,
+    /// The number of deletions that wait for approval, and the number of all objects.
+    pub held_deletions: BTreeMap<String, (usize, usize)>,
+    pub autoscalers: BTreeMap<String, BTreeMap<String, Value>>,
+    /// Awaited removals by object and cluster. True once the cluster has reported it.
+    pub removals: BTreeMap<ObjectKey, BTreeMap<String, bool>>,
+    /// The last contact with each agent that dials the hub.
+    pub contacts: BTreeMap<String, Timestamp>,
+    /// The member that relays each agent's connection, if one does.
+    pub relays: BTreeMap<String, String>,
+    pub samples: BTreeMap<String, ReceivedSample>,
+}
+
+impl Newest {
+    /// Stores a report, and returns the event for it. Metrics have none, so they wake no controller.
+    pub fn record(&mut self, cluster: &str, report: Report) -> Option<ReportEvent> {
+        let cluster = cluster.to_owned();
+        Some(match report {
+            Report::Applied { key, hash, generation, outcome, scaled } => {
+                let report = self.report(&key, &cluster);
+                report.scaled = scaled;
+                report.hash = hash;
+                report.applied_generation = generation;
+                report.outcome = Some(outcome);
+                ReportEvent::Object { cluster, key }
+            }
+            Report::Status { key, generation, status } => {
+                let is_custom = !is_aggregated(&key.group, &key.kind);
+                let longest = if is_custom { LONGEST_CUSTOM_STATUS } else { LONGEST_STATUS };
+                let status = compact(status, longest);
+                let report = self.report(&key, &cluster);
+                report.generation = generation;
+                report.status = Some(status);
+                ReportEvent::Object { cluster, key }
+            }
+            Report::Removed { key } => {
+                let awaited = self.removals.get_mut(&key).and_then(|it| it.get_mut(&cluster));
+                if let Some(done) = awaited {
+                    *done = true;
+                }
+                if let Some(reports) = self.objects.get_mut(&key) {
+                    reports.remove(&cluster);
+                    if reports.is_empty() {
+                        self.objects.remove(&key);
+                    }
+                }
+                ReportEvent::Object { cluster, key }
+            }
+            Report::Drift(drift) => ReportEvent::Drift { cluster, drift },
+            Report::DeletionsHeld { count, of: owned } => {
+                if count == 0 {
+                    self.held_deletions.remove(&cluster);
+                } else {
+                    self.held_deletions.insert(cluster.clone(), (count, owned));
+                }
+                ReportEvent::Cluster(cluster)
+            }
+            Report::Cluster(state) if self.is_from_replaced_agent(&cluster, &state) => return None,
+            Report::Cluster(state) => {
+                self.clusters.insert(cluster.clone(), *state);
+                ReportEvent::Cluster(cluster)
+            }
+            Report::Autoscaler { name, status, events } => {
+                let statuses = self.autoscalers.entry(name.clone()).or_default();
+                statuses.insert(cluster.clone(), compact(status, LONGEST_STATUS));
+                ReportEvent::Autoscaler { cluster, name, notes: events }
+            }
+            Report::Metrics(sample) => {
+                let sample = ReceivedSample { at: Instant::now(), sample: sample.into() };
+                self.samples.insert(cluster, sample);
+                return None;
+            }
+        })
+    }
+
+    /// A leader that has lost its API server learns only from the hub that it is replaced. Its
+    /// failures must not hide the reports of the new leader.
+    fn is_from_replaced_agent(&self, cluster: &str, state: &ClusterState) -> bool {
+        let newest = self.clusters.get(cluster).and_then(|it| it.term);
+        state.term.is_some() && state.term < newest && state.ready != Some(Ok(()))
+    }
+
+    fn report(&mut self, key: &ObjectKey, cluster: &str) -> &mut ObjectReport {
+        self.objects.entry(key.clone()).or_default().entry(cluster.to_owned()).or_default()
+    }
+}

@@ -256,7 +256,7 @@ fn guard(
     for (cluster, health) in clusters.iter().zip(health) {
         let lost = match health {
             ClusterHealth::Dead { since, .. } => Some(*since),
-            ClusterHealth::Unreachable { since } if cluster.peer_state == PeerState::Unobserved => {
+            ClusterHealth::Unreachable { since } if cluster.peer_state != PeerState::Alive => {
                 Some(*since)
             }
             _ => None,

@@ -39,6 +39,17 @@ fn only_clusters_that_failed_within_an_hour_count() {
 }
 
 #[test]
+fn clusters_that_lose_their_agents_one_after_the_other_are_one_outage() {
+    let silent_for = |minutes: i64| ObservedCluster {
+        since: NOON - minutes * 60 * SECOND,
+        peer_state: PeerState::OnlyApi { takeover: 120 * SECOND },
+        ..cluster_with_link(&format!("silent{minutes}"), Link::Unreachable)
+    };
+    let fleet = [&[15, 14, 13, 12].map(silent_for)[..], &clusters(0, 1)].concat();
+    check(&fleet, Some(Guard::Majority { failed: 4, total: 5 }));
+}
+
+#[test]
 fn hub_that_is_cut_off_moves_nothing() {
     check(&clusters(2, 0), Some(Guard::CutOff));
     let fleet = assess(NOON, &clusters(1, 5), true, &Settings::default());

@@ -42,14 +42,18 @@ pub(super) fn claim<'a>(
     if object::is_deleting(owner) {
         return claimed;
     }
-    let namespace = object::namespace(owner);
+    let (namespace, mut adoptions) = (object::namespace(owner), Vec::new());
     for it in cache.orphans(kind, namespace).filter(|it| !object::is_deleting(it)) {
         if selects(it) && can_adopt(it) {
             let mut owners = other_owners(it, owner);
             owners.push(controller_ref(owner));
-            claimed.effects.push(with_owners(kind, it, owners));
+            adoptions.push(with_owners(kind, it, owners));
         }
     }
+    if !adoptions.is_empty() {
+        claimed.effects.push(Effect::ConfirmOwner);
+    }
+    claimed.effects.extend(adoptions);
     claimed
 }
 
@@ -107,8 +111,11 @@ mod tests {
             subresource: None,
             patch: json!({"metadata": {"uid": name, "ownerReferences": owners}}),
         };
-        let wanted =
-            [patched("stray", Value::Null), patched("orphan", json!([controller_ref(&owner)]))];
+        let wanted = [
+            patched("stray", Value::Null),
+            Effect::ConfirmOwner,
+            patched("orphan", json!([controller_ref(&owner)])),
+        ];
         assert_eq!(claimed.effects, wanted);
     }
 }

@@ -22,6 +22,8 @@ mod revision;
 mod service;
 mod service_account;
 mod stateful_set;
+#[cfg(test)]
+mod tests;
 mod timers;
 mod volumes;
 
@@ -54,6 +56,10 @@ enum Effect {
         kind: Kind,
         object: Value,
     },
+    /// Ends the plan unless the API server has its object, and is not deleting it. The cache can
+    /// show the orphans of a deletion before the deletion itself. If their owner adopted them
+    /// again, they would be deleted with it.
+    ConfirmOwner,
     Delete(Key),
     /// Deletes an object without a grace period.
     DeleteNow(Key),
@@ -155,6 +161,9 @@ impl Controllers {
             self.delayed.set(key.clone(), Instant::now() + wait);
         }
         for effect in plan.effects {
+            if effect == Effect::ConfirmOwner && !self.is_alive(&key).await {
+                return self.delayed.set(key, Instant::now() + RETRY);
+            }
             let event = event_template::of(&self.cache, &key, &effect);
             match self.apply(effect).await {
                 Ok(created) => {
@@ -173,6 +182,12 @@ impl Controllers {
         }
     }
 
+    async fn is_alive(&self, key: &Key) -> bool {
+        let live = self.client.get(&key.kind.resource(), &key.namespace, &key.name).await;
+        let uid = self.cache.get(key).map(object::uid);
+        live.is_ok_and(|it| uid == Some(object::uid(&it)) && !object::is_deleting(&it))
+    }
+
     /// Returns the name of the object that it created, or an empty text.
     async fn apply(&mut self, effect: Effect) -> Result<String, Error> {
         match effect {
@@ -188,6 +203,7 @@ impl Controllers {
                     Err(error) => return Err(error),
                 }
             }
+            Effect::ConfirmOwner => {}
             Effect::Delete(key) => self.delete(&key, None).await?,
             Effect::DeleteNow(key) => self.delete(&key, Some(0)).await?,
             Effect::RecordWarning { key, reason, message } => {

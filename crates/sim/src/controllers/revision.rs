@@ -137,6 +137,7 @@ mod tests {
                     cache.upsert(key.kind, it);
                 }
                 Effect::RecordWarning { message, .. } => panic!("{message}"),
+                Effect::ConfirmOwner => {}
                 Effect::Delete(key) | Effect::DeleteNow(key) => {
                     let it = cache.get(&key).unwrap().clone();
                     cache.remove(key.kind, &it);

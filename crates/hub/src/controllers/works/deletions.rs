@@ -10,8 +10,9 @@ use serde_json::Value;
 
 use crate::works::claims::propagation;
 
+/// The uid and the policy of each deletion.
 #[derive(Default)]
-pub(super) struct Deletions(Mutex<BTreeMap<ObjectKey, Propagation>>);
+pub(super) struct Deletions(Mutex<BTreeMap<ObjectKey, (String, Propagation)>>);
 
 impl Deletions {
     /// Records the policy as soon as a deletion has begun. The controller may run between the
@@ -20,7 +21,7 @@ impl Deletions {
     pub fn record(&self, key: &ObjectKey, latest: &Value) {
         let propagation = propagation(latest);
         if !propagation.is_default() {
-            locks::lock(&self.0).insert(key.clone(), propagation);
+            locks::lock(&self.0).insert(key.clone(), (object::uid(latest).to_owned(), propagation));
         }
     }
 
@@ -33,12 +34,14 @@ impl Deletions {
         is_bound: bool,
     ) -> Propagation {
         let mut deletions = locks::lock(&self.0);
-        match template {
-            Some(template) if object::is_deleting(template) => return Propagation::default(),
-            Some(_) => drop(deletions.remove(key)),
-            None => {}
+        if let Some(template) = template {
+            // The caller may have read the template just before its deletion began.
+            if deletions.get(key).is_some_and(|it| it.0 != object::uid(template)) {
+                deletions.remove(key);
+            }
+            return Propagation::default();
         }
-        let propagation = deletions.get(key).copied().unwrap_or_default();
+        let propagation = deletions.get(key).map(|it| it.1).unwrap_or_default();
         if !is_bound && propagation != Propagation::Orphan {
             deletions.remove(key);
         }
@@ -56,18 +59,20 @@ mod tests {
     fn orphaned_pods_stay_until_the_template_exists_again() {
         let (deletions, key) =
             (Deletions::default(), ObjectKey::new("apps", "Deployment", "n", "a"));
-        let live = json!({"metadata": {"name": "a"}});
-        let deleting = json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z",
+        let live = json!({"metadata": {"uid": "1"}});
+        let deleting = json!({"metadata": {"uid": "1", "deletionTimestamp": "2026-01-01T00:00:00Z",
             "finalizers": ["orphan"]}});
         let policy = |template, is_bound| deletions.propagation(&key, template, is_bound);
         deletions.record(&key, &live);
         assert_eq!(policy(None, true), Propagation::Background);
         deletions.record(&key, &deleting);
+        assert_eq!(policy(Some(&live), true), Propagation::Background);
         assert_eq!(policy(Some(&deleting), true), Propagation::Background);
         // The template is gone from the cache, and no event has reported that yet.
         assert_eq!(policy(None, true), Propagation::Orphan);
         assert_eq!(policy(None, false), Propagation::Orphan);
-        assert_eq!(policy(Some(&live), true), Propagation::Background);
+        let next = json!({"metadata": {"uid": "2"}});
+        assert_eq!(policy(Some(&next), true), Propagation::Background);
         assert_eq!(policy(None, true), Propagation::Background);
     }
 }

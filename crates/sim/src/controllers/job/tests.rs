@@ -99,6 +99,7 @@ impl TestCluster {
                 }
             }
             Effect::RecordWarning { message, .. } => panic!("{message}"),
+            Effect::ConfirmOwner => {}
             Effect::Delete(key) | Effect::DeleteNow(key) => {
                 let mut it = self.cache.get(&key).unwrap().clone();
                 it["metadata"]["deletionTimestamp"] = "now".into();

@@ -91,6 +91,7 @@ impl TestCluster {
                 self.put(key.kind, it);
             }
             Effect::RecordWarning { message, .. } => panic!("{message}"),
+            Effect::ConfirmOwner => {}
             Effect::Delete(key) | Effect::DeleteNow(key) => {
                 let it = self.cache.get(&key).unwrap().clone();
                 self.cache.remove(key.kind, &it);

@@ -142,15 +142,14 @@ fn fit_elsewhere(observed: &Observed, counted: &Counted, node: &Node, pods: &[&A
     })
 }
 
-/// Returns the pods that a drain evicts, the largest first. Pods of DaemonSets and static pods end
-/// with the node.
+/// Whether a drain evicts the pod. Pods of DaemonSets and static pods end with their node.
+pub fn has_to_move(pod: &Pod) -> bool {
+    pod.phase != Phase::Finished && !pod.daemon() && !pod.mirror
+}
+
+/// Returns the pods that a drain evicts, the largest first.
 fn movable<'a>(observed: &'a Observed, node: &Node) -> Vec<&'a Arc<Pod>> {
-    let moves = |p: &&Arc<Pod>| {
-        p.node.as_ref() == Some(&node.name)
-            && p.phase != Phase::Finished
-            && !p.daemon()
-            && !p.mirror
-    };
+    let moves = |p: &&Arc<Pod>| p.node.as_ref() == Some(&node.name) && has_to_move(p);
     let mut pods: Vec<_> = observed.pods.iter().filter(moves).collect();
     pods.sort_by_key(|p| (Reverse(utilization(node, &[p])), &p.namespace, &p.name));
     pods
@@ -171,12 +170,14 @@ fn utilization(node: &Node, pods: &[&Arc<Pod>]) -> i128 {
 /// removed.
 fn drain(observed: &Observed, node: &Node, plan: &mut Plan) -> usize {
     let Some(group) = group_of(observed, node) else { return 0 };
-    if !(is_draining(node) && node.unschedulable) {
+    let is_cordoned = is_draining(node) && node.unschedulable;
+    if !is_cordoned {
         plan.effects.push(Effect::Cordon(node.name.clone()));
         plan.reasons.push(("ScaleDown", format!("{} is unneeded and is drained", node.name)));
     }
     let pods = movable(observed, node);
-    if !pods.is_empty() {
+    // Until the cordon is in effect, the scheduler can bind further pods.
+    if !is_cordoned || !pods.is_empty() {
         let running = pods.into_iter().filter(|p| !p.deleting);
         plan.effects.extend(running.cloned().map(Effect::Evict));
         return 1;
@@ -185,7 +186,7 @@ fn drain(observed: &Observed, node: &Node, plan: &mut Plan) -> usize {
     let timeout = observed.spec.unneeded_time.saturating_add(READY_TIMEOUT);
     let may_wait = observed.now.duration_since(since) < timeout;
     let is_unready = |p: &&Arc<Pod>| p.phase != Phase::Finished && !p.daemon() && !p.ready;
-    match observed.pods.iter().find(is_unready).filter(|_| may_wait && is_draining(node)) {
+    match observed.pods.iter().find(is_unready).filter(|_| may_wait) {
         Some(pod) => {
             let text = format!("pod {}/{} is not ready yet", pod.namespace, pod.name);
             plan.reasons.push(("WaitingForPods", text));

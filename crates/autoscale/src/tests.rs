@@ -148,7 +148,7 @@ fn unneeded_nodes_are_removed_one_by_one_after_their_time() {
     observed.now = Timestamp::UNIX_EPOCH + SignedDuration::from_secs(10);
     let second = decide(&observed);
     assert_eq!(second.status.new_node_count, 2);
-    assert_eq!(second.effects[0], Effect::Cordon("n0".into()));
+    assert_eq!(second.effects, [Effect::Cordon("n0".into())], "a pod may still arrive");
     settle(&mut observed, usize::MAX);
     assert_eq!(observed.nodes.len(), 1);
     observed.spec.scale_down = false;

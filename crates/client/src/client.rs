@@ -145,10 +145,24 @@ impl Client {
         namespace: &str,
         label_selector: &str,
     ) -> Result<Vec<Value>, Error> {
+        self.list_by(resource, namespace, ("labelSelector", label_selector)).await
+    }
+
+    /// Lists the pods that are bound to a node.
+    pub async fn pods_on(&self, node: &str) -> Result<Vec<Value>, Error> {
+        let selector = format!("spec.nodeName={node}");
+        self.list_by(&Resource::pods(), "", ("fieldSelector", &selector)).await
+    }
+
+    async fn list_by(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        (parameter, selector): (&str, &str),
+    ) -> Result<Vec<Value>, Error> {
         let mut query = String::from("?limit=500");
-        if !label_selector.is_empty() {
-            query.push_str("&labelSelector=");
-            query.push_str(&encode(label_selector));
+        if !selector.is_empty() {
+            query.push_str(&format!("&{parameter}={}", encode(selector)));
         }
         let mut items = Vec::new();
         let mut next = String::new();

@@ -106,7 +106,7 @@ async fn mark_unknown(client: &Client, node: &Value, now: Timestamp) -> Result<(
     }
     let patch = json!({"status": {"conditions": conditions}});
     client.merge(&kinds::nodes(), "", object::name(node), Some("status"), &patch).await?;
-    for pod in pods_on(client, object::name(node)).await? {
+    for pod in client.pods_on(object::name(node)).await? {
         let patch = json!({"metadata": {"uid": object::uid(&pod)},
             "status": {"conditions": unready(&pod, now)}});
         let (namespace, name) = (object::namespace(&pod), object::name(&pod));
@@ -143,7 +143,7 @@ fn unready(pod: &Value, now: Timestamp) -> Value {
 /// Deletes pods without a grace period, since no kubelet could stop them.
 async fn evict(client: &Client, node: &str, silent: SignedDuration) -> Result<(), Error> {
     let options = DeleteOptions { grace_period_seconds: Some(0), ..DeleteOptions::default() };
-    for pod in pods_on(client, node).await? {
+    for pod in client.pods_on(node).await? {
         if tolerated_silence(&pod).is_some_and(|it| it <= silent) {
             let (namespace, name) = (object::namespace(&pod), object::name(&pod));
             let deleted = client.delete(&kinds::pods(), namespace, name, &options).await;
@@ -151,12 +151,6 @@ async fn evict(client: &Client, node: &str, silent: SignedDuration) -> Result<()
         }
     }
     Ok(())
-}
-
-async fn pods_on(client: &Client, node: &str) -> Result<Vec<Value>, Error> {
-    let mut pods = client.list(&kinds::pods(), "", "").await?;
-    pods.retain(|it| object::text(it, "/spec/nodeName") == node);
-    Ok(pods)
 }
 
 fn ignore_not_found(error: Error) -> Result<(), Error> {

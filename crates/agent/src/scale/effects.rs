@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
-use kogge_autoscale::{DELETE_ANNOTATION, DRAINING_ANNOTATION, Effect};
-use kogge_client::{Client, Error, Fault, Resource};
+use kogge_autoscale::{DELETE_ANNOTATION, DRAINING_ANNOTATION, Effect, has_to_move};
+use kogge_client::{Client, Error, Fault, Resource, object};
 use kogge_model::Pod;
 use serde_json::{Value, json};
 
@@ -34,16 +34,18 @@ pub(super) async fn apply(
             Effect::Uncordon(node) => uncordon(client, node).await,
             Effect::RemoveNode { group, node, to } => {
                 let done = remove_node(client, groups, group, node, *to).await;
-                if done.is_ok() {
-                    meter.count_scaling(|it| it.removed += 1);
-                    let message = format!("removed empty node {node}, {group} is resized to {to}");
-                    events.push(AgentEvent {
-                        warning: false,
-                        reason: "NodeRemoved".into(),
-                        message,
-                    });
-                }
-                done
+                done.map(|remaining| {
+                    let (reason, message) = if let Some(pod) = remaining {
+                        ("WaitingForPods", format!("pod {pod} is still on node {node}"))
+                    } else {
+                        meter.count_scaling(|it| it.removed += 1);
+                        (
+                            "NodeRemoved",
+                            format!("removed empty node {node}, {group} is resized to {to}"),
+                        )
+                    };
+                    events.push(AgentEvent { warning: false, reason: reason.into(), message });
+                })
             }
             Effect::Evict(_) => continue,
         };
@@ -119,16 +121,22 @@ pub(super) async fn uncordon(client: &Client, node: &str) -> Result<(), Error> {
     patch_node(client, node, annotations, Value::Null).await
 }
 
-/// Marks the node before it resizes the group. A group removes only marked nodes.
-async fn remove_node(
+/// Marks the node before it resizes the group. A group removes only marked nodes. Returns a pod
+/// instead, if the node has one that the watch has not reported.
+pub(super) async fn remove_node(
     client: &Client,
     groups: &mut Groups,
     group: &str,
     node: &str,
     to: usize,
-) -> Result<(), Error> {
+) -> Result<Option<String>, Error> {
+    let stays =
+        |it: &Value| Pod::from_value(it).map_or(true, |it| has_to_move(&it) && !it.deleting);
+    if let Some(pod) = client.pods_on(node).await?.into_iter().find(stays) {
+        return Ok(Some(format!("{}/{}", object::namespace(&pod), object::name(&pod))));
+    }
     patch_node(client, node, json!({DELETE_ANNOTATION: "true"}), true.into()).await?;
-    resize(client, groups, group, to).await
+    resize(client, groups, group, to).await.map(|()| None)
 }
 
 async fn patch_node(

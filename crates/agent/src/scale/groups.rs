@@ -32,6 +32,14 @@ pub(super) fn resource() -> Resource {
     Resource::new("kogge.dev", "v1alpha1", "NodeGroup", "nodegroups", false)
 }
 
+/// Counts a node as ready only when the controller manager has removed its taint `not-ready`. Until
+/// then no pod fits on a new node, so it would seem unneeded, and another one would be requested.
+pub(super) fn wait_for_taints(nodes: &mut [Node]) {
+    for node in nodes {
+        node.ready &= node.taints.iter().all(|it| it.key != "node.kubernetes.io/not-ready");
+    }
+}
+
 /// The node groups of the cluster.
 #[derive(Default)]
 pub(super) struct Groups {

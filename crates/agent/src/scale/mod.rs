@@ -138,7 +138,8 @@ impl NodeScaler {
 
     /// Runs the decision once for each autoscaler. Returns whether nodes come or go.
     async fn round(&mut self, autoscalers: &Autoscalers) -> bool {
-        let Some((nodes, pods)) = self.view.cluster() else { return false };
+        let Some((mut nodes, pods)) = self.view.cluster() else { return false };
+        groups::wait_for_taints(&mut nodes);
         let now = (self.now)();
         self.last_reports.retain(|name, _| autoscalers.contains_key(name));
         self.meter.update_autoscalers(|it| it.retain(|name, _| autoscalers.contains_key(name)));

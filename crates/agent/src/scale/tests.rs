@@ -3,11 +3,12 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use kogge_autoscale::{Effect, Observed, Plan, decide};
 use kogge_client::{Error, Fault, watch::WatchEvent};
-use kogge_model::{Node, Pod, ResourceName};
+use kogge_model::{Node, Pod, ResourceName, Taint};
 use serde_json::{Value, json};
 
 use super::{
-    groups::{Assignments, FailedRequest, Groups, History, Supply, growth},
+    effects,
+    groups::{Assignments, FailedRequest, Groups, History, Supply, growth, wait_for_taints},
     report::{self, LastReport},
 };
 use crate::link::Report;
@@ -56,6 +57,31 @@ fn requested_nodes_are_coming_until_they_are_ready() {
     let broken = [node("g-1", "False"), node("g-2", "Unknown"), node("g-3", "True")];
     assert!(supply(group("g", 3, false), &broken, 2, &mut history).coming.is_empty());
     assert_eq!(broken.iter().filter(|it| it.lost).count(), 1);
+}
+
+#[test]
+fn new_node_is_coming_until_its_taint_is_removed() {
+    let taint = json!({"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"});
+    let taints = vec![Taint::from_value(&taint).unwrap()];
+    let mut nodes = [node("g-1", "True"), Node { taints, ..node("g-2", "True") }];
+    wait_for_taints(&mut nodes);
+    let coming = supply(group("g", 2, false), &nodes, 0, &mut History::default()).coming;
+    assert_eq!(names(&coming), ["g-2"]);
+    assert!(coming[0].taints.is_empty() && nodes[0].ready && !nodes[1].ready);
+}
+
+#[tokio::test]
+async fn node_with_a_pod_that_the_watch_has_missed_stays() {
+    for (owner, is_removed) in [("ReplicaSet", false), ("DaemonSet", true)] {
+        let pods = json!({"items": [{"spec": {"nodeName": "g-2", "containers": []}, "metadata": {
+            "name": "web", "ownerReferences": [{"kind": owner, "controller": true}]}}]});
+        let client = kogge_client::from_service(tower::service_fn(move |_| {
+            let body = http_body_util::Full::new(bytes::Bytes::from(pods.to_string()));
+            std::future::ready(Ok::<_, std::convert::Infallible>(http::Response::new(body)))
+        }));
+        let removed = effects::remove_node(&client, &mut Groups::default(), "g", "g-2", 1).await;
+        assert_eq!(removed.unwrap().is_none(), is_removed, "{owner}");
+    }
 }
 
 #[test]

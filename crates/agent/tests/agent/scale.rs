@@ -114,6 +114,21 @@ async fn refused_evictions_block_no_others_and_unmanaged_nodes_are_uncordoned() 
 }
 
 #[tokio::test]
+async fn new_node_with_its_first_taint_causes_no_second_one() {
+    let member = two_guarded_nodes().await;
+    let client = member.client();
+    create(&client, &deployment("more", 5, "1500m")).await;
+    let agent = Agent::start(client.clone());
+    agent.hub.send(autoscalers(&[("all", json!({"scaleDownUnneededWorkloads": false}))]));
+    wait_until_async(SOON, "all pods run", || async {
+        let found = client.list(&Resource::pods(), "default", "app=more").await.ok()?;
+        (found.iter().filter(|it| it["status"]["phase"] == "Running").count() == 5).then_some(())
+    })
+    .await;
+    assert_eq!(client.list(&nodes(), "", "").await.unwrap().len(), 3);
+}
+
+#[tokio::test]
 async fn a_node_has_one_autoscaler() {
     let member = two_guarded_nodes().await;
     let client = member.client();

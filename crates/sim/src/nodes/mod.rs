@@ -4,10 +4,12 @@
 //! a drained node with `kogge.dev/delete=true` and lowers `desiredSize`. No other node is deleted.
 //!
 //! Reading order: [`decide`] (the rules), `heartbeats` (leases and status reports), `objects` (the
-//! objects that are written), `state` (observe and apply), `errors`, this file (the loop).
+//! objects that are written), `state` (observe and apply), `first_taint`, `errors`, this file (the
+//! loop).
 
 mod decide;
 mod errors;
+mod first_taint;
 mod heartbeats;
 mod objects;
 mod state;

@@ -12,6 +12,7 @@ use super::{
     Objects, PROVIDER,
     decide::{Observed, ObservedNode, decide},
     errors::{GroupError, LoggedErrors, check_template},
+    first_taint::{self, Tainted},
     heartbeats::Due,
     ignore_conflict, objects,
 };
@@ -35,6 +36,8 @@ pub(super) struct State {
     port: Option<u16>,
     short_since: BTreeMap<String, Timestamp>,
     logged: LoggedErrors,
+    /// `None` on a real cluster, which taints its nodes itself.
+    tainted: Option<Tainted>,
 }
 
 impl State {
@@ -48,6 +51,7 @@ impl State {
             port,
             short_since: BTreeMap::new(),
             logged: LoggedErrors::default(),
+            tainted: port.is_none().then(Tainted::default),
         }
     }
 
@@ -76,6 +80,10 @@ impl State {
             recheck = [recheck, after].into_iter().flatten().min();
         }
         self.update_simulated();
+        if let (Some(tainted), Some(nodes)) = (&mut self.tainted, &self.nodes) {
+            let after = tainted.remove_due(&self.config.client, nodes).await;
+            recheck = [recheck, after].into_iter().flatten().min();
+        }
         recheck
     }
 
@@ -164,7 +172,12 @@ impl State {
 
     async fn create_node(&self, name: &str, address: &str, group: &Value) -> Result<Value, Error> {
         let client = &self.config.client;
-        let node = match client.create(&kinds::nodes(), &objects::node(name, group)).await {
+        let mut node = objects::node(name, group);
+        // The first report of a group follows the nodes that it starts with.
+        if self.tainted.is_some() && !group["status"].is_null() {
+            first_taint::add(&mut node);
+        }
+        let node = match client.create(&kinds::nodes(), &node).await {
             Err(error) if error.is_conflict() => client.get(&kinds::nodes(), "", name).await?,
             created => created?,
         };

@@ -144,7 +144,7 @@ async fn transport(settings: Settings, dial: Option<Dial>) -> Result<Transport, 
     let server = tls::Server::of(&config, &address)?;
     let proxy = proxy_url.map(|it| Proxy::find(&url, &it)).transpose()?.flatten();
     let dial = dial.unwrap_or_else(|| match proxy {
-        Some(proxy) => proxy.dial(address.dial),
+        Some(proxy) => proxy.trusting(&config).dial(address.dial),
         None => dial::tcp(address.dial),
     });
     let login = Box::pin(Login::of(&user, config.auth_info.exec.clone())).await;

@@ -1,5 +1,6 @@
-//! Reads one context of a kubeconfig as kubectl does.
+//! Finds the entries of a kubeconfig, and reads one context as kubectl does.
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_model::yaml::{Reading, documents};
 use kube::{
     Config,
@@ -9,8 +10,46 @@ use serde_json::{Value, json};
 
 use crate::{
     error::{ConnectError, chain},
-    object::{items, text},
+    object::text,
 };
+
+/// A field for an entry in `users`, with the `file` and the `name` that it was loaded from. Without
+/// it, the tokens of an `auth-provider` are not refreshed.
+pub const ORIGIN: &str = "kogge.dev/origin";
+
+/// A list of named entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Section {
+    pub list: &'static str,
+    /// The key under which an entry has its fields.
+    pub item: &'static str,
+}
+
+pub const CLUSTERS: Section = Section { list: "clusters", item: "cluster" };
+pub const CONTEXTS: Section = Section { list: "contexts", item: "context" };
+pub const USERS: Section = Section { list: "users", item: "user" };
+
+impl Section {
+    pub fn entries(self, config: &Value) -> &[Value] {
+        config[self.list].as_array().map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the fields of an entry.
+    pub fn find<'a>(self, config: &'a Value, name: &str) -> Option<&'a Value> {
+        let entry = self.entries(config).iter().find(|it| it["name"] == name)?;
+        entry.get(self.item).filter(|it| it.is_object())
+    }
+}
+
+/// Returns a kubeconfig with one context. `cluster` and `user` have the fields of their entries.
+pub fn single(name: &str, cluster: &Value, user: &Value) -> Value {
+    json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": name,
+        "clusters": [{"name": name, "cluster": cluster}],
+        "users": [{"name": name, "user": user}],
+        "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
+    })
+}
 
 /// The settings of a context. It has no `Debug`, since it holds credentials.
 pub struct Settings {
@@ -25,16 +64,16 @@ impl Settings {
     /// Reads a context, by default the current one. No error quotes the text, which has tokens.
     pub async fn read(yaml: &str, context: Option<&str>) -> Result<Self, ConnectError> {
         let invalid = ConnectError::Kubeconfig;
-        let parsed = documents(yaml, Reading::Kubectl);
+        let parsed = documents(yaml, Reading::Kubeconfig);
         let parsed = parsed.map_err(|it| invalid(format!("line {} is not valid", it.line)))?;
         let config = parsed.into_iter().next().map(|it| it.value).unwrap_or_default();
         let name = context.unwrap_or_else(|| text(&config, "/current-context"));
-        let context = entry(&config, "context", name);
+        let context = entry(&config, CONTEXTS, name);
         let context = context.ok_or_else(|| invalid(format!("it has no context {name:?}")))?;
-        let cluster = entry(&config, "cluster", text(&context, "/cluster"));
+        let cluster = entry(&config, CLUSTERS, text(&context, "/cluster"));
         let cluster = cluster.filter(|it| it["server"].is_string());
         let cluster = cluster.ok_or_else(|| invalid(format!("context {name:?} has no server")))?;
-        let user = entry(&config, "user", text(&context, "/user")).unwrap_or_else(|| json!({}));
+        let user = entry(&config, USERS, text(&context, "/user")).unwrap_or_else(|| json!({}));
         Self::of(cluster, user).await
     }
 
@@ -43,10 +82,7 @@ impl Settings {
         cluster["server"] = server_url(&cluster, &user).into();
         // kube is built without support for proxies, and would refuse one.
         let proxy_url = cluster["proxy-url"].take().as_str().unwrap_or_default().to_owned();
-        let kubeconfig = json!({"current-context": "it",
-            "clusters": [{"name": "it", "cluster": cluster}],
-            "users": [{"name": "it", "user": user}],
-            "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}]});
+        let kubeconfig = single("it", &cluster, &user);
         let kubeconfig: Kubeconfig =
             serde_path_to_error::deserialize(kubeconfig).map_err(|it| {
                 let field = it.path().to_string().replace("[0]", "[]");
@@ -59,18 +95,42 @@ impl Settings {
     }
 }
 
-/// Returns the fields of a named entry. In Go an empty text is a missing one, and base64 may have
-/// line breaks.
-fn entry(config: &Value, item: &str, name: &str) -> Option<Value> {
-    let found = items(config, &format!("/{item}s")).iter().find(|it| it["name"] == name)?;
-    let mut fields = found[item].as_object()?.clone();
-    fields.retain(|_, value| !value.is_null() && value != "");
-    for (_, value) in fields.iter_mut().filter(|it| it.0.ends_with("-data")) {
+/// Returns the fields of a named entry. In Go, base64 may have line breaks.
+fn entry(config: &Value, section: Section, name: &str) -> Option<Value> {
+    let mut fields = section.find(config, name)?.clone();
+    remove_empty(&mut fields);
+    if let Some(Value::Array(extensions)) = fields.get_mut("extensions") {
+        extensions.retain(|it| it.get("extension").is_some());
+    }
+    for (_, value) in fields.as_object_mut()?.iter_mut().filter(|it| it.0.ends_with("-data")) {
         if let Value::String(data) = value {
             data.retain(|it| !it.is_ascii_whitespace());
         }
     }
-    Some(fields.into())
+    Some(fields)
+}
+
+/// In Go, a field that is null or an empty text is a missing one. The body of an extension belongs
+/// to a plugin, and stays as it is.
+fn remove_empty(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, value| !value.is_null() && value != "");
+            fields.iter_mut().filter(|it| it.0 != "extension").for_each(|it| remove_empty(it.1));
+        }
+        Value::Array(items) => items.iter_mut().for_each(remove_empty),
+        _ => {}
+    }
+}
+
+/// Returns the content of `FIELD-data`, or of the file that `FIELD` names.
+pub(crate) fn file_or_data(entry: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
+    if let Some(data) = entry[format!("{field}-data")].as_str() {
+        return STANDARD.decode(data).map(Some).map_err(|_| format!("{field}-data is not base64"));
+    }
+    // The error omits the path, since a user may have pasted a key there.
+    let read = entry[field].as_str().map(std::fs::read).transpose();
+    read.map_err(|error| format!("could not read the file of {field}: {error}"))
 }
 
 /// Returns the URL of a cluster's entry. A server without a scheme has TLS if the context has any
@@ -110,6 +170,16 @@ mod tests {
             let error = read(server, user).await.err().unwrap();
             assert_eq!(error, format!("could not read the kubeconfig: {fault}"));
         }
+    }
+
+    #[tokio::test]
+    async fn nested_fields_may_be_empty_or_repeated() {
+        let cluster = "{server: 'https://b', server: 'https://a', extensions: [{name: x}]}";
+        let user = "{exec: {command: c, env: [{name: A, value: null}], interactiveMode: '', \
+                    provideClusterInfo: null}}";
+        let settings = read(cluster, user).await.unwrap();
+        assert_eq!(settings.config.cluster_url, "https://a/");
+        assert_eq!(settings.user, json!({"exec": {"command": "c", "env": [{"name": "A"}]}}));
     }
 
     #[tokio::test]

@@ -1,4 +1,5 @@
-//! The credentials of a kubeconfig's user, and their renewal from a file or a credential plugin.
+//! The credentials of a kubeconfig's user, and their renewal from a file, a credential plugin or an
+//! issuer.
 //!
 //! As in kubectl, a plugin runs again when its result expires or the server refuses it.
 
@@ -9,7 +10,6 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::HeaderValue;
 use jiff::Timestamp;
 use kogge_model::yaml::{Reading, documents};
@@ -18,7 +18,7 @@ use rustls::{pki_types::UnixTime, sign::CertifiedKey};
 use serde_json::{Value, json};
 use tokio::{process::Command, sync::Mutex, time::Instant};
 
-use crate::{error::NoLogin, object::text, tls};
+use crate::{error::NoLogin, kubeconfig::file_or_data, object::text, oidc, tls};
 
 /// The interval at which a token file is read. The kubelet replaces that of a pod.
 const FILE_INTERVAL: Duration = Duration::from_mins(1);
@@ -39,6 +39,8 @@ enum Source {
     Fixed,
     TokenFile(String),
     Plugin(Box<ExecConfig>),
+    /// The user's entry, with an `auth-provider`.
+    Issuer(Value),
 }
 
 pub(crate) struct Login {
@@ -61,6 +63,9 @@ impl Login {
         let source = match (user["tokenFile"].as_str(), plugin) {
             (Some(path), _) => Source::TokenFile(path.to_owned()),
             (None, Some(plugin)) if !has_own => Source::Plugin(Box::new(plugin)),
+            _ if credential.authorization.is_none() && user["auth-provider"].is_object() => {
+                Source::Issuer(user.clone())
+            }
             _ => Source::Fixed,
         };
         let mut current = Current { credential, since: Instant::now(), until: None };
@@ -101,6 +106,15 @@ impl Source {
                 }
                 Some(FILE_INTERVAL)
             }
+            Self::Issuer(user) => {
+                let user = user.clone();
+                let token = tokio::task::spawn_blocking(move || oidc::id_token(&user)).await;
+                let failed = |why| NoLogin(format!("auth-provider has no valid id-token: {why}"));
+                let (token, left) =
+                    token.unwrap_or_else(|it| Err(it.to_string())).map_err(failed)?;
+                current.credential.authorization = bearer(&token).map_err(NoLogin)?;
+                Some(left.max(SHORTEST))
+            }
             Self::Plugin(plugin) => {
                 let name = plugin.command.as_deref().unwrap_or_default();
                 let failed = |why| NoLogin(format!("credential plugin {name} {why}"));
@@ -118,32 +132,22 @@ impl Source {
 
 /// Returns the credentials that stand in the kubeconfig, or in the files that it names.
 fn fixed(user: &Value) -> Result<Credential, String> {
-    let identity = match (bytes(user, "client-certificate")?, bytes(user, "client-key")?) {
-        (None, _) => None,
-        (Some(certificates), key) => Some(tls::identity(&certificates, &key.unwrap_or_default())?),
-    };
+    let identity =
+        match (file_or_data(user, "client-certificate")?, file_or_data(user, "client-key")?) {
+            (None, _) => None,
+            (Some(certificates), key) => {
+                Some(tls::identity(&certificates, &key.unwrap_or_default())?)
+            }
+        };
     let authorization = if let Some(token) = user["token"].as_str() {
         bearer(token)?
     } else if let Some(username) = user["username"].as_str() {
         let (username, password) = (username.to_owned(), text(user, "/password").to_owned());
         Some(secret_header(&kogge_fetch::Login { username, password }.header())?)
-    } else if let Some(provider) = user.get("auth-provider") {
-        let token = provider.pointer("/config/id-token").and_then(Value::as_str);
-        bearer(token.ok_or("auth-provider has no id-token; use a credential plugin (exec)")?)?
     } else {
         None
     };
     Ok(Credential { authorization, identity })
-}
-
-/// Returns the content of `FIELD-data`, or of the file that `FIELD` names.
-fn bytes(user: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
-    if let Some(data) = user[format!("{field}-data")].as_str() {
-        return STANDARD.decode(data).map(Some).map_err(|_| format!("{field}-data is not base64"));
-    }
-    // The error omits the path, since a user may have pasted a key there.
-    let read = user[field].as_str().map(std::fs::read).transpose();
-    read.map_err(|error| format!("could not read the file of {field}: {error}"))
 }
 
 fn bearer(token: &str) -> Result<Option<HeaderValue>, String> {
@@ -170,7 +174,9 @@ async fn run(plugin: &ExecConfig) -> Result<Value, String> {
     let mut command = Command::new(plugin.command.as_deref().unwrap_or_default());
     command
         .args(plugin.args.iter().flatten())
-        .envs(variables.filter_map(|it| Some((it.get("name")?, it.get("value")?))))
+        .envs(
+            variables.filter_map(|it| Some((it.get("name")?, it.get("value").map_or("", |it| it)))),
+        )
         .env("KUBERNETES_EXEC_INFO", request.to_string())
         .stdin(if is_interactive { Stdio::inherit() } else { Stdio::null() })
         .stdout(Stdio::piped())

@@ -1,5 +1,9 @@
 //! Reading plain JSON objects: the few fields of metadata that everyone needs.
 
+use base64::{
+    Engine as _,
+    engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
+};
 use serde_json::Value;
 
 /// The label with the cluster of an object, in the fleet view and in the output of `kogge get`.
@@ -46,6 +50,16 @@ pub fn number(object: &Value, pointer: &str) -> Option<i64> {
 /// The list at a JSON pointer, empty if there is none.
 pub fn items<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
     object.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+/// Returns the claims of a JSON Web Token, without verifying it.
+pub fn claims(token: &str) -> Option<Value> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()
+}
+
+/// Decodes a value of a Secret.
+pub fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
+    STANDARD.decode(secret.get("data")?.get(key)?.as_str()?).ok()
 }
 
 /// The condition of this type in the object's status.

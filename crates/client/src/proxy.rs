@@ -1,4 +1,4 @@
-//! Reaches API servers through a proxy: HTTP with the method CONNECT, or SOCKS5.
+//! Reaches API servers through a proxy: HTTP or HTTPS with the method CONNECT, or SOCKS5.
 //!
 //! As in kubectl, a kubeconfig's `proxy-url` always applies. Otherwise `HTTPS_PROXY` applies to
 //! https servers, except those on loopback and those in `NO_PROXY`. TLS runs inside the tunnel, so
@@ -8,6 +8,8 @@ use std::{env, io, sync::Arc, time::Duration};
 
 use http::{StatusCode, Uri};
 use kogge_fetch::{Access, Login};
+use kube::Config;
+use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -18,6 +20,7 @@ use crate::{
     address::Address,
     dial::{self, Dial, Stream},
     error::ConnectError,
+    tls,
 };
 
 /// The longest head of a proxy's response.
@@ -33,16 +36,31 @@ pub struct Proxy {
     address: String,
     /// The value of the header Proxy-Authorization.
     authorization: Option<String>,
-    /// `None` for an HTTP proxy.
-    socks: Option<kogge_fetch::Proxy>,
+    protocol: Protocol,
     setting: &'static str,
+}
+
+#[derive(Clone)]
+enum Protocol {
+    Http,
+    /// The proxy's name, and the trust that counts beside the system's.
+    Https(String, Trust),
+    Socks(kogge_fetch::Proxy),
+}
+
+/// The certificates that a kubeconfig accepts from its cluster.
+#[derive(Clone, Default)]
+struct Trust {
+    /// In DER.
+    authorities: Option<Vec<Vec<u8>>>,
+    accepts_any: bool,
 }
 
 impl Proxy {
     /// Returns the proxy for a server's URL. `proxy_url` is the field of its kubeconfig, or empty.
     ///
     /// # Errors
-    /// If the setting that applies is not the URL of an HTTP or SOCKS5 proxy.
+    /// If the setting that applies is not the URL of an HTTP, HTTPS or SOCKS5 proxy.
     pub fn find(server: &str, proxy_url: &str) -> Result<Option<Self>, ConnectError> {
         if !proxy_url.is_empty() {
             return Self::parse("proxy-url", proxy_url).map(Some);
@@ -58,12 +76,8 @@ impl Proxy {
     fn parse(setting: &'static str, url: &str) -> Result<Self, ConnectError> {
         let unusable = |reason| ConnectError::Proxy { setting, reason };
         let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));
-        let is_socks = ["socks5", "socks5h"].iter().any(|it| scheme.eq_ignore_ascii_case(it));
-        if !is_socks && !scheme.eq_ignore_ascii_case("http") {
-            let why = "kogge reaches API servers only through http:// and socks5:// proxies";
-            return Err(unusable(why));
-        }
-        let url = format!("http://{rest}");
+        let scheme = scheme.to_ascii_lowercase();
+        let url = format!("{}://{rest}", if scheme == "https" { "https" } else { "http" });
         // With a slash in the password, a part of the credentials would be read as the host.
         let is_valid = url.parse::<Uri>().is_ok_and(|it| it.path() == "/" && it.query().is_none());
         let address = url.parse::<Address>().ok().filter(|_| is_valid && !url.contains('#'));
@@ -71,9 +85,37 @@ impl Proxy {
             unusable("write http://USER:PASSWORD@HOST:PORT, and percent-encode the password")
         })?;
         let authorization = Login::of_url(&url).map(|it| it.header());
-        let socks = is_socks.then(|| kogge_fetch::Proxy::new(&format!("socks5://{rest}"), None));
-        let socks = socks.transpose().map_err(|_| unusable("write socks5://HOST:PORT"))?;
-        Ok(Self { address: address.dial, authorization, socks, setting })
+        let protocol = match scheme.as_str() {
+            "http" => Protocol::Http,
+            "https" => Protocol::Https(address.host, Trust::default()),
+            "socks5" | "socks5h" => {
+                let socks = kogge_fetch::Proxy::new(&format!("socks5://{rest}"), None);
+                Protocol::Socks(socks.map_err(|_| unusable("write socks5://HOST:PORT"))?)
+            }
+            _ => return Err(unusable("its scheme must be http, https or socks5")),
+        };
+        Ok(Self { address: address.dial, authorization, protocol, setting })
+    }
+
+    /// Also accepts a certificate from the proxy that its cluster could show, as kubectl does.
+    #[must_use]
+    pub fn trusting(self, config: &Config) -> Self {
+        let authorities = config.root_cert.clone();
+        self.with(Trust { authorities, accepts_any: config.accept_invalid_certs })
+    }
+
+    /// Like [`Proxy::trusting`], for authorities in PEM.
+    #[must_use]
+    pub fn trusting_pem(self, pem: Option<&[u8]>, accepts_any: bool) -> Self {
+        let read = |pem| CertificateDer::pem_slice_iter(pem).flatten().map(|it| it.to_vec());
+        self.with(Trust { authorities: pem.map(|it| read(it).collect()), accepts_any })
+    }
+
+    fn with(mut self, trust: Trust) -> Self {
+        if let Protocol::Https(_, own) = &mut self.protocol {
+            *own = trust;
+        }
+        self
     }
 
     /// The proxy's `host:port`.
@@ -87,7 +129,7 @@ impl Proxy {
     }
 
     /// Opens a tunnel to `host:port` within `limit`. The proxy resolves the name.
-    pub async fn connect(&self, server: &str, limit: Duration) -> io::Result<TcpStream> {
+    pub async fn connect(&self, server: &str, limit: Duration) -> io::Result<Box<dyn Stream>> {
         let opened = timeout(limit, self.open(server)).await.unwrap_or_else(|it| Err(it.into()));
         opened.map_err(|error| {
             let (address, setting) = (&self.address, self.setting);
@@ -99,24 +141,43 @@ impl Proxy {
     pub(crate) fn dial(self, server: String) -> Dial {
         Arc::new(move || {
             let (proxy, server) = (self.clone(), server.clone());
-            Box::pin(async move {
-                Ok(Box::new(proxy.connect(&server, CONNECT_TIMEOUT).await?) as Box<dyn Stream>)
-            })
+            Box::pin(async move { proxy.connect(&server, CONNECT_TIMEOUT).await })
         })
     }
 
-    async fn open(&self, server: &str) -> io::Result<TcpStream> {
-        if let Some(socks) = &self.socks {
-            return open_socks(socks.clone(), server).await;
-        }
-        let mut stream = dial::connect(&self.address).await?;
+    async fn open(&self, server: &str) -> io::Result<Box<dyn Stream>> {
+        let mut stream: Box<dyn Stream> = match &self.protocol {
+            Protocol::Http => Box::new(dial::connect(&self.address).await?),
+            Protocol::Https(name, trust) => self.open_tls(name, trust).await?,
+            Protocol::Socks(socks) => {
+                return Ok(Box::new(open_socks(socks.clone(), server).await?));
+            }
+        };
         let login = self.authorization.as_ref().map(|it| format!("Proxy-Authorization: {it}\r\n"));
         let login = login.unwrap_or_default();
         let request = format!("CONNECT {server} HTTP/1.1\r\nHost: {server}\r\n{login}\r\n");
         stream.write_all(request.as_bytes()).await?;
-        match read_status(&mut stream).await? {
+        stream.flush().await?;
+        match read_status(&mut *stream).await? {
             status if status.is_success() => Ok(stream),
             status => Err(io::Error::other(format!("it answered {status}"))),
+        }
+    }
+
+    async fn open_tls(&self, name: &str, trust: &Trust) -> io::Result<Box<dyn Stream>> {
+        let address = Address { dial: self.address.clone(), host: name.to_owned() };
+        let connect = |root_cert| {
+            let mut config = Config::new(Uri::from_static("https://proxy"));
+            (config.root_cert, config.accept_invalid_certs) = (root_cert, trust.accepts_any);
+            let server = tls::Server::with_tls(&config, &address).map_err(io::Error::other);
+            async { server?.secure(dial::tcp(self.address.clone()), None)().await }
+        };
+        if trust.authorities.is_none() {
+            return connect(None).await;
+        }
+        match connect(trust.authorities.clone()).await {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => connect(None).await,
+            opened => opened,
         }
     }
 }
@@ -132,7 +193,7 @@ async fn open_socks(proxy: kogge_fetch::Proxy, server: &str) -> io::Result<TcpSt
 }
 
 /// Reads the head of a response, and no byte of the tunnel after it.
-async fn read_status(stream: &mut TcpStream) -> io::Result<StatusCode> {
+async fn read_status(stream: &mut dyn Stream) -> io::Result<StatusCode> {
     let not_http = || io::Error::other("its answer is not HTTP");
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {

@@ -74,13 +74,15 @@ pub(crate) struct Server {
 impl Server {
     /// Returns `None` for a server without TLS.
     pub fn of(config: &Config, address: &Address) -> Result<Option<Self>, ConnectError> {
-        if config.cluster_url.scheme_str() == Some("http") {
-            return Ok(None);
-        }
+        let has_tls = config.cluster_url.scheme_str() != Some("http");
+        has_tls.then(|| Self::with_tls(config, address)).transpose()
+    }
+
+    pub fn with_tls(config: &Config, address: &Address) -> Result<Self, ConnectError> {
         let name = config.tls_server_name.as_ref().unwrap_or(&address.host);
         let name = ServerName::try_from(name.clone())
             .map_err(|_| ConnectError::Client(format!("{name:?} is not the name of a server")))?;
-        Ok(Some(Self { tls: tls_config(config)?, name }))
+        Ok(Self { tls: tls_config(config)?, name })
     }
 
     /// Returns a function that speaks TLS inside the streams of `dial`.

@@ -3,14 +3,13 @@
 //! The hub takes them on clusters with its own credentials, and serves them at [`PATH`]. The command
 //! takes the same ones on the hub, and beside an agent. None of them changes anything.
 
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use futures::future::try_join_all;
 use http::{Request, header};
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 use kogge_client::{Client, Error, Resource, chain};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// `GET` of this path and a cluster's name returns a [`Diagnosis`].
 pub const PATH: &str = "/kogge/v1/diagnosis/";
@@ -70,8 +69,7 @@ pub struct Validity {
 impl Validity {
     /// Reads the claims of a JSON Web Token, unverified. `None` if they contain no expiry.
     pub fn of_token(token: &str) -> Option<Self> {
-        let payload = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-        let claims: Value = serde_json::from_slice(&payload).ok()?;
+        let claims = kogge_client::object::claims(token)?;
         let time = |claim: &str| Timestamp::from_second(claims[claim].as_i64()?).ok();
         Some(Self { from: time("iat"), until: time("exp")? })
     }

@@ -17,7 +17,6 @@ use futures::{
 use kogge_gossip::{MemberView, Name, State, View};
 use kogge_model::{locks, names::is_hub};
 use tokio::{
-    net::TcpStream,
     sync::watch,
     time::{Instant, sleep, timeout},
 };
@@ -46,7 +45,8 @@ pub type HubRoute = Option<Name>;
 pub type GossipReceiver = watch::Receiver<Option<Arc<Gossip>>>;
 
 /// Opens a connection to the hub through an HTTP proxy, within a time limit.
-pub type Tunnel = Box<dyn Fn(Duration) -> BoxFuture<'static, io::Result<TcpStream>> + Send + Sync>;
+pub type Tunnel =
+    Box<dyn Fn(Duration) -> BoxFuture<'static, io::Result<RelayedStream>> + Send + Sync>;
 
 pub struct HubConnector {
     /// `host:port`
@@ -128,19 +128,17 @@ impl HubConnector {
             (false, Some(_)) => (HEAD_START, Duration::ZERO),
             (true, _) => (CONNECT_TIMEOUT / 2, Duration::ZERO),
         };
-        let direct = sleep(direct_delay)
-            .then(|()| self.connect_directly())
-            .map_ok(|it| -> (HubRoute, RelayedStream) { (None, Box::pin(it)) });
+        let direct = sleep(direct_delay).then(|()| self.connect_directly()).map_ok(|it| (None, it));
         let relayed = sleep(relay_delay)
             .then(|()| self.connect_through_relay())
             .map_ok(|(relay, it)| (Some(relay), it));
         Ok(select_ok([direct.boxed(), relayed.boxed()]).await?.0)
     }
 
-    async fn connect_directly(&self) -> io::Result<TcpStream> {
+    async fn connect_directly(&self) -> io::Result<RelayedStream> {
         let connected = match &self.tunnel {
             Some(tunnel) => tunnel(CONNECT_TIMEOUT).await,
-            None => tcp::connect(&self.hub, CONNECT_TIMEOUT).await,
+            None => tcp::connect(&self.hub, CONNECT_TIMEOUT).await.map(|it| Box::pin(it) as _),
         };
         if connected.is_err() {
             // A distrusted route opens but delivers nothing. This one does not even open, so it can

@@ -10,17 +10,15 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::join_all;
 use http::Request;
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::link::NOT_REACHABLE;
 use kogge_api::fleet::{AgentSummary, ApiServerAddress};
-use kogge_client::{Dial, Stream};
+use kogge_client::{Credentials, Dial, Stream};
 use kogge_gossip::Name;
 use kogge_model::{locks, names::is_hub};
 use kogge_net::{Destination, RelayResponse, connect_elsewhere};
-use serde_json::json;
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout},
@@ -145,15 +143,12 @@ async fn answers(stream: Box<dyn Stream>, name: &str, authority: &str) -> bool {
         Box::pin(std::future::ready(stream.ok_or_else(|| io::ErrorKind::NotConnected.into())))
     });
     let host = if name.contains(':') { format!("[{name}]") } else { name.to_owned() };
-    let config = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "it",
-        "clusters": [{"name": "it", "cluster": {
-            "server": format!("https://{host}"),
-            "certificate-authority-data": STANDARD.encode(authority)}}],
-        "users": [{"name": "it", "user": {}}],
-        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
-    });
-    let client = kogge_client::from_kubeconfig_with_dial(&config.to_string(), Some(dial)).await;
+    let credentials = Credentials {
+        server: format!("https://{host}"),
+        ca: Some(authority.into()),
+        ..Credentials::default()
+    };
+    let client = kogge_client::from_token(&credentials, Some(dial)).await;
     let (Ok(client), Ok(request)) = (client, Request::get("/livez").body(bytes::Bytes::new()))
     else {
         return false;

@@ -14,7 +14,6 @@ use kogge_gossip::Name;
 use kogge_model::locks;
 use kogge_net::{AbortableStream, Destination, RelayResponse, connect, find_relay};
 use tokio::{
-    net::TcpStream,
     sync::{Notify, watch},
     time::{Instant, sleep, timeout},
 };
@@ -110,10 +109,10 @@ impl ClusterConnector {
         }
     }
 
-    async fn connect_directly(&self, limit: Duration) -> io::Result<TcpStream> {
+    async fn connect_directly(&self, limit: Duration) -> io::Result<Box<dyn Stream>> {
         match &self.proxy {
             Some(proxy) => proxy.connect(&self.address, limit).await,
-            None => connect(&self.address, limit).await,
+            None => Ok(Box::new(connect(&self.address, limit).await?)),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Groups, keys and fields of stored kinds that several modules read.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::ObjectKey;
+pub(crate) use kogge_client::object::secret_data;
 use serde_json::Value;
 
 pub(crate) const CLUSTER_GROUP: &str = "cluster.karmada.io";
@@ -19,11 +19,6 @@ pub(crate) fn cluster_key(name: &str) -> ObjectKey {
 
 pub(crate) fn is_cluster(key: &ObjectKey) -> bool {
     key.group == CLUSTER_GROUP && key.kind == "Cluster"
-}
-
-/// Decodes a value of a Secret.
-pub(crate) fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
-    STANDARD.decode(secret.get("data")?.get(key)?.as_str()?).ok()
 }
 
 /// Decodes all values of a Secret.

@@ -41,6 +41,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let token = token.context("could not read --token-file")?;
     let mut access = args.target.access()?;
     let clusters = cluster_names(&access.client().await?).await?;
+    access.reload_tokens()?;
     if let Some(token) = token {
         access.user = json!({"token": token});
     }

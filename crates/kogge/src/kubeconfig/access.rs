@@ -2,17 +2,18 @@
 //!
 //! Entries stay plain JSON, so that fields of newer clients are kept.
 
-use std::{fs, time::Duration};
+use std::{fs, path::Path, time::Duration};
 
 use anyhow::{Context as _, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::{Client, Resource, object};
+use kogge_client::{
+    Client, Resource,
+    kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
+    object,
+};
 use serde_json::{Value, json};
 
-use super::{
-    Loaded,
-    document::{self, CLUSTERS, CONTEXTS, USERS},
-};
+use super::{Loaded, document};
 
 /// It has no `Debug`, since it holds credentials.
 #[derive(Clone)]
@@ -49,7 +50,7 @@ impl Access {
         let user = user.map_or_else(|| json!({}), document::without_mark);
         let mut hub = document::without_mark(hub);
         hub["server"] = server.trim_end_matches('/').into();
-        hub["server"] = kogge_client::server_url(&hub, &user).into();
+        hub["server"] = kogge_client::kubeconfig::server_url(&hub, &user).into();
         let namespace = context["namespace"].as_str().filter(|it| !it.is_empty());
         Ok(Self { hub, user, namespace: namespace.map(str::to_owned), cluster })
     }
@@ -61,16 +62,26 @@ impl Access {
         Ok(self)
     }
 
+    /// Takes the tokens of an `auth-provider` from its file again. A client may have refreshed them.
+    pub fn reload_tokens(&mut self) -> anyhow::Result<()> {
+        let origin = &self.user[ORIGIN];
+        let file = Path::new(object::text(origin, "/file"));
+        if file.is_file()
+            && let Some(user) =
+                USERS.find(&Loaded::file(file)?.config, object::text(origin, "/name"))
+        {
+            self.user["auth-provider"] = user["auth-provider"].clone();
+        }
+        Ok(())
+    }
+
     pub fn server(&self) -> &str {
         object::text(&self.hub, "/server")
     }
 
     /// Returns a kubeconfig with only this context.
     pub fn kubeconfig(&self) -> Value {
-        json!({"current-context": "hub",
-            "clusters": [{"name": "hub", "cluster": self.hub}],
-            "users": [{"name": "hub", "user": self.user}],
-            "contexts": [{"name": "hub", "context": {"cluster": "hub", "user": "hub"}}]})
+        kogge_client::kubeconfig::single("hub", &self.hub, &self.user)
     }
 
     pub async fn client(&self) -> anyhow::Result<Client> {

@@ -4,13 +4,11 @@
 //! removes only entries with its own mark.
 
 use anyhow::ensure;
+use kogge_client::kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, Section, USERS};
 use kogge_client::object::text;
 use serde_json::{Value, json};
 
-use super::{
-    access::Access,
-    document::{self, CLUSTERS, CONTEXTS, Section, USERS},
-};
+use super::{access::Access, document};
 
 /// The name of the hub's context.
 const FLEET: &str = "fleet";
@@ -94,7 +92,9 @@ impl Contexts<'_> {
             (format!("{prefix}{it}{suffix}"), format!("{hub}/clusters/{it}"))
         });
         let entry = |section, name: &str, fields| NamedEntry { section, name: name.into(), fields };
-        let mut entries = vec![entry(USERS, &fleet, self.access.user.clone())];
+        let mut user = self.access.user.as_object().cloned().unwrap_or_default();
+        user.remove(ORIGIN);
+        let mut entries = vec![entry(USERS, &fleet, user.into())];
         for (name, server) in [(fleet.clone(), hub.to_owned())].into_iter().chain(clusters) {
             let mut cluster = self.access.hub.clone();
             cluster["server"] = server.into();

@@ -5,56 +5,34 @@
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, ensure};
+use kogge_client::kubeconfig::{CLUSTERS, CONTEXTS, Section, USERS};
 use kogge_model::yaml::{self, Reading};
 use serde_json::{Value, json};
 
 const MARK: &str = "kogge.dev/fleet";
 
-/// A list of named entries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Section {
-    pub list: &'static str,
-    /// The key under which an entry has its fields.
-    pub item: &'static str,
-}
-
-pub const CLUSTERS: Section = Section { list: "clusters", item: "cluster" };
-pub const CONTEXTS: Section = Section { list: "contexts", item: "context" };
-pub const USERS: Section = Section { list: "users", item: "user" };
-
-impl Section {
-    pub fn entries(self, config: &Value) -> &[Value] {
-        config[self.list].as_array().map_or(&[], Vec::as_slice)
-    }
-
-    /// Returns the fields of an entry.
-    pub fn find<'a>(self, config: &'a Value, name: &str) -> Option<&'a Value> {
-        let entry = self.entries(config).iter().find(|it| it["name"] == name)?;
-        entry.get(self.item).filter(|it| it.is_object())
-    }
-}
-
 /// Reads a file that the caller will rewrite. An error never quotes it, since it has credentials.
 pub fn read(path: &Path) -> anyhow::Result<Value> {
-    read_up_to(path, 1)
+    read_as(path, Reading::Kubectl)
 }
 
-/// Like [`read`], but ignores further YAML documents, as kubectl does.
+/// Like [`read`], but ignores further YAML documents and repeated keys, as kubectl does.
 pub fn read_first(path: &Path) -> anyhow::Result<Value> {
-    read_up_to(path, usize::MAX)
+    read_as(path, Reading::Kubeconfig)
 }
 
-fn read_up_to(path: &Path, documents: usize) -> anyhow::Result<Value> {
-    let config = crate::text::read_file(path).and_then(|it| parse(&it, documents));
+fn read_as(path: &Path, reading: Reading) -> anyhow::Result<Value> {
+    let config = crate::text::read_file(path).and_then(|it| parse(&it, reading));
     config.with_context(|| format!("could not read kubeconfig {}", path.display()))
 }
 
-fn parse(text: &str, most: usize) -> anyhow::Result<Value> {
-    let documents = yaml::documents(text, Reading::Kubectl).map_err(|it| {
+fn parse(text: &str, reading: Reading) -> anyhow::Result<Value> {
+    let documents = yaml::documents(text, reading).map_err(|it| {
         let fault = if it.reason.contains("duplicate") { "repeats a key" } else { "is not valid" };
         anyhow!("line {} {fault}", it.line)
     })?;
-    ensure!(documents.len() <= most, "it has more than one YAML document");
+    let is_whole = documents.len() <= 1 || reading == Reading::Kubeconfig;
+    ensure!(is_whole, "it has more than one YAML document");
     let config = documents.into_iter().next().map_or_else(|| json!({}), |it| it.value);
     let is_config = config.is_object() && config.get("kind").is_none_or(|it| it == "Config");
     ensure!(is_config, "it is not a kubeconfig");

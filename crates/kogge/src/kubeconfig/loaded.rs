@@ -6,21 +6,23 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use kogge_client::{Client, object::text};
+use kogge_client::{
+    Client,
+    kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
+    object::text,
+};
 use serde_json::{Value, json};
 
-use super::{
-    DIRECT,
-    document::{self, CLUSTERS, CONTEXTS, USERS},
-};
+use super::{DIRECT, document};
 
 /// The fields of entries that name files.
-const PATHS: [&str; 5] = [
+const PATHS: [&str; 6] = [
     "/cluster/certificate-authority",
     "/user/client-certificate",
     "/user/client-key",
     "/user/tokenFile",
     "/user/exec/command",
+    "/user/auth-provider/config/idp-certificate-authority",
 ];
 
 /// `Debug` shows the files and no credentials.
@@ -119,12 +121,16 @@ impl fmt::Debug for Loaded {
     }
 }
 
-/// A relative path starts at the directory of the file that contains it.
+/// A relative path starts at the directory of the file that contains it. Refreshed tokens go to
+/// that file.
 fn with_absolute_paths(mut config: Value, file: &Path) -> std::io::Result<Value> {
     let file = std::path::absolute(file)?;
     let dir = file.parent().unwrap_or(&file);
     for section in [CLUSTERS, USERS] {
         for entry in config[section.list].as_array_mut().into_iter().flatten() {
+            if entry["user"]["auth-provider"].is_object() {
+                entry["user"][ORIGIN] = json!({"file": file.to_str(), "name": entry["name"]});
+            }
             for pointer in PATHS {
                 // A command without a slash is searched in `PATH`.
                 if let Some(Value::String(path)) = entry.pointer_mut(pointer)

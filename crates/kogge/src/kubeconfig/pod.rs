@@ -20,14 +20,9 @@ pub async fn in_pod() -> anyhow::Result<Option<Client>> {
         "{token} is missing; set automountServiceAccountToken: true in the pod, or use --kubeconfig"
     );
     let host = if host.contains(':') { format!("[{host}]") } else { host };
-    let config = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "pod",
-        "clusters": [{"name": "pod", "cluster": {
-            "server": format!("https://{host}:{port}"),
-            "certificate-authority": format!("{ACCOUNT}/ca.crt")}}],
-        "users": [{"name": "pod", "user": {"tokenFile": token}}],
-        "contexts": [{"name": "pod", "context": {"cluster": "pod", "user": "pod"}}],
-    });
+    let cluster = json!({"server": format!("https://{host}:{port}"),
+        "certificate-authority": format!("{ACCOUNT}/ca.crt")});
+    let config = kogge_client::kubeconfig::single("pod", &cluster, &json!({"tokenFile": token}));
     let client = kogge_client::from_kubeconfig(&config.to_string(), None).await;
     client.map(Some).context("could not use the ServiceAccount of this pod")
 }

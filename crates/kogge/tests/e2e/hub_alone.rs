@@ -103,12 +103,8 @@ fn store_is_encrypted_and_opens_with_an_exported_identity() {
 /// Returns kubectl for the same server, with an invalid token.
 fn invalid_user(kubectl: &Kubectl, dir: &Path) -> Kubectl {
     let server = kubectl.ok(&["config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"]);
-    let config = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "a",
-        "clusters": [{"name": "a", "cluster": {"server": server, "insecure-skip-tls-verify": true}}],
-        "users": [{"name": "a", "user": {"token": "unknown"}}],
-        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
-    });
+    let cluster = json!({"server": server, "insecure-skip-tls-verify": true});
+    let config = kogge_client::kubeconfig::single("a", &cluster, &json!({"token": "unknown"}));
     let kubeconfig = dir.join("stranger");
     fs::write(&kubeconfig, config.to_string()).expect("written");
     Kubectl { binary: kubectl.binary.clone(), kubeconfig }

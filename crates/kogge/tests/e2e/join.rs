@@ -10,10 +10,12 @@ use std::{
     },
 };
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{Request, Response, header};
 use http_body_util::BodyExt as _;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
+use kogge_apiserver::pki::Authority;
 use kogge_client::{Client, forward::ResponseBody};
 use kogge_testkit::{Process, process::Leash};
 use serde_json::{Value, json};
@@ -21,8 +23,8 @@ use tokio::{net::TcpListener, runtime::Runtime};
 
 use crate::{
     common::{Kubectl, SOON, kogge, up_with},
-    proxy::{Proxy, behind},
-    pulled::{Hub, Member, agent},
+    proxy::{Proxy, acceptor, behind},
+    pulled::{Hub, Member, agent, now},
 };
 
 fn join(fleet: &Kubectl, other: &Kubectl, args: &[&str]) -> Output {
@@ -88,9 +90,7 @@ fn ready(hub: &Kubectl, name: &str) -> String {
 
 /// Returns a command that joins a cluster as `eu`, by a kubeconfig with these entries.
 fn join_with(hub: &Hub, dir: &Path, (cluster, user): &(Value, Value)) -> Command {
-    let config = json!({"current-context": "a", "clusters": [{"name": "a", "cluster": cluster}],
-        "users": [{"name": "a", "user": user}],
-        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}]});
+    let config = kogge_client::kubeconfig::single("a", cluster, user);
     fs::write(dir.join("given"), config.to_string()).unwrap();
     let mut command = kogge();
     command.args(["join", "eu", "--cluster-kubeconfig"]).arg(dir.join("given"));
@@ -175,12 +175,21 @@ fn the_last_report_of_an_agent_does_not_end_a_join() {
 
 #[test]
 fn the_hub_gets_the_server_name_and_the_proxy_of_a_kubeconfig() {
-    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::create("p", now()).unwrap());
+    let identity = authority.server(&["127.0.0.1".into()], now()).unwrap();
+    let proxy = Proxy::start_with(Some(acceptor(&identity)));
     let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
     let member = Member::start(dir.path(), "eu", &hub.kubectl);
     let mut hidden = proxy.entries(&member.kubectl);
-    hidden.0["proxy-url"] = proxy.url().into();
-    check(&mut join_with(&hub, dir.path(), &hidden), None);
+    hidden.0["proxy-url"] = proxy.url().replace("http", "https").into();
+    check(&mut join_with(&hub, dir.path(), &hidden), Some("invalid peer certificate"));
+    let trusted = &mut hidden.0["certificate-authority-data"];
+    let own = STANDARD.decode(trusted.as_str().unwrap()).unwrap();
+    *trusted = STANDARD.encode([&own, authority.certificate_pem().as_bytes()].concat()).into();
+    let mut join = join_with(&hub, dir.path(), &hidden);
+    let binary = hub.kubectl.binary.clone();
+    Kubectl { binary, kubeconfig: dir.path().join("given") }.ok(&["get", "namespaces"]);
+    check(&mut join, None);
     assert_eq!(ready(&hub.kubectl, "eu"), "True");
 }
 

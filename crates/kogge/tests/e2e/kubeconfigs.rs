@@ -29,7 +29,8 @@ fn split(dir: &Path, config: &Value) -> String {
         entry[field] = field.into();
     }
     fs::write(sub.join("second"), second.to_string()).unwrap();
-    fs::write(dir.join("first"), format!("current-context: {name}\n---\nignored: true\n")).unwrap();
+    let first = format!("current-context: repeated\ncurrent-context: {name}\n---\nignored: true\n");
+    fs::write(dir.join("first"), first).unwrap();
     ["missing", "first", "sub/second"].map(|it| dir.join(it).display().to_string()).join(":")
 }
 

@@ -1,4 +1,4 @@
-//! A proxy for HTTP and SOCKS5, and servers that only it can reach.
+//! A proxy for HTTP, HTTPS and SOCKS5, and servers that only it can reach.
 //!
 //! The variables do not apply to loopback addresses. So the servers are named 0.0.0.0, which leads
 //! to this machine too. Their ports are closed, and only the proxy has the real ones.
@@ -9,11 +9,21 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use kogge_apiserver::pki::Identity;
+use kogge_client::Stream;
 use serde_json::Value;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional},
     net::{TcpListener, TcpSocket, TcpStream},
     runtime::Runtime,
+};
+use tokio_rustls::{
+    TlsAcceptor,
+    rustls::{
+        ServerConfig,
+        crypto::ring,
+        pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
+    },
 };
 
 use crate::common::Kubectl;
@@ -32,12 +42,23 @@ pub struct Proxy {
 
 impl Proxy {
     pub fn start() -> Self {
+        Self::start_with(None)
+    }
+
+    /// With `tls`, the scheme of its URL has to be replaced.
+    pub fn start_with(tls: Option<TlsAcceptor>) -> Self {
         let (runtime, routes) = (Runtime::new().unwrap(), Routes::default());
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
         let (address, shared) = (listener.local_addr().unwrap(), routes.clone());
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(tunnel(stream, shared.clone()));
+                let (tls, routes) = (tls.clone(), shared.clone());
+                tokio::spawn(async move {
+                    match tls {
+                        Some(tls) => tunnel(Box::new(tls.accept(stream).await?), routes).await,
+                        None => tunnel(Box::new(stream), routes).await,
+                    }
+                });
             }
         });
         Self { address, routes, _runtime: runtime }
@@ -67,7 +88,15 @@ impl Proxy {
     }
 }
 
-async fn tunnel(mut stream: TcpStream, routes: Routes) -> std::io::Result<()> {
+pub fn acceptor(identity: &Identity) -> TlsAcceptor {
+    let certificate = CertificateDer::from_pem_slice(identity.certificate_pem.as_bytes()).unwrap();
+    let key = PrivateKeyDer::from_pem_slice(identity.key_pem.as_bytes()).unwrap();
+    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+    Arc::new(config.with_single_cert(vec![certificate], key).unwrap()).into()
+}
+
+async fn tunnel(mut stream: Box<dyn Stream>, routes: Routes) -> std::io::Result<()> {
     let mut head = String::from(char::from(stream.read_u8().await?));
     if head == "\x05" {
         return socks(stream, routes).await;
@@ -91,7 +120,7 @@ async fn tunnel(mut stream: TcpStream, routes: Routes) -> std::io::Result<()> {
 }
 
 /// Serves SOCKS5 with a password, for an address of IPv4.
-async fn socks(mut stream: TcpStream, routes: Routes) -> std::io::Result<()> {
+async fn socks(mut stream: Box<dyn Stream>, routes: Routes) -> std::io::Result<()> {
     let (mut methods, mut login, mut request) = ([0; 3], [0; 13], [0; 10]);
     stream.read_exact(&mut methods).await?;
     stream.write_all(&[5, 2]).await?;

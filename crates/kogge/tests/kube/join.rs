@@ -63,11 +63,9 @@ async fn a_certificate_from_a_plugin_is_renewed() {
     let options = Options { dir: Some(dir.to_owned()), ..Options::named("teleport") };
     let cluster = Cluster::start(&binary, &options).unwrap();
     issue(dir, "first");
-    let config = json!({"current-context": "a",
-        "clusters": [{"name": "a", "cluster": {
-            "server": cluster.url(), "certificate-authority": dir.join("pki/ca.crt")}}],
-        "users": [{"name": "a", "user": {"exec": {"command": "cat", "args": [dir.join("result")]}}}],
-        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}]});
+    let server = json!({"server": cluster.url(), "certificate-authority": dir.join("pki/ca.crt")});
+    let plugin = json!({"exec": {"command": "cat", "args": [dir.join("result")]}});
+    let config = kogge_client::kubeconfig::single("a", &server, &plugin);
     let client = kogge_client::from_kubeconfig(&config.to_string(), None).await.unwrap();
     assert_eq!(user(&client).await, "first");
     issue(dir, "second");

@@ -1,7 +1,7 @@
 //! YAML as Kubernetes reads it, which is neither YAML 1.1 nor 1.2.
 //!
 //! kubectl and kustomize disagree on `on`, `yes` and `y`. Both read `0644` as octal, merge `<<`
-//! keys, skip empty documents and accept JSON. [`documents`] follows either [`Reading`],
+//! keys, skip empty documents and accept JSON. [`documents`] follows a [`Reading`],
 //! [`objects`] also checks that the documents are Kubernetes objects, and [`to_string`] writes text
 //! that both read alike.
 //!
@@ -31,6 +31,8 @@ pub enum Reading {
     Kubectl,
     /// Only `true` and `false` are booleans, as for kustomize and Flux.
     Kustomize,
+    /// Like `Kubectl`, but the last of equal keys wins, as when kubectl reads its own settings.
+    Kubeconfig,
 }
 
 /// A document of a YAML stream.
@@ -58,25 +60,37 @@ pub struct Error {
 /// Duplicate keys, numbers that JSON cannot represent, and aliases that expand beyond a limit are
 /// errors.
 pub fn documents(text: &str, reading: Reading) -> Result<Vec<Document>, Error> {
+    if reading == Reading::Kubeconfig {
+        read::<true>(text, reading)
+    } else {
+        read::<false>(text, reading)
+    }
+}
+
+fn read<const LAST_WINS: bool>(text: &str, reading: Reading) -> Result<Vec<Document>, Error> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if text.trim_start().starts_with('{')
-        && let Some(found) = json(text)
+        && let Some(found) = json::<LAST_WINS>(text)
     {
         return Ok(found);
     }
-    let found =
-        serde_saphyr::from_multiple_with_options::<Spanned<Node>>(text, options(text, reading))
-            .map_err(|error| from_saphyr(&error))?;
-    let document =
-        |it: Spanned<Node>| Document { line: line_of(&it.referenced), value: it.value.0 };
+    let found = serde_saphyr::from_multiple_with_options::<Spanned<Node<LAST_WINS>>>(
+        text,
+        options(text, reading),
+    )
+    .map_err(|error| from_saphyr(&error))?;
+    let document = |it: Spanned<Node<LAST_WINS>>| Document {
+        line: line_of(&it.referenced),
+        value: it.value.0,
+    };
     Ok(found.into_iter().map(document).collect())
 }
 
 /// Reads a sequence of JSON documents. Returns `None` if the text is not JSON, since YAML's flow
 /// style starts in the same way.
-fn json(text: &str) -> Option<Vec<Document>> {
+fn json<const LAST_WINS: bool>(text: &str) -> Option<Vec<Document>> {
     let mut found = Vec::new();
-    let mut stream = serde_json::Deserializer::from_str(text).into_iter::<Node>();
+    let mut stream = serde_json::Deserializer::from_str(text).into_iter::<Node<LAST_WINS>>();
     let (mut line, mut counted) = (1, 0);
     loop {
         let start = stream.byte_offset();
@@ -96,6 +110,10 @@ fn json(text: &str) -> Option<Vec<Document>> {
 /// bombs.
 fn options(text: &str, reading: Reading) -> Options {
     let size = text.len().max(64 * 1024);
+    let duplicates = match reading {
+        Reading::Kubeconfig => DuplicateKeyPolicy::LastWins,
+        Reading::Kubectl | Reading::Kustomize => DuplicateKeyPolicy::Error,
+    };
     serde_saphyr::options! {
         budget: serde_saphyr::budget! {
             max_events: size.saturating_mul(4).max(1_000_000),
@@ -104,7 +122,7 @@ fn options(text: &str, reading: Reading) -> Options {
             max_depth: 128,
         },
         alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: 250_000 },
-        duplicate_keys: DuplicateKeyPolicy::Error,
+        duplicate_keys: duplicates,
         legacy_octal_numbers: true,
         strict_booleans: reading == Reading::Kustomize,
         with_snippet: false,

@@ -1,5 +1,5 @@
 //! Deserializes values as Go's JSON does: floats without a fraction become integers. Duplicate keys
-//! are errors, in JSON too.
+//! are errors, in JSON too, unless `LAST_WINS` is set.
 
 use std::fmt;
 
@@ -7,17 +7,17 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor}
 use serde_json::{Map, Number, Value};
 
 /// A JSON value that was read by these rules.
-pub(super) struct Node(pub Value);
+pub(super) struct Node<const LAST_WINS: bool>(pub Value);
 
-impl<'de> Deserialize<'de> for Node {
+impl<'de, const LAST_WINS: bool> Deserialize<'de> for Node<LAST_WINS> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Read).map(Node)
+        deserializer.deserialize_any(Read::<LAST_WINS>).map(Node)
     }
 }
 
-struct Read;
+struct Read<const LAST_WINS: bool>;
 
-impl<'de> Visitor<'de> for Read {
+impl<'de, const LAST_WINS: bool> Visitor<'de> for Read<LAST_WINS> {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
@@ -80,7 +80,7 @@ impl<'de> Visitor<'de> for Read {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
         let mut list = Vec::new();
-        while let Some(Node(item)) = items.next_element()? {
+        while let Some(Node(item)) = items.next_element::<Node<LAST_WINS>>()? {
             list.push(item);
         }
         Ok(Value::Array(list))
@@ -88,10 +88,10 @@ impl<'de> Visitor<'de> for Read {
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
         let mut map = Map::new();
-        while let Some(Node(key)) = entries.next_key()? {
+        while let Some(Node(key)) = entries.next_key::<Node<LAST_WINS>>()? {
             let key = key_text(key).map_err(A::Error::custom)?;
-            let Node(value) = entries.next_value()?;
-            if map.contains_key(&key) {
+            let Node(value) = entries.next_value::<Node<LAST_WINS>>()?;
+            if !LAST_WINS && map.contains_key(&key) {
                 return Err(A::Error::custom(format!("duplicate key {key:?}")));
             }
             map.insert(key, value);

@@ -96,9 +96,8 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
 }
 
 fn prepare(place: &Path, job: &Job, gateway: &Gateway) -> io::Result<()> {
-    let kubeconfig = json!({"apiVersion": "v1", "kind": "Config", "current-context": "hub",
-        "clusters": [{"name": "hub", "cluster": {"server": gateway.url()}}],
-        "contexts": [{"name": "hub", "context": {"cluster": "hub"}}]});
+    let kubeconfig =
+        kogge_client::kubeconfig::single("hub", &json!({"server": gateway.url()}), &json!({}));
     fs::write(place.join(KUBECONFIG), kubeconfig.to_string())?;
     if job.renders() {
         fs::write(place.join(CHART), &job.chart)?;

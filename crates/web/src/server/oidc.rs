@@ -6,7 +6,7 @@
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use futures::future::BoxFuture;
 use http::{Response, request::Parts};
-use serde_json::Value;
+use kogge_client::object::claims;
 
 use super::{
     guard,
@@ -120,8 +120,4 @@ fn redirect_uri(head: &Parts) -> String {
 
 fn derive(purpose: &str, verifier: &str) -> String {
     hash(&format!("{purpose} {verifier}"))
-}
-
-fn claims(token: &str) -> Option<Value> {
-    serde_json::from_slice(&BASE64.decode(token.split('.').nth(1)?).ok()?).ok()
 }

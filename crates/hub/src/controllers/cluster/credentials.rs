@@ -6,10 +6,15 @@
 
 use std::fmt;
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{LocalReference, fleet::Cluster};
-use kogge_client::{Client, ConnectError, Credentials, Dial, ObjectKey, Proxy, Resource, object};
+use kogge_client::{
+    Client, ConnectError, Credentials, Dial, ObjectKey, Proxy, Resource,
+    kubeconfig::{CLUSTERS, CONTEXTS, USERS, single},
+    object,
+};
 use kogge_model::yaml::{Reading, documents};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::endpoint::{self, Record};
 use crate::state::kinds::secret_data;
@@ -62,14 +67,22 @@ impl Access {
 
     /// The HTTP proxy for the server. [`Access::connect`] reports a setting that cannot be used.
     pub fn proxy(&self) -> Option<Proxy> {
-        let url = match self {
-            Self::Token(it) => it.proxy_url.clone().unwrap_or_default(),
+        let (url, authority) = match self {
+            Self::Token(it) => (it.proxy_url.clone().unwrap_or_default(), it.ca.clone()),
             Self::Kubeconfig { text, .. } => {
                 let config: Value = serde_json::from_str(text).unwrap_or_default();
-                object::text(&config, "/clusters/0/cluster/proxy-url").to_owned()
+                let field = |name| object::text(&config["clusters"][0]["cluster"], name);
+                let authority = STANDARD.decode(field("/certificate-authority-data")).ok();
+                (field("/proxy-url").to_owned(), authority)
             }
         };
-        Proxy::find(self.server(), &url).ok()?
+        let proxy = Proxy::find(self.server(), &url).ok()??;
+        Some(
+            proxy.trusting_pem(
+                authority.as_deref().filter(|it| !it.is_empty()),
+                !self.checks_server(),
+            ),
+        )
     }
 
     /// Connects over the streams that `dial` opens, if it is given.
@@ -174,34 +187,27 @@ impl Unrecorded {
 
 /// Selects the context whose server is `endpoint`, or the current one if there is no endpoint.
 fn from_kubeconfig(text: &str, endpoint: &str) -> Result<Access, String> {
-    let documents = documents(text, Reading::Kubectl).map_err(|it| it.to_string())?;
+    let documents = documents(text, Reading::Kubeconfig).map_err(|it| it.to_string())?;
     let config = documents.into_iter().next().map(|it| it.value).unwrap_or_default();
-    let named = |list: &str, name: &str| {
-        let all = config[list].as_array();
-        all.into_iter().flatten().find(|it| it["name"] == name).cloned()
-    };
-    let cluster_of = |context: &Value| {
-        let name = context.pointer("/context/cluster").and_then(Value::as_str)?;
-        Some(named("clusters", name)?["cluster"].clone())
-    };
+    let cluster_of = |context: &Value| CLUSTERS.find(&config, context["cluster"].as_str()?);
     let server_of = |cluster: &Value| cluster["server"].as_str().unwrap_or_default().to_owned();
-    let context = if endpoint.is_empty() {
-        let current = config["current-context"].as_str().unwrap_or_default();
-        named("contexts", current).ok_or_else(|| "it has no current context".to_owned())?
+    let (name, context) = if endpoint.is_empty() {
+        let current = object::text(&config, "/current-context");
+        (current, CONTEXTS.find(&config, current).ok_or("it has no current context")?)
     } else {
         let has_endpoint = |it: &&Value| {
-            cluster_of(it).is_some_and(|cluster| {
-                comparable_url(&server_of(&cluster)) == comparable_url(endpoint)
+            cluster_of(&it["context"]).is_some_and(|cluster| {
+                comparable_url(&server_of(cluster)) == comparable_url(endpoint)
             })
         };
-        let found = config["contexts"].as_array().into_iter().flatten().find(has_endpoint);
-        found.cloned().ok_or_else(|| format!("none of its contexts has the server {endpoint}"))?
+        let found = CONTEXTS.entries(&config).iter().find(has_endpoint);
+        let found =
+            found.ok_or_else(|| format!("none of its contexts has the server {endpoint}"))?;
+        (object::text(found, "/name"), &found["context"])
     };
-    let name = context["name"].as_str().unwrap_or_default();
-    let cluster = cluster_of(&context).ok_or_else(|| format!("context {name} names no cluster"))?;
-    let user = context.pointer("/context/user").and_then(Value::as_str).unwrap_or_default();
-    let user = named("users", user).ok_or_else(|| format!("context {name} names no user"))?;
-    let user = user["user"].clone();
+    let cluster = cluster_of(context).ok_or_else(|| format!("context {name} names no cluster"))?;
+    let user = USERS.find(&config, object::text(context, "/user"));
+    let user = user.ok_or_else(|| format!("context {name} names no user"))?;
     if let Some(field) = EXTERNAL_FIELDS.into_iter().find(|it| user.get(it).is_some()) {
         return Err(format!("users[].user.{field} is not allowed; give the data itself"));
     }
@@ -209,16 +215,8 @@ fn from_kubeconfig(text: &str, endpoint: &str) -> Result<Access, String> {
         let field = "clusters[].cluster.certificate-authority";
         return Err(format!("{field} is not allowed; give certificate-authority-data"));
     }
-    let one = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "it",
-        "clusters": [{"name": "it", "cluster": cluster}],
-        "users": [{"name": "it", "user": user}],
-        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
-    });
-    Ok(Access::Kubeconfig {
-        server: server_of(&one["clusters"][0]["cluster"]),
-        text: one.to_string(),
-    })
+    let text = single("it", cluster, user).to_string();
+    Ok(Access::Kubeconfig { server: server_of(cluster), text })
 }
 
 /// Strips a trailing slash and the default port, so that equal URLs compare equal.

@@ -3,9 +3,7 @@
 //! A cluster may issue a token for a day where a year was requested. So the hub uses the current
 //! token to request a new one after two thirds of its lifetime.
 
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
 
 /// The ServiceAccount that a token is for, and when its successor is due.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,8 +19,7 @@ impl Renewal {
     /// Reads a token's claims. Returns `None` if it never expires or belongs to no ServiceAccount:
     /// the hub does not renew such a token.
     pub fn of(token: &str) -> Option<Self> {
-        let payload = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-        let claims: Value = serde_json::from_slice(&payload).ok()?;
+        let claims = kogge_client::object::claims(token)?;
         let subject = claims["sub"].as_str()?.strip_prefix("system:serviceaccount:")?;
         let (namespace, account) = subject.split_once(':')?;
         let time = |claim: &str| Timestamp::from_second(claims[claim].as_i64()?).ok();
@@ -39,6 +36,8 @@ impl Renewal {
 
 #[cfg(test)]
 mod tests {
+    use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+
     use super::*;
 
     #[track_caller]

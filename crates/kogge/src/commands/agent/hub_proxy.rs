@@ -14,7 +14,7 @@ use std::{
 
 use anyhow::Context as _;
 use kogge_client::{Address, Proxy};
-use kogge_net::{Gossip, HubConnector, HubRoute, Tunnel};
+use kogge_net::{Gossip, HubConnector, HubRoute, RelayedStream, Tunnel};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -108,7 +108,7 @@ fn tunnel(proxy: Proxy, hub: String) -> Tunnel {
             if let (Err(error), false) = (&opened, was_failing) {
                 tracing::warn!(%hub, %error, "could not connect to the hub");
             }
-            opened
+            Ok(Box::pin(opened?) as RelayedStream)
         })
     })
 }

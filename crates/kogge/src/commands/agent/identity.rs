@@ -115,13 +115,7 @@ pub async fn signer(hub: &str, authority: &str, user: &Value) -> anyhow::Result<
 }
 
 fn kubeconfig(cluster: &Value, user: &Value) -> String {
-    let config = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "hub",
-        "clusters": [{"name": "hub", "cluster": cluster}],
-        "users": [{"name": "hub", "user": user}],
-        "contexts": [{"name": "hub", "context": {"cluster": "hub", "user": "hub"}}],
-    });
-    config.to_string()
+    kogge_client::kubeconfig::single("hub", cluster, user).to_string()
 }
 
 fn unusable(hub: &str) -> String {

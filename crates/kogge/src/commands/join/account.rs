@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_client::{Client, Resource, object};
@@ -95,5 +94,5 @@ async fn from_secret(cluster: &Client, changes: &mut Changes) -> anyhow::Result<
 }
 
 fn token_of(secret: &Value) -> Option<String> {
-    String::from_utf8(STANDARD.decode(secret["data"]["token"].as_str()?).ok()?).ok()
+    String::from_utf8(object::secret_data(secret, "token")?).ok()
 }

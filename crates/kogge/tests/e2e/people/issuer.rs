@@ -1,10 +1,20 @@
 //! An OpenID Connect issuer on loopback. It uses the HTTPS server of `apiserver`.
 
-use std::{fs, net::TcpListener, path::Path, sync::Arc, time::Duration};
+use std::{
+    fs,
+    net::TcpListener,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use futures::future::{self, BoxFuture};
 use http::{Request, Response};
+use http_body_util::BodyExt as _;
 use kogge_apiserver::{
     ApiServer, Authorization, Body, Config, User,
     pki::Authority,
@@ -84,6 +94,8 @@ impl Key {
 pub struct Issuer {
     pub url: String,
     pub authority: Authority,
+    /// The refresh token `once-N` is valid after N refreshes, and no other.
+    pub refreshes: Arc<AtomicUsize>,
     listener: TcpListener,
     serving: Option<(Serving, Runtime)>,
 }
@@ -96,6 +108,7 @@ impl Issuer {
         Self {
             url,
             authority: Authority::create("issuer", now()).unwrap(),
+            refreshes: Arc::default(),
             listener,
             serving: None,
         }
@@ -122,7 +135,12 @@ impl Issuer {
     /// Serves this key only, beside one of an unknown type.
     pub fn serve(&mut self, key: &Key) {
         self.serving = None;
-        let documents = Documents { url: self.url.clone(), jwk: key.jwk() };
+        let documents = Documents {
+            url: self.url.clone(),
+            jwk: key.jwk(),
+            id_token: key.sign("ES256", &self.claims(&json!({}))),
+            refreshes: self.refreshes.clone(),
+        };
         let extensions =
             Extensions { extra_routes: Some(Arc::new(documents)), ..Extensions::default() };
         let identity = self.authority.server(&["127.0.0.1".into()], now()).unwrap();
@@ -149,11 +167,13 @@ impl Issuer {
 struct Documents {
     url: String,
     jwk: Value,
+    id_token: String,
+    refreshes: Arc<AtomicUsize>,
 }
 
 impl ExtraRoutes for Documents {
     fn owns_path(&self, path: &str) -> bool {
-        ["/realm/keys", "/realm/.well-known/openid-configuration"].contains(&path)
+        ["/realm/keys", "/realm/token", "/realm/.well-known/openid-configuration"].contains(&path)
     }
 
     fn answer(
@@ -163,8 +183,29 @@ impl ExtraRoutes for Documents {
     ) -> BoxFuture<'static, Response<Body>> {
         let document = match request.uri().path() {
             "/realm/keys" => json!({"keys": [{"kty": "OKP"}, self.jwk]}),
-            _ => json!({"issuer": self.url, "jwks_uri": format!("{}/keys", self.url)}),
+            "/realm/token" => {
+                return Box::pin(refresh(request, self.id_token.clone(), self.refreshes.clone()));
+            }
+            _ => json!({"issuer": self.url, "jwks_uri": format!("{}/keys", self.url),
+                "token_endpoint": format!("{}/token", self.url)}),
         };
         Box::pin(future::ready(Response::new(Body::whole(document.to_string()))))
     }
+}
+
+async fn refresh(
+    request: Request<Incoming>,
+    id_token: String,
+    count: Arc<AtomicUsize>,
+) -> Response<Body> {
+    let form = request.into_body().collect().await.unwrap().to_bytes();
+    let valid = format!("refresh_token=once-{}", count.load(Ordering::SeqCst));
+    let tokens = if String::from_utf8_lossy(&form).split('&').any(|it| it == valid) {
+        let next = format!("once-{}", count.fetch_add(1, Ordering::SeqCst) + 1);
+        json!({"id_token": id_token, "access_token": "unused", "refresh_token": next})
+    } else {
+        json!({"error": "invalid_grant"})
+    };
+    let response = Response::builder().header("content-type", "application/json");
+    response.body(Body::whole(tokens.to_string())).unwrap()
 }

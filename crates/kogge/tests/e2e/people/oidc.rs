@@ -1,15 +1,17 @@
 //! ID tokens of an OpenID Connect issuer.
 
+use std::{fs, sync::atomic::Ordering};
+
 use kogge_apiserver::pki::Authority;
 use kogge_testkit::{Process, process::Leash, wait_until};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     assert_error,
     issuer::{Issuer, Key},
 };
 use crate::{
-    common::{SOON, kogge},
+    common::{Kubectl, SOON, kogge},
     pulled::now,
 };
 
@@ -35,6 +37,42 @@ fn flags_map_claims_to_a_user() {
         claims["email_verified"] = false.into();
         assert_eq!(hub.kubectl.review(&key.sign(algorithm, &claims), &[]).is_err(), flags == email);
     }
+}
+
+#[test]
+fn kogge_and_kubectl_take_turns_in_refreshing_the_token_of_an_auth_provider() {
+    let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
+    issuer.serve(&key);
+    let flags = "--oidc-signing-algs=ES256 --oidc-username-prefix -";
+    let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
+    hub.kubectl.ok_line("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada");
+    let config = hub.kubectl.ok_line("config view --flatten --minify -o json");
+    let mut config: Value = serde_json::from_str(&config).unwrap();
+    let expired = key.sign("ES256", &issuer.claims(&json!({"exp": 1})));
+    config["users"][0]["user"] = json!({"auth-provider": {"name": "oidc", "config": {
+        "idp-issuer-url": issuer.url, "idp-certificate-authority": dir.path().join("issuer.crt"),
+        "client-id": "fleet", "id-token": expired, "refresh-token": "once-0"}}});
+    let ada = Kubectl { binary: hub.kubectl.binary.clone(), kubeconfig: dir.path().join("ada") };
+    let (file, outdated) = (&ada.kubeconfig, format!("# mine\n{config}"));
+    let run = || {
+        let output = kogge().args(["kubeconfig", "--kubeconfig"]).arg(file).output().unwrap();
+        let printed = String::from_utf8(output.stdout).unwrap();
+        assert!(!printed.contains("origin") && !printed.contains("once-0"), "{printed}");
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        if output.status.success() {
+            Ok(issuer.refreshes.load(Ordering::SeqCst))
+        } else {
+            Err(stderr)
+        }
+    };
+    fs::write(file, &outdated).unwrap();
+    assert_eq!((run(), run()), (Ok(1), Ok(1)));
+    assert!(fs::read_to_string(file).unwrap().starts_with("# mine\n"));
+    ada.ok_line(&format!("config set-credentials fleet --auth-provider-arg=id-token={expired}"));
+    assert_eq!(ada.whoami()["username"], "ada");
+    assert_eq!(run(), Ok(2));
+    fs::write(file, &outdated).unwrap();
+    assert_error(run(), "the issuer responded with \"invalid_grant\"; sign in again");
 }
 
 #[test]

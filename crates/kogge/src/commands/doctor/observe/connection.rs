@@ -5,7 +5,7 @@ use std::{io, net::SocketAddr, sync::Arc};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::{FutureExt as _, future::select_ok};
 use jiff::Timestamp;
-use kogge_client::{Address, Client, Proxy, Settings, object, tls_config};
+use kogge_client::{Address, Client, Proxy, Stream, kubeconfig::Settings, object, tls_config};
 use kogge_hub::diagnosis::Validity;
 use kube::Config;
 use serde_json::Value;
@@ -80,6 +80,7 @@ pub async fn open(access: &Access) -> Fact<(Connection, Fact<Client>)> {
     let Address { dial, host } = address.map_err(|_| "the server is not a valid URL")?;
     let name = config.tls_server_name.clone().unwrap_or(host);
     let proxy = Proxy::find(access.server(), object::text(&access.hub, "/proxy-url"));
+    let proxy = proxy.map(|it| it.map(|it| it.trusting(&config)));
     let progress = match &proxy {
         Ok(proxy) => Box::pin(attempt(&config, proxy.as_ref(), &dial, &name)).await,
         Err(error) => Progress::NoTunnel(error.to_string()),
@@ -141,7 +142,7 @@ async fn attempt(config: &Config, proxy: Option<&Proxy>, dial: &str, name: &str)
     let connect = || async {
         match proxy {
             Some(proxy) => proxy.connect(&address, TIMEOUT).await,
-            None => TcpStream::connect(address.as_str()).await,
+            None => Ok(Box::new(TcpStream::connect(address.as_str()).await?) as Box<dyn Stream>),
         }
     };
     if config.cluster_url.scheme_str() == Some("http") {
@@ -164,7 +165,7 @@ async fn attempt(config: &Config, proxy: Option<&Proxy>, dial: &str, name: &str)
 /// Returns the server's certificate. Sends neither credentials nor a request.
 async fn handshake(
     config: &Config,
-    stream: impl Future<Output = io::Result<TcpStream>>,
+    stream: impl Future<Output = io::Result<Box<dyn Stream>>>,
     name: &str,
     verify: bool,
 ) -> io::Result<Certificate> {

@@ -75,7 +75,7 @@ fn commands(dir: &Path, hub: &Hub, proxy: &Proxy) {
     }
     for (url, fault) in [
         (proxy.url().replace("%40", ""), "407 Proxy Authentication Required"),
-        (proxy.url().replace("http", "https"), "only through http://"),
+        (proxy.url().replace("http", "ftp"), "must be http, https or socks5"),
         (proxy.url().replace("me:", "me:1/"), "percent-encode"),
     ] {
         let (worked, stderr) = token(&url);

@@ -4,7 +4,6 @@ use std::{
     fs,
     net::SocketAddr,
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -16,14 +15,8 @@ use tokio::{
     net::TcpListener,
     runtime::Runtime,
 };
-use tokio_rustls::{
-    TlsAcceptor,
-    rustls::{
-        ServerConfig,
-        crypto::ring,
-        pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
-    },
-};
+
+use crate::proxy::acceptor;
 
 #[expect(clippy::disallowed_methods, reason = "a test is its own main")]
 pub fn days_ago(days: i64) -> Timestamp {
@@ -61,14 +54,6 @@ impl Server {
     }
 }
 
-fn acceptor(identity: &Identity) -> TlsAcceptor {
-    let certificate = CertificateDer::from_pem_slice(identity.certificate_pem.as_bytes()).unwrap();
-    let key = PrivateKeyDer::from_pem_slice(identity.key_pem.as_bytes()).unwrap();
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
-    Arc::new(config.with_single_cert(vec![certificate], key).unwrap()).into()
-}
-
 async fn answer(mut stream: impl AsyncRead + AsyncWrite + Unpin, days: i64) -> std::io::Result<()> {
     stream.read_u8().await?;
     let date = DateTimePrinter::new().timestamp_to_rfc9110_string(&days_ago(days)).unwrap();
@@ -91,9 +76,7 @@ pub fn user(identity: &Identity) -> Value {
 
 /// Writes or replaces the kubeconfig of a test.
 pub fn kubeconfig(dir: &Path, cluster: &Value, user: &Value) -> PathBuf {
-    let config = json!({"apiVersion": "v1", "kind": "Config", "current-context": "it",
-        "clusters": [{"name": "it", "cluster": cluster}], "users": [{"name": "it", "user": user}],
-        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}]});
+    let config = kogge_client::kubeconfig::single("it", cluster, user);
     let path = dir.join("test.kubeconfig");
     fs::write(&path, config.to_string()).unwrap();
     path

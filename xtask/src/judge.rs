@@ -16,7 +16,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum Judge {
-    /// Upgrades, drains, lost nodes, crashes, autoscaling and Services on real clusters. Needs root
+    /// Upgrades, recovery, drains, lost nodes, crashes, autoscaling and Services. Needs root
     ///
     /// KOGGE_OLD_BINARY names the binary of an older kogge, from which the upgrade starts.
     Real {

@@ -5,6 +5,7 @@
 // Tests run in the order of their names. The first two modules share one installation that way.
 mod apps;
 mod nodes;
+mod recovery;
 mod testbed;
 mod versions;
 

@@ -13,10 +13,10 @@ use crate::fleet::{self, Fleet, contains, wait, wait_for};
 /// it, the upgrade goes from one tag of the tested binary to another.
 const OLD_BINARY: &str = "KOGGE_OLD_BINARY";
 
-const CLUSTERS: [&str; 2] = ["eu-1", "us-1"];
+pub const CLUSTERS: [&str; 2] = ["eu-1", "us-1"];
 
 /// Installs the hub on `eu-1`, joins the clusters in both ways, and runs `web` on both.
-fn install(binary: &Path, version: &str) -> Option<Fleet> {
+pub fn install(binary: &Path, version: &str) -> Option<Fleet> {
     let shape = |name| Shape { version: version.to_owned(), ..Shape::new(name, 1) };
     let mut fleet = Fleet::start(&CLUSTERS.map(shape))?;
     fleet.step("the hub runs on eu-1", |it| {
@@ -34,7 +34,7 @@ fn install(binary: &Path, version: &str) -> Option<Fleet> {
     Some(fleet)
 }
 
-fn deploy(fleet: &Fleet, name: &str) -> Result<()> {
+pub fn deploy(fleet: &Fleet, name: &str) -> Result<()> {
     fleet.hub(&format!(
         "kubectl -n shop create deployment {name} --image=nginx:1.29
         kubectl -n shop expose deployment {name} --port=80 --type=LoadBalancer"
@@ -42,6 +42,20 @@ fn deploy(fleet: &Fleet, name: &str) -> Result<()> {
     CLUSTERS.iter().try_for_each(|it| fleet.wait_page(it, "shop", name, "Welcome to nginx!"))?;
     let why = format!("kogge why deploy/{name} -n shop");
     wait_for("is healthy on 2 of 2 clusters", || fleet.hub(&why))
+}
+
+pub fn all_pods(fleet: &Fleet) -> Result<Vec<String>> {
+    CLUSTERS.iter().map(|cluster| pods(fleet, cluster, "shop")).collect()
+}
+
+/// Checks that `web` has the pods that [`all_pods`] returned, without a restart.
+pub fn check_same_pods(fleet: &Fleet, before: &[String]) -> Result<()> {
+    for (before, all) in before.iter().zip(all_pods(fleet)?) {
+        let after = all.lines().filter(|it| it.starts_with("web-"));
+        let is_same = after.flat_map(str::split_whitespace).eq(before.split_whitespace());
+        ensure!(is_same, "a cluster had\n{before}\nand has\n{all}");
+    }
+    Ok(())
 }
 
 fn upgrade(fleet: &Fleet, chart: &str, namespace: &str) -> Result<()> {
@@ -69,20 +83,14 @@ fn an_upgrade_by_helm_restarts_no_workload() {
         let Some(mut fleet) = install(&old, tools::NEWEST) else { return };
         let before = fleet.step("the new image is built", |it| {
             it.use_binary(&new, &["next"])?;
-            CLUSTERS.iter().map(|cluster| pods(it, cluster, "shop")).collect::<Result<Vec<_>>>()
+            all_pods(it)
         });
         fleet.step("the hub is upgraded", |it| upgrade(it, "hub", "kogge"));
         fleet.step("the new hub deploys through the old agent", |it| deploy(it, "between"));
         fleet.step("the agent is upgraded", |it| upgrade(it, "agent", "kogge-system"));
         fleet.step("the new hub deploys through the new agent", |it| deploy(it, "after"));
         fleet.step("the first workload has the same pods, without a restart", |it| {
-            for (cluster, before) in CLUSTERS.iter().zip(&before) {
-                let all = pods(it, cluster, "shop")?;
-                let after = all.lines().filter(|it| it.starts_with("web-"));
-                let is_same = after.flat_map(str::split_whitespace).eq(before.split_whitespace());
-                ensure!(is_same, "{cluster} had\n{before}\nand has\n{all}");
-            }
-            Ok(())
+            check_same_pods(it, &before)
         });
     });
 }

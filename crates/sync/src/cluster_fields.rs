@@ -122,7 +122,10 @@ fn omit_restart(work: &mut Value, live: &Value, ours: &str) {
     let path =
         ["f:spec", "f:template", "f:metadata", "f:annotations", &["f:", RESTARTED_AT].concat()];
     let later = restarted_at(work).zip(restarted_at(live)).is_some_and(|(hub, here)| hub < here);
-    if later && !owned(live, ours, &path) {
+    // After an apply without this annotation, kogge may own the empty map. That is not its content.
+    let names_it =
+        |it: &Entry<'_>| path.iter().try_fold(it.fields, |at, key| at.get(key)).is_some();
+    if later && !applies(live, ours).any(|it| names_it(&it)) {
         remove(work, ANNOTATIONS, RESTARTED_AT);
     }
 }
@@ -142,7 +145,7 @@ fn omit_field(
 ) -> Option<(String, Value)> {
     let named = ["f:", field].concat();
     let path = ["f:spec", &named];
-    let is_ours = owned(live, ownership.ours, &path);
+    let is_ours = applies(live, ownership.ours).any(|it| owns(it.fields, &path));
     let present = live["spec"].get(field);
     let belongs_to_cluster = match ownership.scaler {
         // An autoscaler ignores 0 replicas. If the hub set them, only the hub can end this state.
@@ -173,9 +176,11 @@ pub fn is_scaled_by_program(live: &Value) -> bool {
     !is_kubernetes && !INTERACTIVE.iter().any(|it| scaler.manager.starts_with(it))
 }
 
-fn owned(live: &Value, ours: &str, path: &[&str]) -> bool {
-    let is_ours = |it: &Entry<'_>| it.manager == ours && it.operation == "Apply";
-    entries(live).any(|it| is_ours(&it) && it.subresource.is_empty() && owns(it.fields, path))
+/// The entries of kogge's own applies.
+fn applies<'a>(live: &'a Value, ours: &'a str) -> impl Iterator<Item = Entry<'a>> {
+    entries(live).filter(move |it| {
+        it.manager == ours && it.operation == "Apply" && it.subresource.is_empty()
+    })
 }
 
 fn remove(object: &mut Value, parent: &str, field: &str) {

@@ -159,6 +159,9 @@ async fn a_restart_on_the_cluster_is_kept_until_the_hub_restarts() {
     let restart = json!({"spec": {"template": {"metadata": {"annotations":
         {"kubectl.kubernetes.io/restartedAt": "2026-01-01T11:00:00Z"}}}}});
     client.merge(&deployments(), "default", "web", None, &restart).await.unwrap();
+    // Meanwhile the agent applies the object once more, without the annotation.
+    let is_seen = |it: &Report| matches!(it, Report::Status { generation: 2, .. }).then_some(());
+    agent.hub.wait_for("the status after the restart", is_seen).await;
     agent.hub.put(&restarted("2026-01-01T10:00:00Z", "b"), Mode::Abort);
     assert_eq!(at(&runs(&client, "b", 1).await), "2026-01-01T11:00:00Z");
     check_no_drift(&agent);

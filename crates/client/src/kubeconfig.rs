@@ -98,7 +98,7 @@ impl Settings {
 /// Returns the fields of a named entry. In Go, base64 may have line breaks.
 fn entry(config: &Value, section: Section, name: &str) -> Option<Value> {
     let mut fields = section.find(config, name)?.clone();
-    remove_empty(&mut fields);
+    normalize(&mut fields);
     if let Some(Value::Array(extensions)) = fields.get_mut("extensions") {
         extensions.retain(|it| it.get("extension").is_some());
     }
@@ -110,15 +110,16 @@ fn entry(config: &Value, section: Section, name: &str) -> Option<Value> {
     Some(fields)
 }
 
-/// In Go, a field that is null or an empty text is a missing one. The body of an extension belongs
-/// to a plugin, and stays as it is.
-fn remove_empty(value: &mut Value) {
+/// In Go, a field that is null or an empty text is a missing one. No field is a number, so a
+/// number is a text without quotes. The body of an extension belongs to a plugin, and stays.
+fn normalize(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, value| !value.is_null() && value != "");
-            fields.iter_mut().filter(|it| it.0 != "extension").for_each(|it| remove_empty(it.1));
+            fields.iter_mut().filter(|it| it.0 != "extension").for_each(|it| normalize(it.1));
         }
-        Value::Array(items) => items.iter_mut().for_each(remove_empty),
+        Value::Array(items) => items.iter_mut().for_each(normalize),
+        Value::Number(number) => *value = number.to_string().into(),
         _ => {}
     }
 }
@@ -126,6 +127,7 @@ fn remove_empty(value: &mut Value) {
 /// Returns the content of `FIELD-data`, or of the file that `FIELD` names.
 pub(crate) fn file_or_data(entry: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
     if let Some(data) = entry[format!("{field}-data")].as_str() {
+        let data: String = data.split_ascii_whitespace().collect();
         return STANDARD.decode(data).map(Some).map_err(|_| format!("{field}-data is not base64"));
     }
     // The error omits the path, since a user may have pasted a key there.
@@ -175,11 +177,11 @@ mod tests {
     #[tokio::test]
     async fn nested_fields_may_be_empty_or_repeated() {
         let cluster = "{server: 'https://b', server: 'https://a', extensions: [{name: x}]}";
-        let user = "{exec: {command: c, env: [{name: A, value: null}], interactiveMode: '', \
+        let user = "{exec: {command: 7, env: [{name: A, value: null}], interactiveMode: '', \
                     provideClusterInfo: null}}";
         let settings = read(cluster, user).await.unwrap();
         assert_eq!(settings.config.cluster_url, "https://a/");
-        assert_eq!(settings.user, json!({"exec": {"command": "c", "env": [{"name": "A"}]}}));
+        assert_eq!(settings.user, json!({"exec": {"command": "7", "env": [{"name": "A"}]}}));
     }
 
     #[tokio::test]

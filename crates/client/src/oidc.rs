@@ -11,7 +11,7 @@ use std::{
 };
 
 use kogge_fetch::{Access, Client, Login, Options, Response};
-use kogge_model::yaml::{Reading, documents};
+use kogge_model::yaml::{Reading, documents, to_string};
 use rustls::pki_types::UnixTime;
 use serde_json::Value;
 
@@ -24,11 +24,19 @@ use crate::{
 /// A token that expires sooner is refreshed. kubectl has the same margin.
 const MARGIN: Duration = Duration::from_secs(10);
 
+const REFRESH_TOKEN: &str = "/auth-provider/config/refresh-token";
+
 const MAX_RESPONSE_BYTES: u64 = 1 << 20;
 
 /// Returns a valid ID token of an entry in `users`, and the time until it has to be refreshed.
 pub(crate) fn id_token(user: &Value) -> Result<(String, Duration), String> {
-    let loaded = text(user, "/auth-provider/config/id-token");
+    let mut config = user["auth-provider"]["config"].clone();
+    if user["auth-provider"]["name"] != "oidc" {
+        let token = ["id-token", "access-token"].into_iter().find_map(|it| config[it].as_str());
+        let token = token.ok_or("use a credential plugin (exec)")?;
+        return Ok((token.to_owned(), Duration::MAX));
+    }
+    let loaded = text(&config, "/id-token");
     if let Some(left) = remaining(loaded) {
         return Ok((loaded.to_owned(), left));
     }
@@ -41,38 +49,53 @@ pub(crate) fn id_token(user: &Value) -> Result<(String, Duration), String> {
     let mut file = File::options().read(true).write(true).open(path).map_err(unusable)?;
     file.lock().map_err(unusable)?;
     let content = fs::read_to_string(path).map_err(unusable)?;
-    let config = settings(&content, name).ok_or("the kubeconfig has changed")?;
-    let (stored, once) = (text(&config, "/id-token"), text(&config, "/refresh-token"));
+    let latest = parse(&content).unwrap_or_default();
+    let latest = USERS.find(&latest, name).ok_or("the kubeconfig has changed")?;
+    let stored = text(latest, "/auth-provider/config/id-token");
+    let once = text(latest, REFRESH_TOKEN);
     if let Some(left) = remaining(stored) {
         return Ok((stored.to_owned(), left));
     }
-    if once.is_empty() || !content.contains(once) {
+    if once.is_empty() || !config.is_object() {
         return Err("it has no refresh-token; sign in again".to_owned());
     }
+    config["refresh-token"] = once.into();
     let tokens = refresh(&config)?;
     let token = text(&tokens, "/id_token");
-    let changes = [(stored, token), (once, text(&tokens, "/refresh_token"))];
-    replace(&mut file, &changes).map_err(unusable)?;
+    let next = tokens["refresh_token"].as_str().filter(|it| !it.is_empty()).unwrap_or(once);
+    let edit = |content: &str| with_tokens(content, (stored, once), (token, next));
+    rewrite(&mut file, edit).map_err(unusable)?;
     Ok((token.to_owned(), remaining(token).unwrap_or_default()))
 }
 
-/// Replaces texts in place, so that the file keeps its comments, its owner and its mode. Other
-/// entries with the same tokens get the new ones too.
-fn replace(file: &mut File, changes: &[(&str, &str)]) -> io::Result<()> {
+/// Writes in place, so that the file keeps its owner and its mode.
+fn rewrite(file: &mut File, edit: impl Fn(&str) -> Option<String>) -> io::Result<()> {
     let mut content = String::new();
     file.read_to_string(&mut content)?;
-    for (old, new) in changes.iter().filter(|it| !it.0.is_empty() && !it.1.is_empty()) {
-        content = content.replace(old, new);
-    }
+    let content = edit(&content).ok_or(io::ErrorKind::InvalidData)?;
     file.rewind()?;
     file.write_all(content.as_bytes())?;
     file.set_len(content.len() as u64)?;
     file.sync_all()
 }
 
-fn settings(kubeconfig: &str, user: &str) -> Option<Value> {
-    let config = documents(kubeconfig, Reading::Kubeconfig).ok()?.into_iter().next()?.value;
-    USERS.find(&config, user)?.pointer("/auth-provider/config").cloned()
+/// Gives the new ID token and refresh token to each user with the old refresh token. Comments stay
+/// if a replacement in the text has that result.
+fn with_tokens(content: &str, old: (&str, &str), new: (&str, &str)) -> Option<String> {
+    let mut wanted = parse(content)?;
+    for entry in wanted.get_mut("users")?.as_array_mut()? {
+        if text(&entry["user"], REFRESH_TOKEN) == old.1 {
+            let config = &mut entry["user"]["auth-provider"]["config"];
+            (config["id-token"], config["refresh-token"]) = (new.0.into(), new.1.into());
+        }
+    }
+    let replaced = (!old.0.is_empty()).then(|| content.replace(old.0, new.0).replace(old.1, new.1));
+    let replaced = replaced.filter(|it| parse(it).as_ref() == Some(&wanted));
+    Some(replaced.unwrap_or_else(|| to_string(&wanted)))
+}
+
+fn parse(kubeconfig: &str) -> Option<Value> {
+    Some(documents(kubeconfig, Reading::Kubeconfig).ok()?.into_iter().next()?.value)
 }
 
 /// `None` if the token is missing or expires. The server judges a token that cannot be parsed.
@@ -121,4 +144,26 @@ fn refresh(config: &Value) -> Result<Value, String> {
 fn json(response: kogge_fetch::Result<Response>) -> Result<Value, String> {
     let body = response.and_then(|it| it.bytes(MAX_RESPONSE_BYTES)).map_err(|it| chain(&it))?;
     Ok(serde_json::from_slice(&body).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn any_tokens_can_replace_any_others() {
+        for (id, old, new) in
+            [("a.b.c", "r1", "*Ab3!x"), ("a.b.c", "token", "r2"), ("", "r1", "r2")]
+        {
+            let file = format!(
+                "users:\n- name: u\n  user:\n    auth-provider:\n      config:\n        \
+                 id-token: {id}\n        refresh-token: {old}\n"
+            );
+            let written = parse(&with_tokens(&file, (id, old), ("d.e.f", new)).unwrap()).unwrap();
+            let wanted = json!({"id-token": "d.e.f", "refresh-token": new});
+            assert_eq!(written["users"][0]["user"]["auth-provider"]["config"], wanted);
+        }
+    }
 }

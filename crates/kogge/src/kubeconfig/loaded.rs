@@ -128,6 +128,9 @@ fn with_absolute_paths(mut config: Value, file: &Path) -> std::io::Result<Value>
     let dir = file.parent().unwrap_or(&file);
     for section in [CLUSTERS, USERS] {
         for entry in config[section.list].as_array_mut().into_iter().flatten() {
+            if let Some(Value::Object(user)) = entry.get_mut("user") {
+                user.remove(ORIGIN);
+            }
             if entry["user"]["auth-provider"].is_object() {
                 entry["user"][ORIGIN] = json!({"file": file.to_str(), "name": entry["name"]});
             }

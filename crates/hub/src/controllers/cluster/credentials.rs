@@ -72,7 +72,8 @@ impl Access {
             Self::Kubeconfig { text, .. } => {
                 let config: Value = serde_json::from_str(text).unwrap_or_default();
                 let field = |name| object::text(&config["clusters"][0]["cluster"], name);
-                let authority = STANDARD.decode(field("/certificate-authority-data")).ok();
+                let data = field("/certificate-authority-data").split_ascii_whitespace();
+                let authority = STANDARD.decode(data.collect::<String>()).ok();
                 (field("/proxy-url").to_owned(), authority)
             }
         };
@@ -206,8 +207,9 @@ fn from_kubeconfig(text: &str, endpoint: &str) -> Result<Access, String> {
         (object::text(found, "/name"), &found["context"])
     };
     let cluster = cluster_of(context).ok_or_else(|| format!("context {name} names no cluster"))?;
-    let user = USERS.find(&config, object::text(context, "/user"));
-    let user = user.ok_or_else(|| format!("context {name} names no user"))?;
+    let user = object::text(context, "/user");
+    let user = USERS.entries(&config).iter().find(|it| it["name"] == user);
+    let user = &user.ok_or_else(|| format!("context {name} names no user"))?["user"];
     if let Some(field) = EXTERNAL_FIELDS.into_iter().find(|it| user.get(it).is_some()) {
         return Err(format!("users[].user.{field} is not allowed; give the data itself"));
     }

@@ -95,28 +95,31 @@ impl Settings {
     }
 }
 
-/// Returns the fields of a named entry. In Go, base64 may have line breaks.
+/// Returns the fields of a named entry.
 fn entry(config: &Value, section: Section, name: &str) -> Option<Value> {
     let mut fields = section.find(config, name)?.clone();
     normalize(&mut fields);
     if let Some(Value::Array(extensions)) = fields.get_mut("extensions") {
         extensions.retain(|it| it.get("extension").is_some());
     }
-    for (_, value) in fields.as_object_mut()?.iter_mut().filter(|it| it.0.ends_with("-data")) {
-        if let Value::String(data) = value {
-            data.retain(|it| !it.is_ascii_whitespace());
-        }
-    }
     Some(fields)
 }
 
-/// In Go, a field that is null or an empty text is a missing one. No field is a number, so a
-/// number is a text without quotes. The body of an extension belongs to a plugin, and stays.
+/// In Go, a field that is null or an empty text is a missing one, and base64 may have line breaks.
+/// No field is a number, so a number is a text without quotes. The body of an extension belongs to
+/// a plugin, and stays.
 fn normalize(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, value| !value.is_null() && value != "");
-            fields.iter_mut().filter(|it| it.0 != "extension").for_each(|it| normalize(it.1));
+            for (name, value) in fields.iter_mut().filter(|it| it.0 != "extension") {
+                match value {
+                    Value::String(data) if name.ends_with("-data") => {
+                        data.retain(|it| !it.is_ascii_whitespace());
+                    }
+                    _ => normalize(value),
+                }
+            }
         }
         Value::Array(items) => items.iter_mut().for_each(normalize),
         Value::Number(number) => *value = number.to_string().into(),
@@ -127,7 +130,6 @@ fn normalize(value: &mut Value) {
 /// Returns the content of `FIELD-data`, or of the file that `FIELD` names.
 pub(crate) fn file_or_data(entry: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
     if let Some(data) = entry[format!("{field}-data")].as_str() {
-        let data: String = data.split_ascii_whitespace().collect();
         return STANDARD.decode(data).map(Some).map_err(|_| format!("{field}-data is not base64"));
     }
     // The error omits the path, since a user may have pasted a key there.

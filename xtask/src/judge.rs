@@ -1,11 +1,16 @@
 //! `cargo xtask judge`: scenarios on the real thing that take too long for each change.
 
+use std::fs;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use kogge_testbed::tools::{NEWEST, OLDEST};
-use kogge_testkit::skip;
+use kogge_testkit::{cache, skip};
 
-use crate::{cluster, run, test};
+use crate::{cluster, go::Module, run, test};
+
+const ARGO_ROLLOUTS: &str = "github.com/argoproj/argo-rollouts";
+const ARGO_VERSION: &str = "v1.8.5";
 
 /// Run long scenarios against real programs
 #[derive(clap::Args)]
@@ -16,23 +21,50 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum Judge {
-    /// Upgrades, recovery, drains, lost nodes, crashes, autoscaling and Services. Needs root
+    /// Upgrades, recovery, drains, lost nodes, crashes, waits, autoscaling and Services. Needs root
     ///
     /// KOGGE_OLD_BINARY names the binary of an older kogge, from which the upgrade starts.
     Real {
         /// Run only the scenarios whose names contain this
         filter: Option<String>,
     },
+    /// The real controller of Argo Rollouts: its health, its stages and its fields. Needs root and Go
+    Operators,
 }
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
-    let Judge::Real { filter } = &args.judge;
-    [NEWEST, OLDEST].into_iter().try_for_each(cluster::prepare)?;
-    test::build()?;
     let mut tests = run::cargo(&["test", "--workspace", "--features", "kogge-testbed/judge"]);
-    tests.args(["--test", "real", "--", filter.as_deref().unwrap_or("judge::")]);
+    cluster::prepare(NEWEST)?;
+    let filter = match &args.judge {
+        Judge::Real { filter } => {
+            cluster::prepare(OLDEST)?;
+            filter.as_deref().unwrap_or("judge::")
+        }
+        Judge::Operators => {
+            tests.env("KOGGE_ARGO_ROLLOUTS", argo_rollouts()?);
+            "operators::"
+        }
+    };
+    test::build()?;
     // The scenarios share a fleet, so they run in one process, and one at a time.
-    tests.args(["--test-threads=1", "--nocapture"]).env(skip::REQUIRE, "1");
-    test::run_tests(&mut tests)?;
+    tests.args(["--test", "real", "--", filter, "--test-threads=1", "--nocapture"]);
+    test::run_tests(tests.env(skip::REQUIRE, "1"))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Builds the controller once. Returns the folder with it and its CustomResourceDefinitions.
+fn argo_rollouts() -> anyhow::Result<PathBuf> {
+    let folder = cache::root().join(format!("argo-rollouts-{ARGO_VERSION}"));
+    let program = folder.join("controller");
+    if !program.is_file() {
+        let module = Module::copy(ARGO_ROLLOUTS, ARGO_VERSION)?;
+        // Its metrics would listen on all interfaces, and it has no flag against that.
+        let source = module.path().join("controller/controller.go");
+        fs::write(&source, fs::read_to_string(&source)?.replace("0.0.0.0:", "127.0.0.1:"))?;
+        fs::create_dir_all(&folder)?;
+        let definitions = module.path().join("manifests/crds");
+        run::checked(run::command("cp", &["-R"]).arg(definitions).arg(&folder))?;
+        module.build("./cmd/rollouts-controller", "", &program)?;
+    }
+    Ok(folder)
 }

@@ -5,6 +5,7 @@ mod ci;
 mod cluster;
 mod decide;
 mod dist;
+mod go;
 mod judge;
 mod kube;
 mod retry;

@@ -1,4 +1,4 @@
-//! `cargo xtask soak`: runs two tests for longer than CI does.
+//! `cargo xtask soak`: runs three tests for longer than CI does.
 
 use std::process::ExitCode;
 
@@ -7,15 +7,19 @@ use kogge_testkit::{browser, kube, skip};
 
 use crate::{run, test, tools};
 
-/// Check for a long time that an idle cluster gets no write, and that the console does not grow
+/// Check for a long time that an idle cluster gets no write, that the console does not grow, and
+/// that random histories lose nothing
 #[derive(clap::Args)]
 pub struct Args {
     /// Run only this check
     #[arg(value_enum)]
     check: Option<Check>,
-    /// Duration of each check in minutes
+    /// Duration of the checks idle and console, in minutes
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     minutes: u64,
+    /// The seeds of the histories
+    #[arg(long, default_value = "0..10000", value_name = "FIRST..END")]
+    seeds: String,
 }
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
@@ -24,6 +28,8 @@ enum Check {
     Idle,
     /// The memory of a browser and of the console stays the same while pods come and go
     Console,
+    /// Random histories of a fleet keep the promises about deletions, placement and status
+    Histories,
 }
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
@@ -35,15 +41,21 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         test.env(skip::REQUIRE, "1");
         test
     };
-    if args.check != Some(Check::Console) {
+    let runs = |check| args.check.is_none_or(|it| it == check);
+    if runs(Check::Idle) {
         let binary = crate::kube::build()?
             .context("Go is not installed: there is no real Kubernetes to test on")?;
         let mut idle = test("kube", "idle_cluster");
         test::run_tests(idle.env(kube::BINARY, binary).env("KOGGE_REST_SECONDS", &seconds))?;
     }
-    if args.check != Some(Check::Idle) {
+    if runs(Check::Console) {
         browser::script("live.mjs", "kogge".as_ref()).context(browser::MISSING)?;
         test::run_tests(test("e2e", "open_pages").env("KOGGE_CHURN_SECONDS", &seconds))?;
+    }
+    if runs(Check::Histories) {
+        let mut histories = run::cargo(&["test", "--package", "kogge", "--lib"]);
+        histories.args(["--package", "kogge-hub", "histories_keep", "--", "--nocapture"]);
+        test::run_tests(histories.env("KOGGE_HISTORIES", &args.seeds))?;
     }
     Ok(ExitCode::SUCCESS)
 }

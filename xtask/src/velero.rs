@@ -1,13 +1,12 @@
 //! `cargo xtask velero`: builds Velero and its plugin for S3 once, from their Go modules.
 
 use std::fs::{self, File};
-use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use kogge_testkit::velero::{self, PLUGIN_VERSION, VERSION};
 
-use crate::run;
+use crate::{go::Module, run};
 
 const VELERO: &str = "github.com/vmware-tanzu/velero";
 const PLUGIN: &str = "github.com/vmware-tanzu/velero-plugin-for-aws";
@@ -50,36 +49,4 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
     }
     run::print(program.display())?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// A writable copy of a Go module. `go install` refuses modules that replace others.
-struct Module(tempfile::TempDir);
-
-impl Module {
-    fn copy(name: &str, version: &str) -> anyhow::Result<Self> {
-        ensure!(run::exists("go", "version"), "Go is not installed: Velero needs Go 1.26");
-        let module = Self(tempfile::tempdir_in(kogge_testkit::cache::root())?);
-        let release = format!("{name}@{version}");
-        let found = run::output(&mut module.go(&["mod", "download", "-json", &release]))?;
-        let found: serde_json::Value = serde_json::from_str(&found)?;
-        let source = found["Dir"].as_str().with_context(|| format!("Go has no {release}"))?;
-        run::checked(run::command("cp", &["-R", &format!("{source}/.")]).arg(module.0.path()))?;
-        run::checked(run::command("chmod", &["-R", "u+w"]).arg(module.0.path()))?;
-        Ok(module)
-    }
-
-    fn go(&self, arguments: &[&str]) -> Command {
-        let mut go = run::command("go", arguments);
-        go.current_dir(self.0.path()).env("CGO_ENABLED", "0");
-        go
-    }
-
-    fn build(&self, package: &str, flags: &str, program: &Path) -> anyhow::Result<()> {
-        let flags = format!("-s -w {flags}");
-        let arguments = ["build", "-mod=mod", "-ldflags", &flags, "-o", "built", package];
-        run::checked(&mut self.go(&arguments))?;
-        // The program gets its name only when it is complete.
-        fs::rename(self.0.path().join("built"), program)
-            .with_context(|| format!("could not install {}", program.display()))
-    }
 }

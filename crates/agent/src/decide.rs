@@ -79,13 +79,12 @@ fn decide_absent(tracked: &TrackedObject, hash: &str, mode: Mode) -> Action {
     }
 }
 
-/// Deletes only objects that kogge owns, and only if the set of works is complete. A preserved
-/// object is released instead.
+/// Removes only objects that kogge applied, and only if the set of works is complete.
 fn decide_undesired(tracked: &TrackedObject, set_is_complete: bool) -> Action {
-    match &tracked.live {
-        Live::Present(meta) if set_is_complete && meta.owned && !meta.deleting => Action::Delete,
-        Live::Unknown => Action::Wait,
-        Live::Present(_) | Live::Absent => Action::None,
+    match tracked.owned() {
+        Some(meta) if set_is_complete && !meta.deleting && !tracked.is_left() => Action::Delete,
+        None if tracked.live == Live::Unknown => Action::Wait,
+        _ => Action::None,
     }
 }
 
@@ -105,18 +104,7 @@ mod tests {
 
     fn meta(owned: bool, deleting: bool, fields: &str) -> Live {
         let fields = (!fields.is_empty()).then(|| fields.into());
-        let (version, generation, preserved) = (1, 1, false);
-        Live::Present(Meta {
-            uid: "u".into(),
-            version,
-            generation,
-            owned,
-            deleting,
-            preserved,
-            scaled: false,
-            imported: false,
-            fields,
-        })
+        Live::Present(Meta { uid: "u".into(), owned, deleting, fields, ..Meta::default() })
     }
 
     fn tracked(

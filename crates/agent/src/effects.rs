@@ -1,14 +1,18 @@
-//! Writes to the cluster: applies one object. `removal` deletes or releases one.
+//! Writes to the cluster: applies one object. `removal` removes one, and `users` finds the objects
+//! that its deletion would take along.
 
 mod removal;
+mod users;
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
-use kogge_client::{Apply, Client, DeleteOptions, Error, Fault, ObjectKey, Resource};
+use kogge_client::{
+    Apply, Client, DeleteOptions, Error, Fault, ObjectKey, Resource, object::resource_version,
+};
 use kogge_sync::{
     admission,
     cluster_fields::{self, Ownership, Scaler},
-    env, pod,
+    env, pod, steered,
 };
 use serde_json::{Value, json};
 
@@ -17,7 +21,7 @@ use crate::{
     FIELD_MANAGER, MANAGED_LABEL, PRESERVED_ANNOTATION,
     link::{Mode, Work},
     secrets::{without_values, without_values_of},
-    tracked_object::{Live, Meta},
+    tracked_object::{Content, Live, Meta},
 };
 
 /// The temporary field manager of merge patches that repair objects which apply cannot repair.
@@ -36,16 +40,7 @@ const ATTEMPTS: u32 = 5;
 /// The result of an effect.
 #[derive(Debug)]
 pub(crate) enum EffectResult {
-    Applied {
-        hash: String,
-        meta: Meta,
-        /// The program that keeps control of the replicas.
-        scaler: Scaler,
-        /// Paths of fields that the cluster's admission has changed.
-        overruled: Vec<String>,
-        /// The object's status in the response. An apply without a change causes no watch event.
-        status: Option<Value>,
-    },
+    Applied(ApplyResult),
     /// The object belongs to somebody else, and the work only requires that it exists.
     Ensured {
         hash: String,
@@ -64,16 +59,36 @@ pub(crate) enum EffectResult {
     Deleted {
         uid: String,
     },
-    /// The namespace was not deleted, because it contains objects that kogge does not own.
-    NamespaceInUse {
+    /// The object stays for its data.
+    Left {
+        meta: Meta,
+    },
+    /// A namespace or a definition was not deleted, because other objects would go with it.
+    InUse {
         message: String,
     },
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ApplyResult {
+    pub hash: String,
+    pub meta: Meta,
+    /// The program that keeps control of the replicas.
+    pub scaler: Scaler,
+    /// An ignore rule has left the replicas to somebody on the cluster.
+    pub keeps_replicas: bool,
+    /// The object differed only in steered fields, so the apply repaired nothing.
+    pub kept_everything: bool,
+    /// Paths of fields that the cluster's admission has changed.
+    pub overruled: Vec<String>,
+    /// The object's status in the response. An apply without a change causes no watch event.
+    pub status: Option<Value>,
 }
 
 impl EffectResult {
     /// Whether objects of somebody else are in the way.
     pub fn is_conflict(&self) -> bool {
-        matches!(self, Self::Conflict { .. } | Self::NamespaceInUse { .. })
+        matches!(self, Self::Conflict { .. } | Self::InUse { .. })
     }
 }
 
@@ -83,30 +98,39 @@ pub(crate) enum FailureKind {
     NotFound,
     /// The API server rejected the object as invalid.
     Refused,
-    /// The hub closed the connection to a cluster that is back, since it may have been dead.
+    /// The object changed after it was read. Or the hub closed the connection to a cluster that is
+    /// back, since it may have been dead.
     Aborted,
     Other,
 }
 
-/// Applies a work. `scaler`: the program on the cluster that scales the object.
+/// Applies a work. `scaler`: the program on the cluster that scales the object. `is_repair`: the
+/// agent has applied this work before.
 pub(crate) async fn apply(
     client: &Client,
     work: &Arc<Work>,
     live: &Live,
     scaler: Scaler,
+    is_repair: bool,
 ) -> EffectResult {
     let hash = work.hash.clone();
-    match try_apply(client, work, live, scaler).await {
+    match try_apply(client, work, live, scaler, is_repair).await {
         Ok(done) => done,
         Err(error) => {
             let fault = match &error.fault {
                 Fault::NotFound(_) | Fault::NoSuchKind { .. } => FailureKind::NotFound,
                 Fault::Invalid(_) => FailureKind::Refused,
                 Fault::Aborted => FailureKind::Aborted,
+                _ if error.is_conflict() => FailureKind::Aborted,
                 _ => FailureKind::Other,
             };
             let manifest = serde_json::from_slice(&work.manifest).unwrap_or_default();
-            let message = without_values_of(&manifest, without_values(&work.key, error.chain()));
+            let mut message =
+                without_values_of(&manifest, without_values(&work.key, error.chain()));
+            if fault == FailureKind::Refused && matches!(live, Live::Present(it) if is_stopped(it))
+            {
+                message += "; an earlier copy was left on the cluster for its data; to replace it, delete it there";
+            }
             EffectResult::Failed { hash, message, fault }
         }
     }
@@ -117,6 +141,7 @@ async fn try_apply(
     work: &Arc<Work>,
     live: &Live,
     scaler: Scaler,
+    is_repair: bool,
 ) -> Result<EffectResult, Error> {
     let key = &work.key;
     let hash = work.hash.clone();
@@ -136,30 +161,86 @@ async fn try_apply(
         }
     }
     env::remove_duplicates(&mut object);
+    let (before, kept) =
+        keep_steered(client, &resource, (&mut object, work), live, is_repair).await?;
     object["metadata"]["labels"][MANAGED_LABEL] = "true".into();
-    if work.handling.preserved {
+    if work.handling.is_preserved() {
         object["metadata"]["annotations"][PRESERVED_ANNOTATION] = "true".into();
     }
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
     let object = leave_to_cluster(client, &resource, object, &ownership).await?;
+    // The set must not get its own `whenScaled` back while it is still at zero.
+    if matches!(live, Live::Present(it) if is_stopped(it)) && object["spec"]["replicas"].is_null() {
+        removal::resume(client, &resource, key).await?;
+    }
+    let Some(mut applied) = write(client, &resource, &object, before.as_ref(), owned).await? else {
+        let message = "waiting for the end of an earlier pod of this name".to_owned();
+        return Ok(EffectResult::Failed { hash, message, fault: FailureKind::Other });
+    };
+    if is_stopped(&Meta::of(&applied)) {
+        applied = removal::resume(client, &resource, key).await?;
+    }
+    Ok(EffectResult::Applied(ApplyResult {
+        hash,
+        meta: Meta::of(&applied),
+        scaler,
+        keeps_replicas: kept.iter().any(|it| it == "/spec/replicas"),
+        kept_everything: !kept.is_empty()
+            && before.is_some_and(|it| steered::is_same(&it, &applied)),
+        overruled: admission::overruled(&object, &applied),
+        status: applied.get("status").cloned(),
+    }))
+}
+
+fn is_stopped(meta: &Meta) -> bool {
+    matches!(meta.content, Content::Set { is_stopped: true, .. })
+}
+
+/// Gives the fields that others steer their live values. Returns the live object, if the kind or a
+/// rule made the agent read it, and the paths of these fields.
+async fn keep_steered(
+    client: &Client,
+    resource: &Resource,
+    (object, work): (&mut Value, &Work),
+    live: &Live,
+    is_repair: bool,
+) -> Result<(Option<Value>, Vec<String>), Error> {
+    let Live::Present(meta) = live else { return Ok((None, Vec::new())) };
+    let annotated = steered::annotated(object).filter(|it| it.starts_with('/')).map(str::to_owned);
+    let ignored: Vec<String> = annotated.chain(work.handling.ignored.clone()).collect();
+    if ignored.is_empty() && !(meta.is_shared && steered::is_known(object)) {
+        return Ok((None, Vec::new()));
+    }
+    let live = present(client.get(resource, &work.key.namespace, &work.key.name).await)?;
+    let kept = live.as_ref().map(|it| steered::keep(object, it, &ignored, is_repair));
+    Ok((live, kept.unwrap_or_default()))
+}
+
+/// Applies an object, unless it has changed since `before` was read. Returns `None` if the agent
+/// has deleted an earlier pod of this name instead.
+async fn write(
+    client: &Client,
+    resource: &Resource,
+    object: &Value,
+    before: Option<&Value>,
+    is_owned: bool,
+) -> Result<Option<Value>, Error> {
     let options = Apply { manager: FIELD_MANAGER, force: true, dry_run: false };
-    let applied = match client.apply(&resource, &object, options).await {
-        Err(error) if owned && matches!(error.fault, Fault::Invalid(_)) => {
-            if pod::is_pod(&object) && delete_replaced_pod(client, &resource, &object).await? {
-                let message = "waiting for the end of an earlier pod of this name".to_owned();
-                return Ok(EffectResult::Failed { hash, message, fault: FailureKind::Other });
+    let mut guarded = Cow::Borrowed(object);
+    if let Some(before) = before {
+        guarded.to_mut()["metadata"]["resourceVersion"] = resource_version(before).into();
+    }
+    match client.apply(resource, &guarded, options).await {
+        Err(error) if is_owned && matches!(error.fault, Fault::Invalid(_)) => {
+            if pod::is_pod(object) && delete_replaced_pod(client, resource, object).await? {
+                return Ok(None);
             }
             // If the overwrite fails too, the first error is the useful one.
-            match overwrite(client, &resource, &object).await {
-                Ok(()) => client.apply(&resource, &object, options).await?,
-                Err(_) => return Err(error),
-            }
+            overwrite(client, resource, object).await.map_err(|_| error)?;
+            client.apply(resource, object, options).await.map(Some)
         }
-        applied => applied?,
-    };
-    let overruled = admission::overruled(&object, &applied);
-    let status = applied.get("status").cloned();
-    Ok(EffectResult::Applied { hash, meta: Meta::of(&applied), scaler, overruled, status })
+        applied => applied.map(Some),
+    }
 }
 
 /// Deletes a pod if its template was deleted and created again with other immutable fields. The

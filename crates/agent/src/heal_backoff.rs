@@ -17,7 +17,7 @@ const FREE: u32 = 5;
 
 /// The time without a repair after which the count starts again. It is long, since other tools
 /// reconcile only every few minutes.
-const QUIET: Duration = Duration::from_hours(1);
+pub(crate) const QUIET: Duration = Duration::from_hours(1);
 
 /// First wait before a repair. Each wait is twice the one before, up to [`LONGEST_WAIT`].
 const FIRST_WAIT: Duration = Duration::from_millis(200);

@@ -42,18 +42,13 @@ pub use cached_link::{CacheError, CachedLink};
 pub use config::Config;
 pub use gossip::{Announcement, GossipTap, announcement, version as parse_version};
 pub use inventory::{Kind, NAME as INVENTORY, kinds as inventory_kinds, owner};
+pub use kogge_sync::ownership::FIELD_MANAGER;
 pub use leave::{unmark, unmark_in};
 pub use namespaces::Namespaces;
 pub use run::{run, run_in};
 pub use secrets::{without_values, without_values_of};
 
-/// The field manager of all objects that kogge applies, wherever the agent runs.
-///
-/// A new name needs a migration. The old manager would stay a co-owner of the fields of existing
-/// objects, and no apply could remove them.
-pub const FIELD_MANAGER: &str = "kogge";
-
-/// The label of every object that kogge owns on a cluster.
+/// The label of every object that kogge owns on a cluster. Other objects may have a copy of it.
 pub const MANAGED_LABEL: &str = "kogge.dev/managed";
 
 /// Karmada's label of an EndpointSlice that is a copy from another cluster, and its value.

@@ -47,10 +47,43 @@ pub struct Handling {
     /// If a complete set lacks the object, the agent releases it ([`Desired::Release`]) instead of
     /// deleting it. A [`Desired::Remove`] still deletes it.
     pub preserved: bool,
+    /// `preserved` is set only for older agents, which would delete the object's data otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub holds_data: bool,
+    /// JSON pointers of fields that others on the cluster may change, from Flux's `ignore` rules.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
+    /// The uid of the object on the hub, if it has one. Only the hub reads it.
+    #[serde(skip)]
+    pub uid: String,
 }
 
 impl Handling {
     pub fn is_plain(&self) -> bool {
+        self.initial.is_empty() && self.ignored.is_empty() && !self.suspended && !self.preserved
+    }
+
+    /// Whether the object's policy preserves it.
+    pub fn is_preserved(&self) -> bool {
+        self.preserved && !self.holds_data
+    }
+}
+
+/// The effect of a removal on an object that may hold data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Data {
+    /// A user deleted this very object. Older hubs send no other value.
+    #[default]
+    Deleted,
+    /// The object stays on the cluster.
+    Kept,
+    /// The policy has `purgeMode: Directly`. A custom resource is deleted unless it has a
+    /// finalizer or owns a volume claim. Other objects stay.
+    Purged,
+}
+
+impl Data {
+    pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
 }
@@ -107,10 +140,13 @@ pub enum Desired {
     Put(Arc<Work>),
     Remove {
         key: ObjectKey,
-        /// A user or Git deleted the template. Otherwise only the placement has changed.
+        /// The removal needs no approval: a user or Git deleted the template, or failover moved it.
         asked: bool,
         #[serde(default, skip_serializing_if = "Propagation::is_default")]
         propagation: Propagation,
+        /// Without `asked`, data is always kept. Older agents ignore the field.
+        #[serde(default, skip_serializing_if = "Data::is_default")]
+        data: Data,
     },
     /// The agent removes kogge's label, annotation and field manager. The object keeps running.
     Release {
@@ -145,13 +181,13 @@ pub enum Report {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         scaled: bool,
     },
-    /// The object's status on the cluster.
+    /// The object's status on the cluster. Null if it has none.
     Status {
         key: ObjectKey,
         generation: i64,
         status: Value,
     },
-    /// The cluster no longer has the object, as desired.
+    /// The cluster no longer has the object, or keeps it only for its data.
     Removed {
         key: ObjectKey,
     },
@@ -171,6 +207,37 @@ pub enum Report {
     },
     /// Numbers for the hub's `/metrics`. The hub keeps them in memory, and no controller reads them.
     Metrics(Box<Sample>),
+    /// All objects that need a user's attention. Older hubs skip this report.
+    Notices(Notices),
+}
+
+/// The most notices of each kind in a report.
+pub const MAX_NOTICES: usize = 50;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Notices {
+    pub listed: Vec<Notice>,
+    /// The number of all notices of each kind.
+    pub totals: BTreeMap<NoticeKind, usize>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Notice {
+    pub key: ObjectKey,
+    pub kind: NoticeKind,
+    pub detail: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum NoticeKind {
+    /// The object is no longer desired, and stays since it may hold data.
+    Left,
+    /// A namespace or a definition is no longer desired, and stays for the objects in it.
+    InUse,
+    /// The object's deletion does not end.
+    Hangs,
+    /// Another program keeps changing a field, and the agent keeps reverting it.
+    Contested,
 }
 
 /// The hub records it as a Kubernetes Event.

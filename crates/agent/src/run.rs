@@ -133,6 +133,7 @@ async fn reconcile(
     while !state.is_rewound() {
         start_effects(&mut state, &mut running, config, &shared.namespaces, meter);
         send_if_changed(&shared.owned, state.owned());
+        state.report_notices();
         tokio::select! {
             () = &mut receiving => return,
             Some(desired) = messages.recv() => state.on_desired(desired),
@@ -299,9 +300,10 @@ fn start_effects(
                     let (hash, fault) = (work.hash.clone(), FailureKind::Other);
                     (work.key.clone(), EffectResult::Failed { hash, message, fault })
                 }
-                Step::Apply { work, live, scaler } => {
-                    (work.key.clone(), effects::apply(&client, &work, &live, scaler).await)
-                }
+                Step::Apply { work, live, scaler, is_repair } => (
+                    work.key.clone(),
+                    effects::apply(&client, &work, &live, scaler, is_repair).await,
+                ),
                 Step::Delete { key, meta, removal } => {
                     let done = effects::remove(&client, &key, &meta, removal).await;
                     (key, done)

@@ -1,13 +1,14 @@
 //! The agent's state: messages of the hub and events of the cluster in, steps out. No IO.
 //!
 //! Reading order: `desired` (messages of the hub), `events` (of the cluster), `queue` (the next
-//! step), `results` (of steps), `drift` (reports of changes by others), `tally` (counts for the
-//! deletion guard), `census` (counts for the metrics).
+//! step), `results` (of steps), `drift` (reports of changes by others), `notices` (objects that
+//! need a user), `tally` (counts for the deletion guard), `census` (counts for the metrics).
 
 mod census;
 mod desired;
 mod drift;
 mod events;
+mod notices;
 mod queue;
 mod results;
 mod step_log;
@@ -26,7 +27,7 @@ use kogge_sync::cluster_fields::Scaler;
 use tokio::{sync::watch, time::Instant};
 
 pub(crate) use self::step_log::StepLog;
-use self::tally::Tally;
+use self::{notices::Board, tally::Tally};
 use crate::{
     autoscaled::Autoscaled,
     guard::DeletionGuard,
@@ -37,7 +38,7 @@ use crate::{
 };
 
 pub(crate) enum Step {
-    Apply { work: Arc<Work>, live: Live, scaler: Scaler },
+    Apply { work: Arc<Work>, live: Live, scaler: Scaler, is_repair: bool },
     Delete { key: ObjectKey, meta: Meta, removal: Removal },
 }
 
@@ -66,6 +67,7 @@ pub(crate) struct State {
     cause: Option<(ObjectKey, Arc<str>)>,
     guard: DeletionGuard,
     tally: Tally,
+    board: Board,
     /// Objects with a running apply that only verifies them.
     verifying: BTreeSet<ObjectKey>,
     autoscalers: watch::Sender<Option<Autoscalers>>,
@@ -99,6 +101,7 @@ impl State {
             cause: None,
             guard: DeletionGuard::default(),
             tally: Tally::default(),
+            board: Board::default(),
             verifying: BTreeSet::new(),
             autoscalers,
             autoscaled: None,

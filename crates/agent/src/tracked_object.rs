@@ -2,20 +2,28 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kogge_sync::cluster_fields::{Scaler, is_scaled_by_program};
+use kogge_client::{ObjectKey, object};
+use kogge_sync::{
+    cluster_fields::{Scaler, is_scaled_by_program},
+    fields::entries,
+    ownership, steered,
+};
 use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::{
-    FIELD_MANAGER, IMPORTED_SLICE_LABEL, MANAGED_LABEL, PRESERVED_ANNOTATION,
+    IMPORTED_SLICE_LABEL, PRESERVED_ANNOTATION,
     heal_backoff::HealBackoff,
-    link::{Propagation, Work},
+    link::{Data, Propagation, Work},
     repair::PendingRepair,
 };
 
 /// Wait after the first failure. Each wait is twice the one before, up to [`LONGEST_RETRY`].
 const FIRST_RETRY: Duration = Duration::from_millis(100);
 const LONGEST_RETRY: Duration = Duration::from_secs(30);
+
+/// The field manager that has scaled a left StatefulSet to zero.
+pub(crate) const STOP_MANAGER: &str = "kogge-left";
 
 #[derive(Debug, Default)]
 pub(crate) struct TrackedObject {
@@ -38,6 +46,18 @@ pub(crate) struct TrackedObject {
     pub removal_requested: bool,
     /// The removal that the hub or the last work specified.
     pub removal: Option<Removal>,
+    /// The hub's word on the object's data. Without it, data is kept.
+    pub data: Option<Data>,
+    /// The object has a finalizer or owns a volume claim, so it stays in spite of [`Data::Purged`].
+    pub is_spared: bool,
+    /// The reason why a namespace or a definition stays, or why a deletion failed.
+    pub obstacle: Option<Box<str>>,
+    /// The hub has received the end of the last removal.
+    pub is_removal_reported: bool,
+    /// The time when the agent noticed that the object is being deleted.
+    pub deleting_since: Option<Instant>,
+    /// The last repair, once the object is contested.
+    pub contest: Option<Box<str>>,
     /// The hash of the last reported status.
     pub reported_status: u64,
     /// A change by somebody else that the agent is about to undo.
@@ -57,6 +77,11 @@ pub(crate) enum Removal {
     Delete(Propagation),
     /// kogge stops managing the object, which keeps running.
     Release,
+    /// The object stays with its data, and a StatefulSet is scaled to zero. It is still kogge's if
+    /// it is desired again.
+    Leave,
+    /// A custom resource is deleted, or left if it has a finalizer or owns a volume claim.
+    Purge,
 }
 
 impl Removal {
@@ -76,14 +101,21 @@ pub(crate) enum Live {
 }
 
 /// The parts of a live object that decisions need.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Meta {
     pub uid: String,
     /// The resourceVersion, which puts events in order. 0 if it is not a number.
     pub version: u64,
     pub generation: i64,
+    /// It has kogge's field manager.
     pub owned: bool,
+    /// Somebody restored it with the field managers of an object that kogge had applied.
+    pub is_copy: bool,
+    /// Somebody else has written to it.
+    pub is_shared: bool,
+    pub content: Content,
     pub deleting: bool,
+    pub finalizers: Box<str>,
     /// It keeps running when the hub stops managing it.
     pub preserved: bool,
     /// A program other than Kubernetes' own autoscaler scales it.
@@ -92,6 +124,39 @@ pub(crate) struct Meta {
     pub imported: bool,
     /// The fields that kogge owns on it, as `FieldsV1`.
     pub fields: Option<Arc<str>>,
+}
+
+/// The loss that the deletion of an object may cause.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Content {
+    #[default]
+    Stateless,
+    /// A volume or a volume claim.
+    Volume,
+    Custom,
+    /// A StatefulSet with volume claims.
+    Set {
+        is_stopped: bool,
+        has_pods: bool,
+    },
+}
+
+impl Content {
+    fn of(live: &Value) -> Self {
+        if !ownership::may_hold_data(live) {
+            return Self::Stateless;
+        }
+        let number = |path| object::number(live, path).unwrap_or(0);
+        match ObjectKey::of(live).group.as_str() {
+            "" => Self::Volume,
+            "apps" => Self::Set {
+                is_stopped: entries(live).any(|it| it.manager == STOP_MANAGER),
+                has_pods: 0 < number("/status/replicas")
+                    || number("/status/observedGeneration") < number("/metadata/generation"),
+            },
+            _ => Self::Custom,
+        }
+    }
 }
 
 /// The result of the last successful apply.
@@ -114,47 +179,43 @@ pub(crate) struct Counted {
 impl Counted {
     pub fn of(tracked: &TrackedObject) -> Self {
         // Imported slices come and go in large numbers, so they neither trigger nor weaken the guard.
-        let owned = matches!(&tracked.live, Live::Present(meta) if meta.owned && !meta.imported);
+        let owned = tracked.owned().is_some_and(|it| !it.imported)
+            && !tracked.is_left()
+            && !tracked.is_in_use();
         let unrequested = owned && tracked.desired.is_none() && !tracked.removal_requested;
         Self { owned, unrequested }
     }
 }
 
 impl Meta {
-    pub fn of(object: &Value) -> Self {
-        let fields = owned_fields(object);
-        // Controllers copy labels, for example from a Service to its EndpointSlices.
-        let is_labelled = kogge_client::object::label(object, MANAGED_LABEL) == Some("true")
-            && object.pointer("/metadata/ownerReferences/0").is_none();
+    pub fn of(live: &Value) -> Self {
+        let (fields, deleting) = (owned_fields(live), object::is_deleting(live));
+        let finalizers = object::items(live, "/metadata/finalizers").iter();
         Self {
-            uid: kogge_client::object::uid(object).to_owned(),
-            version: version(object),
-            generation: kogge_client::object::number(object, "/metadata/generation").unwrap_or(0),
-            owned: fields.is_some() || is_labelled,
-            deleting: kogge_client::object::is_deleting(object),
-            preserved: kogge_client::object::annotation(object, PRESERVED_ANNOTATION)
-                == Some("true"),
-            scaled: is_scaled_by_program(object),
-            imported: kogge_client::object::label(object, IMPORTED_SLICE_LABEL.0)
-                == Some(IMPORTED_SLICE_LABEL.1),
+            uid: object::uid(live).to_owned(),
+            version: version(live),
+            generation: object::number(live, "/metadata/generation").unwrap_or(0),
+            owned: fields.is_some(),
+            is_copy: fields.is_some() && !ownership::is_applied(live),
+            is_shared: steered::is_shared(live),
+            content: Content::of(live),
+            deleting,
+            finalizers: finalizers.filter_map(Value::as_str).collect::<Vec<_>>().join(", ").into(),
+            preserved: object::annotation(live, PRESERVED_ANNOTATION) == Some("true"),
+            scaled: is_scaled_by_program(live),
+            imported: object::label(live, IMPORTED_SLICE_LABEL.0) == Some(IMPORTED_SLICE_LABEL.1),
             fields,
         }
     }
 }
 
-pub(crate) fn version(object: &Value) -> u64 {
-    kogge_client::object::resource_version(object).parse().unwrap_or(0)
+pub(crate) fn version(live: &Value) -> u64 {
+    object::resource_version(live).parse().unwrap_or(0)
 }
 
 /// The `fieldsV1` of kogge's own entry, as text.
-pub(crate) fn owned_fields(object: &Value) -> Option<Arc<str>> {
-    let managers = object.pointer("/metadata/managedFields")?.as_array()?;
-    let ours = managers.iter().find(|it| {
-        it["manager"] == FIELD_MANAGER
-            && it["operation"] == "Apply"
-            && it.get("subresource").is_none_or(|subresource| subresource == "")
-    })?;
-    Some(ours.get("fieldsV1")?.to_string().into())
+pub(crate) fn owned_fields(live: &Value) -> Option<Arc<str>> {
+    Some(ownership::own_entry(live)?.fields.to_string().into())
 }
 
 impl TrackedObject {
@@ -167,12 +228,17 @@ impl TrackedObject {
     pub fn succeeded(&mut self) {
         self.failures = 0;
         self.in_conflict = false;
+        self.obstacle = None;
         self.retry_at = None;
     }
 
     /// Stores a state from a watch or a response, unless a newer one is known.
-    pub fn observe(&mut self, live: Live, version: u64) {
+    pub fn observe(&mut self, mut live: Live, version: u64) {
         if self.newest <= version || version == 0 {
+            // The next apply repairs managedFields that somebody has cleared.
+            if let (Live::Present(before), Live::Present(now)) = (&self.live, &mut live) {
+                now.owned |= before.owned && before.uid == now.uid && self.desired.is_some();
+            }
             self.live = live;
             self.newest = self.newest.max(version);
         }
@@ -188,10 +254,42 @@ impl TrackedObject {
         }
     }
 
-    /// Without a removal from the hub or a work, the object's own annotation decides.
+    /// The live object, if kogge may change it. A restored copy counts only under a name that the
+    /// hub has sent.
+    pub fn owned(&self) -> Option<&Meta> {
+        let Live::Present(meta) = &self.live else { return None };
+        let is_named = self.desired.is_some() || self.removal.is_some();
+        (meta.owned && (is_named || !meta.is_copy)).then_some(meta)
+    }
+
+    /// The only place that allows the deletion of data. Without a removal from the hub or a work,
+    /// the object's own annotation decides.
     pub fn removal(&self) -> Removal {
-        let is_marked = matches!(&self.live, Live::Present(meta) if meta.preserved);
-        self.removal.unwrap_or_else(|| Removal::of_missing(is_marked))
+        let meta = self.owned();
+        let is_marked = meta.is_some_and(|it| it.preserved);
+        let removal = self.removal.unwrap_or_else(|| Removal::of_missing(is_marked));
+        match (removal, meta.map(|it| it.content).unwrap_or_default(), self.data) {
+            (Removal::Release, ..) | (_, Content::Stateless, _) | (.., Some(Data::Deleted)) => {
+                removal
+            }
+            (_, Content::Custom, Some(Data::Purged)) if !self.is_spared => Removal::Purge,
+            _ => Removal::Leave,
+        }
+    }
+
+    /// The object is not desired and stays, and the agent has nothing more to do.
+    pub fn is_left(&self) -> bool {
+        let is_done = |it: &Meta| {
+            !it.deleting && !matches!(it.content, Content::Set { is_stopped: false, .. })
+        };
+        self.desired.is_none()
+            && self.removal() == Removal::Leave
+            && self.owned().is_some_and(is_done)
+    }
+
+    /// The object is a namespace or a definition that stays for the objects in it.
+    pub fn is_in_use(&self) -> bool {
+        self.desired.is_none() && self.in_conflict && self.obstacle.is_some()
     }
 
     /// Returns the remaining time before a change by somebody else may be undone.

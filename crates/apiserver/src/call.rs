@@ -16,6 +16,7 @@ use crate::{
     registry::{Resource, Verbs},
     request::RequestInfo,
     request_id::RequestId,
+    right::Right,
     state::State,
     status::Failure,
     user::User,
@@ -36,6 +37,8 @@ pub(crate) struct Call {
     /// Duplicate fields of the body: `duplicate field "spec.replicas"`.
     pub duplicates: Vec<String>,
     pub draining: Option<Draining>,
+    /// Set for a watch.
+    pub right: Option<Right>,
     /// Sent as `Warning` headers.
     pub warnings: Vec<String>,
     /// The origin of the objects of a get, list or watch.
@@ -75,6 +78,7 @@ impl Call {
             body: Bytes::new(),
             duplicates: Vec::new(),
             draining: parts.extensions.get().cloned(),
+            right: None,
             warnings,
             source: Source::Store,
             permit: None,

@@ -1,7 +1,7 @@
 //! Streams all changes of all resources to the embedder.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -12,7 +12,7 @@ use futures::{Stream, StreamExt};
 use kogge_store::{HistoryError, RangeQuery, Revision, Watch};
 
 use crate::{
-    registry::{Current, Resource},
+    registry::{Current, Resource, prefix_of},
     request_log::RequestLog,
     state::State,
 };
@@ -44,6 +44,9 @@ pub struct ObjectChange {
 /// must open a new one.
 pub struct Changes {
     registry: Arc<Current>,
+    /// The custom kinds of the objects so far, by storage prefix. A reader that is behind gets the
+    /// deletions of their objects also after their definition has gone.
+    custom: BTreeMap<String, Arc<Resource>>,
     waiting: VecDeque<kogge_store::Entry>,
     synced: Option<Revision>,
     watch: Watch,
@@ -62,7 +65,8 @@ impl Changes {
         };
         let watch = state.store.watch("/", from)?;
         let (registry, request_log) = (state.registry.clone(), state.request_log.get().cloned());
-        Ok(Self { registry, waiting, synced, watch, request_log, takes_requests: false })
+        let custom = BTreeMap::new();
+        Ok(Self { registry, custom, waiting, synced, watch, request_log, takes_requests: false })
     }
 
     /// Adds the id of its request to each live change, if the server logs requests. Each id is
@@ -73,14 +77,21 @@ impl Changes {
     }
 
     fn change(
-        &self,
+        &mut self,
         key: &str,
         revision: Revision,
         object: Option<&Bytes>,
         previous: Option<(&Bytes, Revision)>,
     ) -> Option<ObjectChange> {
-        let registry = self.registry.get();
-        let (resource, namespace, name) = registry.locate(key)?;
+        let (registry, prefix) = (self.registry.get(), prefix_of(key)?);
+        let served = registry.locate(key).map(|it| it.0);
+        if let Some(resource) = served.filter(|it| it.custom)
+            && !self.custom.get(prefix).is_some_and(|it| Arc::ptr_eq(it, resource))
+        {
+            self.custom.insert(prefix.to_owned(), resource.clone());
+        }
+        let resource = served.or_else(|| self.custom.get(prefix).filter(|_| object.is_none()))?;
+        let (namespace, name) = resource.locate(key)?;
         Some(ObjectChange {
             namespace: namespace.map(Into::into),
             name: name.into(),

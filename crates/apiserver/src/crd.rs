@@ -27,8 +27,9 @@ pub(crate) struct CustomKinds {
     pub definitions: BTreeMap<String, Definition>,
 }
 
+#[derive(Clone)]
 pub(crate) struct Definition {
-    pub object: Value,
+    pub object: Arc<Value>,
     /// Empty if the names are not accepted, or if the definition is ignored.
     pub rows: Vec<Arc<Resource>>,
     pub refused: Option<String>,
@@ -41,6 +42,7 @@ impl CustomKinds {
     /// same.
     pub fn set(&mut self, base: &[Arc<Resource>], name: &str, object: Option<Value>) -> bool {
         let Some(object) = object else { return self.definitions.remove(name).is_some() };
+        let object = Arc::new(object);
         let (plural, group) = name.split_once('.').unwrap_or_default();
         let is_ignored =
             base.iter().any(|it| it.is(group, plural) && it.on_definition.ignores(&object));
@@ -53,8 +55,11 @@ impl CustomKinds {
         }
         let row = kind_row(&object["spec"]);
         let refused = self.conflict(base, name, &row);
-        let rows =
+        let mut rows =
             if refused.is_none() && !is_ignored { Resource::of(&row, true) } else { Vec::new() };
+        for row in rows.iter_mut().filter_map(Arc::get_mut) {
+            row.has_webhook = object["spec"]["conversion"]["strategy"] == "Webhook";
+        }
         self.definitions.insert(name.to_owned(), Definition { object, rows, refused, is_ignored });
         true
     }

@@ -16,6 +16,7 @@ use crate::{
     call::Call,
     changes::Changes,
     delegate::Delegate,
+    draining::Draining,
     impersonation,
     in_flight::{InFlight, Permit},
     metrics::Limit,
@@ -27,6 +28,7 @@ use crate::{
     request_id::RequestId,
     request_log::RequestLog,
     response,
+    right::Right,
     state::State,
     status::Failure,
     user::{APISERVER, User},
@@ -143,7 +145,7 @@ impl ApiServer {
         let mut body = pin!(body);
         let mut unread = Some(body.as_mut());
         let answer = match self.authorize(&user, &parts) {
-            Ok((user, info)) => self.route(user, info, &parts, &mut unread).await,
+            Ok((acting, info)) => self.route(&user, acting, info, &parts, &mut unread).await,
             Err(refusal) => Err(refusal),
         };
         let status = answer.as_ref().ok().map(Response::status);
@@ -204,6 +206,7 @@ impl ApiServer {
     /// Answers an authorized request. Reads the body if the verb needs it.
     async fn route<B>(
         &self,
+        caller: &Arc<User>,
         user: Arc<User>,
         info: RequestInfo,
         parts: &Parts,
@@ -222,7 +225,10 @@ impl ApiServer {
         }
         let permit = self.admit(&user, &info, parts)?;
         if let Some(delegate) = self.state.delegate.get().filter(|it| it.claims(&user, &info)) {
-            let request = read_request(parts, body).await?;
+            let mut request = read_request(parts, body).await?;
+            if let Some(draining) = request.extensions_mut().get_mut::<Draining>() {
+                draining.right = Some(Right::new(&self.state, caller, &info, parts));
+            }
             // A slow destination must not use up the permits of other requests.
             drop(permit);
             let answer = delegate.answer(user, info.clone(), request).await;
@@ -234,6 +240,9 @@ impl ApiServer {
         }
         let mut call = Call::new(self.state.clone(), user, info, parts)?;
         call.permit = permit;
+        if call.info.verb == "watch" {
+            call.right = Some(Right::new(&self.state, caller, &call.info, parts));
+        }
         let answer = serve_call(&mut call, parts, body).await;
         let pretty = call.options.pretty;
         let mut response = answer.unwrap_or_else(|failure| response::failure(&failure, pretty));

@@ -31,20 +31,20 @@ impl ApiServer {
     /// they are missing.
     pub async fn start(store: Arc<dyn Store>, config: Config) -> Result<Self, StartError> {
         let fixed = registry::fixed(&config.kinds);
-        let server = Self::load(store, config, fixed).await;
+        let server = Self::load(store, config, fixed);
         bootstrap::run(&server).await.map_err(StartError::Bootstrap)?;
-        server.state.caught_up().await;
         controllers::start(&server);
         Ok(server)
     }
 
     /// Starts a server over a copy of the store in memory, with other admission hooks. It has no
     /// audit log, and its controllers run only in [`ApiServer::finish_deletions`].
+    #[expect(clippy::unused_async, reason = "it starts tasks, so it needs a runtime")]
     pub async fn fork(&self, admission: Vec<Arc<dyn Admission>>) -> Result<Self, HistoryError> {
         let State { store, config, fixed, .. } = &*self.state;
         let (kinds, git_version) = (config.kinds.clone(), config.git_version.clone());
         let config = Config { kinds, admission, git_version, audit: None, ..*config };
-        Ok(Self::load(Arc::new(Embedded::copy_of(&**store)?), config, fixed.clone()).await)
+        Ok(Self::load(Arc::new(Embedded::copy_of(&**store)?), config, fixed.clone()))
     }
 
     /// Deletes the content of terminating namespaces, and objects without owners, in a fork.
@@ -52,7 +52,7 @@ impl ApiServer {
         controllers::run_until_idle(self).await;
     }
 
-    async fn load(store: Arc<dyn Store>, config: Config, fixed: Vec<Arc<Resource>>) -> Self {
+    fn load(store: Arc<dyn Store>, config: Config, fixed: Vec<Arc<Resource>>) -> Self {
         let rbac = Rbac::default();
         let authorizer: Box<dyn Authorizer> = match config.authorization {
             Authorization::Rbac => Box::new(rbac.clone()),
@@ -72,7 +72,8 @@ impl ApiServer {
             views: OnceLock::new(),
             delegate: OnceLock::new(),
             request_log: OnceLock::new(),
-            followed: watch::Sender::new(0),
+            followed: Mutex::default(),
+            rights_changed: watch::Sender::new(()),
             tasks: Mutex::default(),
         };
         state.set_custom_kinds(iter::empty());
@@ -82,7 +83,8 @@ impl ApiServer {
             .state
             .metrics
             .register(move |out| state.upgrade().map_or(Ok(()), |it| it.collect(out)));
-        follow::start(&server).await;
+        follow::start(&server.state);
+        controllers::definitions::start(&server);
         server
     }
 }

@@ -1,6 +1,7 @@
 //! The state that all requests share.
 
 use std::{
+    collections::BTreeMap,
     fmt,
     sync::{Arc, Mutex, OnceLock},
     time::Duration,
@@ -9,14 +10,15 @@ use std::{
 use jiff::Timestamp;
 use kogge_metrics::{DescriptorEncoder, Encode as _};
 use kogge_model::locks;
-use kogge_store::{Revision, Store};
-use tokio::{sync::watch, task::JoinSet, time::timeout};
+use kogge_store::{Key, Revision, Store};
+use tokio::{sync::watch, task::JoinSet};
 
 use crate::{
     admission::Admission,
     audit::Audit,
     authn::Authenticators,
     authz::{Authorizer, Rbac},
+    crd::CustomKinds,
     delegate::Delegate,
     metrics::Metrics,
     openapi::OpenApi,
@@ -65,9 +67,24 @@ pub(crate) struct State {
     pub views: OnceLock<Vec<Arc<dyn View>>>,
     pub delegate: OnceLock<Arc<dyn Delegate>>,
     pub request_log: OnceLock<Arc<RequestLog>>,
-    /// The revision up to which `follow` has handled roles and custom kinds.
-    pub followed: watch::Sender<Revision>,
+    pub followed: Mutex<Followed>,
+    /// Notified after each change of roles, bindings or definitions.
+    pub rights_changed: watch::Sender<()>,
     pub tasks: Mutex<JoinSet<()>>,
+}
+
+/// The memory of `follow`.
+#[derive(Default)]
+pub(crate) struct Followed {
+    /// The last list of each kind, by storage prefix.
+    pub lists: BTreeMap<String, Listed>,
+    pub custom: CustomKinds,
+}
+
+#[derive(Default)]
+pub(crate) struct Listed {
+    pub revision: Revision,
+    pub objects: BTreeMap<Key, Revision>,
 }
 
 impl State {
@@ -113,12 +130,5 @@ impl State {
     /// Runs a task until it ends or the server is dropped.
     pub fn run(&self, task: impl Future<Output = ()> + Send + 'static) {
         locks::lock(&self.tasks).spawn(task);
-    }
-
-    /// Waits until `follow` has handled all writes up to now. Waits at most one second.
-    pub async fn caught_up(&self) {
-        let newest = self.store.revision();
-        let mut followed = self.followed.subscribe();
-        let _ = timeout(Duration::from_secs(1), followed.wait_for(|it| *it >= newest)).await;
     }
 }

@@ -33,8 +33,8 @@ pub use problem::Problem;
 pub use report::{Cause, Counts, Example, Messages, Mode, Outcome, Report, Results, Section};
 pub use resources::{ApiResource, ObjectRef};
 pub use restore::{
-    Action, Difference, Modifiers, Preparation, Prepared, RestoreRules, Skip, StorageClasses,
-    compare, conceal_message, waves,
+    Action, Difference, EarlierPlacement, Modifiers, Preparation, Prepared, RestoreRules, Skip,
+    StorageClasses, compare, conceal_message, waves,
 };
 pub use retention::{DeleteReason, KeepReason, Retained, Retention, retention};
 pub use select::BackupSelection;

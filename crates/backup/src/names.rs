@@ -38,6 +38,11 @@ pub const ENCRYPTION: &str = "kogge.dev/encryption";
 pub const VERIFIED: &str = "kogge.dev/verified";
 pub const DRILLED: &str = "kogge.dev/drilled";
 
+/// The annotation of a ResourceBinding that an administrator creates just before its template.
+pub const HANDED_OVER: &str = "kogge.dev/handed-over";
+/// The annotation of such a binding with the `spec.clusters` of the backup, as JSON.
+pub const EARLIER_CLUSTERS: &str = "kogge.dev/earlier-clusters";
+
 /// The provider of a location in a directory.
 pub const FILESYSTEM: &str = "kogge.dev/filesystem";
 /// The key of a location's `config` with its public age keys.

@@ -25,6 +25,15 @@ pub(crate) const VALIDATING_WEBHOOKS: &str =
 pub(crate) const VOLUMES: &str = "persistentvolumes";
 pub(crate) const WORKS: &str = "works.work.karmada.io";
 
+pub(crate) const CLUSTER_OVERRIDES: &str = "clusteroverridepolicies.policy.karmada.io";
+pub(crate) const CLUSTER_POLICIES: &str = "clusterpropagationpolicies.policy.karmada.io";
+pub(crate) const OVERRIDES: &str = "overridepolicies.policy.karmada.io";
+pub(crate) const POLICIES: &str = "propagationpolicies.policy.karmada.io";
+
+/// The hub's records of the clusters of each template.
+pub(crate) const DECISIONS: [&str; 2] =
+    ["resourcebindings.work.karmada.io", "clusterresourcebindings.work.karmada.io"];
+
 /// Velero's list, and the requests that would delete backups again.
 pub(crate) const NEVER_RESTORED: [&str; 10] = [
     "nodes",

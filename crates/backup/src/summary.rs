@@ -17,6 +17,8 @@ const SHORTEST_INTERVAL: SignedDuration = SignedDuration::from_hours(24);
 /// The time that the next backup has to finish.
 const GRACE: SignedDuration = SignedDuration::from_hours(1);
 
+const EMPTY: &str = "it has no object, so it protects nothing";
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupSummary {
@@ -32,6 +34,8 @@ pub struct BackupSummary {
     /// `None` if this hub does not delete it by its time to live.
     pub expires: Option<Timestamp>,
     pub objects: u64,
+    /// It has completed, and has objects.
+    pub good: bool,
     pub size: Option<u64>,
     pub encrypted: bool,
     /// Its spec selects only a part of the source.
@@ -48,15 +52,16 @@ impl BackupSummary {
 
     pub fn of(backup: &Backup) -> Self {
         let status = &backup.status;
-        let is_counted =
-            backup.annotation(names::KEEP).is_some() && status.phase == BackupPhase::Completed;
+        let is_counted = backup.annotation(names::KEEP).is_some() && backup.is_good();
         let location = backup.label(names::STORAGE_LOCATION_LABEL);
         let errors = if status.errors > 0 { count(status.errors, "error") } else { String::new() };
+        let empty = if backup.is_empty() { EMPTY.to_owned() } else { String::new() };
         let problems = [
             &status.validation_errors.join("; "),
             &status.failure_reason,
             &status.message,
             &errors,
+            &empty,
         ];
         Self {
             name: backup.name().to_owned(),
@@ -69,6 +74,7 @@ impl BackupSummary {
             completed: status.completion_timestamp,
             expires: backup.expiration().filter(|_| !is_counted && !backup.is_foreign()),
             objects: status.progress.map_or(0, |it| it.items_backed_up),
+            good: backup.is_good(),
             size: backup.size(),
             encrypted: backup.is_encrypted(),
             filtered: !backup.spec.filters().is_empty(),
@@ -117,9 +123,9 @@ pub fn newest_first(mut backups: Vec<Backup>) -> Vec<Backup> {
 pub struct Protection {
     pub source: Source,
     pub state: ProtectionState,
-    /// The newest backup with the phase `Completed`.
+    /// The newest backup that has completed with objects.
     pub last_good: Option<BackupSummary>,
-    /// The newest finished backup, if it has another phase.
+    /// The newest finished backup, if it has failed or is empty.
     pub last_failed: Option<BackupSummary>,
 }
 
@@ -130,7 +136,7 @@ pub enum ProtectionState {
     Stale,
     /// A backup has failed since the last good one.
     Failing,
-    /// No backup has completed.
+    /// No backup has completed with objects.
     Unprotected,
 }
 
@@ -175,9 +181,14 @@ impl Protection {
         now: Timestamp,
     ) -> Self {
         let own = || newest_first.iter().filter(|it| it.source == source);
-        let good = || own().filter(|it| it.phase == BackupPhase::Completed);
+        let good = || own().filter(|it| it.good);
         let last_good = good().next().cloned();
-        let last_failed = own().next().filter(|it| it.phase != BackupPhase::Completed).cloned();
+        // A user may save one namespace of the fleet, which most clusters do not have.
+        let is_harmless = |it: &BackupSummary| {
+            let is_empty = it.phase == BackupPhase::Completed && !it.good;
+            is_empty && it.schedule.is_none() && last_good.is_some()
+        };
+        let last_failed = own().find(|it| !is_harmless(it)).filter(|it| !it.good).cloned();
         let state = match &last_good {
             None => ProtectionState::Unprotected,
             Some(_) if last_failed.is_some() => ProtectionState::Failing,
@@ -273,6 +284,14 @@ mod tests {
             let state = protection(&[], &backups, &[schedule], time(NOW))[0].state;
             assert_eq!(state, want, "{last} {next:?}");
         }
+    }
+
+    #[test]
+    fn a_backup_without_objects_protects_nothing() {
+        let empty = backup("typo", 10, "", "phase: Completed, progress: {}");
+        let row = |all: &[Backup]| protection(&[], all, &[], time(NOW))[0].cells(time(NOW));
+        assert_snapshot!(row(std::slice::from_ref(&empty)).join(" | "), @"hub | Unprotected | - | - | typo: it has no object, so it protects nothing");
+        assert_snapshot!(row(&[empty, backups().remove(0)]).join(" | "), @"hub | Protected | a | 9 h ago | -");
     }
 
     #[test]

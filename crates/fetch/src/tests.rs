@@ -145,3 +145,12 @@ fn index_resolves_to_its_manifest_and_keeps_its_digest() {
     let manifest = registry(&server, None, true).manifest("all").unwrap();
     assert_eq!((manifest.digest, manifest.layers.len()), (digest(index.as_bytes()), 1));
 }
+
+#[test]
+fn digest_after_a_tag_decides() {
+    let server = Server::start();
+    let (digest, registry) = (push(&server, "1"), registry(&server, None, true));
+    assert_eq!(registry.manifest(&format!("other@{digest}")).unwrap().digest, digest);
+    let refusal = registry.manifest("1@sha256:short").unwrap_err().to_string();
+    assert!(refusal.contains("neither a tag nor") && !refusal.contains("URL"), "{refusal}");
+}

@@ -6,9 +6,9 @@ use clap::{ArgAction, CommandFactory as _, Parser, Subcommand};
 
 use crate::{
     commands::{
-        adopt, agent, apply, backup, chart, check, completion, console, cost, decide, doctor,
-        events, failover, get, gossip, hub, identity, import, init, join, kubeconfig, man, plan,
-        reference, render, restore, rollout, sim, token, unjoin, up, upgrade, why,
+        adopt, agent, apply, approve, backup, chart, check, completion, console, cost, decide,
+        doctor, events, failover, get, gossip, hub, identity, import, init, join, kubeconfig, man,
+        plan, reference, render, restore, rollout, sim, token, unjoin, up, upgrade, why,
     },
     examples,
     logs::{self, LogFormat, Role},
@@ -85,6 +85,8 @@ enum Command {
     Import(import::Args),
     #[command(after_long_help = examples::FAILOVER)]
     Failover(failover::Args),
+    #[command(after_long_help = examples::APPROVE)]
+    Approve(approve::Args),
     #[command(after_long_help = examples::SIM)]
     Sim(sim::Args),
     #[command(after_long_help = examples::COMPLETION)]
@@ -104,6 +106,7 @@ impl Cli {
             Command::Agent(_) => Role::Agent,
             Command::Hub(_) | Command::Sim(_) => Role::Server,
             Command::Adopt(_)
+            | Command::Approve(_)
             | Command::Backup(_)
             | Command::Check(_)
             | Command::Console(_)
@@ -156,6 +159,7 @@ impl Cli {
             Command::Adopt(args) => Box::pin(adopt::run(args, out)).await,
             Command::Import(args) => import::run(args, out).await,
             Command::Failover(args) => failover::run(args, out).await,
+            Command::Approve(args) => approve::run(args, out).await,
             Command::Sim(args) => sim::run(args, out).await,
             Command::Completion(args) => completion::run(args, Self::command(), out),
             Command::Doctor(args) => Box::pin(doctor::run(args, out)).await,

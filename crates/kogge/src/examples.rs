@@ -208,10 +208,19 @@ Examples:
   kogge failover status           Failed clusters, and what happens to their workloads
   kogge failover approve eu-1     Move the workloads of eu-1 to other clusters";
 
+pub const APPROVE: &str = "\
+Examples:
+  kogge approve cluster/eu-1 --dry-run
+                                  The objects that the agent would delete
+  kogge approve kustomization/app -n shop
+                                  Delete the objects that left Git";
+
 pub const IDENTITY: &str = "\
 Examples:
   kogge identity export hub-identity.json
                                   Back up the hub's keys; keep the file secret
+  kogge identity recovered --dry-run
+                                  The objects that each cluster would delete or change
   kogge identity recovered        End the recovery after you restored the hub's objects";
 
 pub const SIM: &str = "\

@@ -15,6 +15,7 @@ mod memory;
 mod metrics_port;
 mod plain_http;
 mod plugin;
+mod selection;
 mod serving;
 mod stop;
 mod tenancy;

@@ -31,6 +31,10 @@ pub struct PolicySpec {
     /// fields.
     #[serde(skip)]
     pub ignored: Vec<String>,
+    /// Whether it also gets the templates that an earlier release left with a policy for `*`. Set
+    /// by the hub, from an annotation.
+    #[serde(skip)]
+    pub takes_over: bool,
 }
 
 /// Whether the policy takes over templates that another policy has placed. It must select them by

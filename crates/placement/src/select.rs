@@ -4,6 +4,9 @@
 //! `ClusterPropagationPolicy`, then the higher priority counts, then the kind of match (name,
 //! labels, all), then the smaller name. The policy keeps the template while it selects it, unless a
 //! policy with `preemption: Always` takes it over.
+//!
+//! A policy that selects by `kind: "*"` comes after every policy that names the template's kind,
+//! and loses the template to such a policy at any time.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -47,12 +50,22 @@ pub struct Policy {
     pub spec: PolicySpec,
 }
 
+impl Policy {
+    /// Whether it selects the template by its kind, and not only by `*`.
+    pub fn names_kind_of(&self, template: &Template<'_>) -> bool {
+        selects(self, template, template.kind)
+    }
+}
+
 /// The policy that placed a template last, from the template's binding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Claim<'a> {
     /// `None` for a `ClusterPropagationPolicy`.
     pub namespace: Option<&'a str>,
     pub name: &'a str,
+    /// An earlier release placed the template. A policy for `*` then keeps it, unless the policy
+    /// that names its kind [takes over](PolicySpec::takes_over).
+    pub is_of_earlier_release: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -115,11 +128,18 @@ impl PolicyIndex {
     /// That policy keeps the template while it selects it and no other takes it over. Otherwise,
     /// and without a claim, the best match is returned.
     pub fn follow(&self, template: &Template<'_>, claim: Option<Claim<'_>>) -> Option<&Policy> {
-        let claimed = claim.and_then(|it| self.get(it)).filter(|it| selects(it, template));
-        match claimed {
-            Some(holder) => Some(self.preemptor(holder, template).unwrap_or(holder)),
-            None => self.select(template),
+        let holder = claim.and_then(|it| self.get(it));
+        if let Some(holder) = holder.filter(|it| it.names_kind_of(template)) {
+            return Some(self.preemptor(holder, template, &[template.kind]).unwrap_or(holder));
         }
+        let Some(holder) = holder.filter(|it| selects(it, template, ANY)) else {
+            return self.select(template);
+        };
+        let is_kept = claim.is_some_and(|it| it.is_of_earlier_release);
+        self.best(template, template.kind)
+            .filter(|it| !is_kept || it.spec.takes_over)
+            .or_else(|| self.preemptor(holder, template, &[template.kind, ANY]))
+            .or(Some(holder))
     }
 
     fn get(&self, claim: Claim<'_>) -> Option<&Policy> {
@@ -130,14 +150,19 @@ impl PolicyIndex {
     /// Returns the best policy with `preemption: Always` that selects the template by name and
     /// outranks its holder. A `PropagationPolicy` outranks every `ClusterPropagationPolicy`. Within
     /// one kind the higher priority counts.
-    fn preemptor(&self, holder: &Policy, template: &Template<'_>) -> Option<&Policy> {
+    fn preemptor(
+        &self,
+        holder: &Policy,
+        template: &Template<'_>,
+        kinds: &[&str],
+    ) -> Option<&Policy> {
         let outranks = |it: &Policy| match (&it.namespace, &holder.namespace) {
             (Some(_), None) => true,
             (None, Some(_)) => false,
             _ => holder.spec.priority < it.spec.priority,
         };
         let best_of = |scope: &str| {
-            let buckets = self.buckets_of(scope, template).into_iter();
+            let buckets = kinds.iter().flat_map(|kind| self.buckets_of(scope, template, kind));
             let by_name = buckets.filter_map(|it| it.by_name.get(template.name)).flatten();
             let found = by_name.filter_map(|it| self.matches(*it, template)).filter(|(_, i)| {
                 let policy = &self.policies[*i];
@@ -151,31 +176,26 @@ impl PolicyIndex {
 
     /// Returns the best match for a template that no policy has placed yet.
     pub fn select(&self, template: &Template<'_>) -> Option<&Policy> {
-        let namespaced = || {
-            Some(template.namespace)
-                .filter(|it| !it.is_empty())
-                .and_then(|it| self.best(it, template))
+        self.best(template, template.kind).or_else(|| self.best(template, ANY))
+    }
+
+    /// Returns the best match among the selectors with this `kind`.
+    fn best(&self, template: &Template<'_>, kind: &str) -> Option<&Policy> {
+        let best_of = |scope: &str| {
+            let buckets = self.buckets_of(scope, template, kind).into_iter();
+            let found = buckets.filter_map(|it| self.best_in(it, template));
+            found.min().map(|(_, i)| &self.policies[i])
         };
-        namespaced().or_else(|| self.best("", template))
+        let namespaced = Some(template.namespace).filter(|it| !it.is_empty()).and_then(best_of);
+        namespaced.or_else(|| best_of(""))
     }
 
-    fn best(&self, scope: &str, template: &Template<'_>) -> Option<&Policy> {
-        let buckets = self.buckets_of(scope, template).into_iter();
-        let found = buckets.filter_map(|it| self.best_in(it, template));
-        found.min().map(|(_, i)| &self.policies[i])
-    }
-
-    /// Returns the buckets of one scope that may select the template.
-    fn buckets_of(&self, scope: &str, template: &Template<'_>) -> Vec<&Bucket> {
-        let (version, kind) = (template.api_version, template.kind);
-        let mut keys = vec![(version, kind)];
-        if may_match_any(template) {
-            keys.extend([(version, ANY), (ANY, kind), (ANY, ANY)]);
-        }
-        let bucket = |(version, kind): (&str, &str)| {
+    /// Returns the buckets of one scope and `kind` that may select the template.
+    fn buckets_of(&self, scope: &str, template: &Template<'_>, kind: &str) -> Vec<&Bucket> {
+        let bucket = |version: &str| {
             self.buckets.get(&(scope.to_owned(), version.to_owned(), kind.to_owned()))
         };
-        keys.into_iter().filter_map(bucket).collect()
+        versions(template, kind).filter_map(bucket).collect()
     }
 
     fn best_in<'a>(
@@ -227,15 +247,19 @@ impl Bucket {
     }
 }
 
-/// Whether a policy selects the template, regardless of other policies.
-fn selects(policy: &Policy, template: &Template<'_>) -> bool {
-    let is_in_scope = policy.namespace.as_deref().is_none_or(|it| it == template.namespace);
+/// The values of `apiVersion` with which a selector of this `kind` includes the template.
+fn versions<'a>(template: &Template<'a>, kind: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let any = may_match_any(template);
-    let fits = |selector: &str, value: &str| selector == value || (any && selector == ANY);
+    [(any || kind != ANY).then_some(template.api_version), any.then_some(ANY)].into_iter().flatten()
+}
+
+/// Whether a policy selects the template by a selector of this `kind`, regardless of other policies.
+fn selects(policy: &Policy, template: &Template<'_>, kind: &str) -> bool {
+    let is_in_scope = policy.namespace.as_deref().is_none_or(|it| it == template.namespace);
     is_in_scope
         && policy.spec.resource_selectors.iter().any(|it| {
-            fits(&it.api_version, template.api_version)
-                && fits(&it.kind, template.kind)
+            it.kind == kind
+                && versions(template, kind).any(|version| version == it.api_version)
                 && matched_by(it, template).is_some()
         })
 }

@@ -1,5 +1,6 @@
 //! The request for a plan.
 
+use kogge_client::ObjectKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -11,6 +12,19 @@ pub const PATH: &str = "/kogge/v1/plan";
 pub enum Request {
     Files(Files),
     Revision(Revision),
+    Approval(Approval),
+    /// The end of the hub's recovery.
+    Recovery,
+}
+
+/// An annotation that approves a held change, or that is another request to a staged rollout.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Approval {
+    /// One object, or the Clusters of a failover.
+    pub objects: Vec<ObjectKey>,
+    pub annotation: String,
+    pub value: String,
 }
 
 /// Objects that the caller would apply.

@@ -47,9 +47,18 @@ pub struct Stored {
     pub last_deployed: Timestamp,
     pub deleted: Option<Timestamp>,
     pub tests: BTreeMap<String, TestHook>,
+    pub install_hooks: Vec<InstallHook>,
     /// `None` if another program than the hub made the release.
     pub inputs: Option<String>,
     pub is_applied_on_server: bool,
+}
+
+/// A Job or a Pod that Helm runs at an install.
+#[derive(Clone, Debug, PartialEq)]
+pub struct InstallHook {
+    /// Its namespace is as the chart wrote it, and may be missing.
+    pub object: Value,
+    pub runs_at_upgrades: bool,
 }
 
 /// The message has no part of the content, which includes the values.
@@ -118,6 +127,20 @@ fn tests(release: &Value) -> BTreeMap<String, TestHook> {
     items(release, "/hooks").iter().filter(is_test).map(read).collect()
 }
 
+fn install_hooks(release: &Value) -> Vec<InstallHook> {
+    let read = |hook: &Value| {
+        let runs_at = |action: &str| {
+            let mut events = items(hook, "/events").iter().filter_map(Value::as_str);
+            events.any(|it| it.ends_with(action))
+        };
+        let runs = ["Job", "Pod"].contains(&text(hook, "/kind")) && runs_at("-install");
+        let manifest = runs.then(|| yaml::objects(text(hook, "/manifest"), Reading::Kubectl))?;
+        let object = manifest.ok()?.pop()?.value;
+        Some(InstallHook { object, runs_at_upgrades: runs_at("-upgrade") })
+    };
+    items(release, "/hooks").iter().filter_map(read).collect()
+}
+
 impl Stored {
     pub fn decode(secret: &Value) -> Result<Self, StoredError> {
         let name = || format!("{}/{}", object::namespace(secret), object::name(secret));
@@ -137,6 +160,7 @@ impl Stored {
             last_deployed: time(&it, "/info/last_deployed").unwrap_or_default(),
             deleted: time(&it, "/info/deleted"),
             tests: tests(&it),
+            install_hooks: install_hooks(&it),
             inputs: object::label(secret, INPUTS).map(str::to_owned),
             is_applied_on_server: it["apply_method"] == "ssa",
         })

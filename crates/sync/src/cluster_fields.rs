@@ -43,6 +43,9 @@ const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 /// `Mozilla` a browser with a web console, such as that of OpenShift.
 const INTERACTIVE: [&str; 5] = ["kubectl", "k9s", "node-fetch", "Mozilla", "curl"];
 
+/// Field managers of controllers that scale a workload by a patch: Flagger and Argo Rollouts.
+const SCALING: [&str; 2] = ["flagger", "rollouts-controller"];
+
 /// Annotations that make cert-manager or OpenShift set the CA bundle of an object.
 const INJECTED: [&str; 4] = [
     "cert-manager.io/inject-ca-from",
@@ -164,16 +167,22 @@ fn omit_field(
     Some((field.to_owned(), present?.clone())).filter(|_| is_lost)
 }
 
-/// Whether a program has set the replicas through the scale subresource. Kubernetes' own autoscaler
-/// does not count, because its object is known. The metadata of `live` is enough.
+/// Whether a known controller has set the replicas, or any program through the scale subresource.
+/// Kubernetes' own autoscaler does not count, because its object is known. The metadata of `live`
+/// is enough.
 pub fn is_scaled_by_program(live: &Value) -> bool {
     let path = ["f:spec", "f:replicas"];
-    let scaler = entries(live).find(|it| it.subresource == "scale" && owns(it.fields, &path));
+    let scales = |it: &Entry<'_>| it.subresource == "scale" || SCALING.contains(&it.manager);
+    let scaler = entries(live).find(|it| scales(it) && owns(it.fields, &path));
     let Some(scaler) = scaler else { return false };
     // Kubernetes' autoscaler runs in one program with the controllers that report the status.
     let is_kubernetes =
         entries(live).any(|it| it.subresource == "status" && it.manager == scaler.manager);
-    !is_kubernetes && !INTERACTIVE.iter().any(|it| scaler.manager.starts_with(it))
+    !is_kubernetes && !is_interactive(scaler.manager)
+}
+
+pub(crate) fn is_interactive(manager: &str) -> bool {
+    INTERACTIVE.iter().any(|it| manager.starts_with(it))
 }
 
 /// The entries of kogge's own applies.

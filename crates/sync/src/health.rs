@@ -2,14 +2,19 @@
 //! `Failed`. A Job is `Current` when it is complete, as in Flux. A load balancer without an address
 //! is `Pending`, which is reported and not waited for.
 //!
-//! Reading order: [`health`] selects the rule of a kind. `workloads` has the rules that count pods.
+//! Reading order: [`health`] selects the rule of a kind. `workloads` has the rules that count pods,
+//! and `general` the rule for custom resources.
 
+pub(crate) mod general;
 mod workloads;
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-pub use self::workloads::{is_serving, own_replicas};
+pub use self::{
+    general::{all_conditions, cause, general, is_stale},
+    workloads::{is_serving, own_replicas},
+};
 use crate::{
     end::has_ended,
     fault::{self, Fault},
@@ -62,6 +67,10 @@ impl Health {
         Self::new(State::Current, "")
     }
 
+    fn unobserved() -> Self {
+        Self::new(State::InProgress, "the last change is not observed yet")
+    }
+
     /// Adds the fault of a workload's pods to the health that its status gives. A lasting fault
     /// makes it `Failed`, also in the moments in which a crashing container is ready.
     #[must_use]
@@ -90,6 +99,9 @@ impl Health {
 /// The condition of a workload on the hub that runs on no cluster. Each binding has it too.
 pub const SCHEDULED: &str = "Scheduled";
 
+/// The reason of a template's condition `Reconciling`, while its counts hide a cluster's trouble.
+pub(crate) const WAITS_FOR_CLUSTERS: &str = "WaitingForClusters";
+
 /// Time after which an unschedulable pod has failed.
 const UNSCHEDULABLE_FOR: SignedDuration = SignedDuration::from_secs(15);
 
@@ -114,10 +126,11 @@ fn by_kind(object: &Value, now: Timestamp) -> Health {
         return Health::new(State::Terminating, "being deleted");
     }
     let generation = number(object, "/metadata/generation").unwrap_or(0);
-    if number(object, "/status/observedGeneration").is_some_and(|it| it != generation) {
-        return Health::new(State::InProgress, "the last change is not observed yet");
-    }
     let status = &object["status"];
+    let is_held = holds(status, "Reconciling").is_some_and(|it| it["reason"] == WAITS_FOR_CLUSTERS);
+    if !is_held && number(status, "/observedGeneration").is_some_and(|it| it != generation) {
+        return Health::unobserved();
+    }
     if let Some(found) = by_progress(status) {
         return found;
     }
@@ -141,11 +154,6 @@ fn by_kind(object: &Value, now: Timestamp) -> Health {
         }
         _ => by_ready(status),
     }
-}
-
-/// Returns the health of a custom resource from its status alone.
-pub(crate) fn of_status(status: &Value) -> Health {
-    by_progress(status).unwrap_or_else(|| by_ready(status))
 }
 
 /// Returns the condition of a type if it is true.

@@ -2,8 +2,8 @@
 //! time is a parameter.
 //!
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
-//! `env`, `cluster_fields` (with `pod`). Then back: `admission`, `drift` (with `fields`), `health`,
-//! `fault`, `status`. Finally `inventory`, `prune` and `diff`.
+//! `env`, `cluster_fields` (with `pod`), `steered` (with `pointer`). Then back: `admission`, `drift`
+//! (with `fields`), `health`, `fault`, `status`. Finally `ownership`, `inventory`, `prune` and `diff`.
 
 pub mod admission;
 pub mod canonical;
@@ -17,9 +17,12 @@ pub mod fields;
 pub mod health;
 pub mod inventory;
 pub mod order;
+pub mod ownership;
 pub mod pod;
+pub mod pointer;
 pub mod prune;
 pub mod status;
+pub mod steered;
 pub mod strip;
 
 mod end;

@@ -18,11 +18,9 @@ const STAGES: &[&[(&str, &str)]] = &[
         ("snapshot.storage.k8s.io", "VolumeSnapshotClass"),
         ("networking.k8s.io", "IngressClass"),
         ("gateway.networking.k8s.io", "GatewayClass"),
-        // An object must not reach a cluster before its overrides.
         ("policy.karmada.io", "ClusterOverridePolicy"),
         ("policy.karmada.io", "OverridePolicy"),
     ],
-    // An object stays with its first policy, so its own must exist before a broader one selects it.
     &[
         ("policy.karmada.io", "ClusterPropagationPolicy"),
         ("policy.karmada.io", "PropagationPolicy"),
@@ -83,6 +81,33 @@ pub fn stage(group: &str, kind: &str) -> u8 {
     u8::try_from(stage).expect("there are a dozen stages")
 }
 
+/// The [`phase`] of all objects that follow the policies.
+pub const AFTER_POLICIES: u8 = 6;
+
+/// Whether the kind is one of Karmada's policies. A misspelt one counts too.
+pub fn is_policy(group: &str, kind: &str) -> bool {
+    group == "policy.karmada.io" && kind.ends_with("Policy")
+}
+
+/// Returns the phase of an object in a write to the hub. It counts before the stage.
+///
+/// The hub places an object at once. So the object must follow its overrides, and its own policy
+/// must exist before a broader one selects it. Only Namespaces precede a part of the policies.
+pub fn phase(object: &Value) -> u8 {
+    let (group, kind) = (group(object), text(object, "/kind"));
+    // The hub would create its own definition for a policy that names one of these.
+    let is_built_in = text(object, "/metadata/name").ends_with(".multicluster.x-k8s.io");
+    match (is_policy(group, kind), kind) {
+        (false, "CustomResourceDefinition") if is_built_in => 0,
+        (true, "ClusterOverridePolicy") => 1,
+        (true, "ClusterPropagationPolicy") => 2,
+        (false, "Namespace") if group.is_empty() => 3,
+        (true, "OverridePolicy") => 4,
+        (true, _) => 5,
+        (false, _) => AFTER_POLICIES,
+    }
+}
+
 /// Compares by stage, group, kind, namespace and name. This is a total order, so equal sets are
 /// applied in the same order.
 pub fn compare(a: &Value, b: &Value) -> Ordering {
@@ -108,6 +133,20 @@ mod tests {
     fn overrides_come_before_the_objects_that_they_change() {
         let overrides = stage("policy.karmada.io", "OverridePolicy");
         assert!(stage("", "Namespace") < overrides && overrides < stage("", "ResourceQuota"));
+    }
+
+    #[test]
+    fn policies_precede_all_objects_that_they_can_select() {
+        let phases = [
+            ("policy.karmada.io/v1alpha1", "ClusterOverridePolicy"),
+            ("policy.karmada.io/v1alpha1", "ClusterPropagationPolicy"),
+            ("v1", "Namespace"),
+            ("policy.karmada.io/v1alpha1", "OverridePolicy"),
+            ("policy.karmada.io/v1alpha1", "PropagationPolicy"),
+            ("apiextensions.k8s.io/v1", "CustomResourceDefinition"),
+        ]
+        .map(|(version, kind)| phase(&json!({"apiVersion": version, "kind": kind})));
+        assert!(phases.is_sorted_by(|a, b| a < b), "{phases:?}");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use serde_json::Value;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum State {
     Healthy,
-    /// The object exists, and its kind has no status.
+    /// The object exists. Its kind has no status, or no rule can judge that.
     Applied,
     /// The Job or Pod has succeeded.
     Complete,
@@ -132,6 +132,8 @@ fn state(kind: &str, item: &Value) -> State {
     let has_pods = ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"].contains(&kind);
     let is_claimed = text(item, "/status/phase") == "Pending";
     match (text(item, "/state"), text(item, "/health")) {
+        // No rule can judge its status.
+        ("Current", "Unknown") => State::Applied,
         ("Current", _) | ("", "Healthy") => match kind {
             "Job" => State::Complete,
             "Pod" if text(item, "/status/phase") == "Succeeded" => State::Complete,

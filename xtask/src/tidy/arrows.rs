@@ -33,7 +33,7 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("net", &["api", "files"]),
     ("client", &["api", "fetch", "net"]),
     ("why", &["client"]),
-    ("plan", &["client"]),
+    ("plan", &["api", "client"]),
     ("survey", &["api", "client"]),
     ("bucket", &["fetch", "files"]),
     ("transfer", &["bucket", "client"]),
@@ -65,7 +65,7 @@ const ABOVE: &[(&str, &[&str])] = &[
             "transfer",
         ],
     ),
-    ("web", &["api", "client", "net", "survey", "why"]),
+    ("web", &["api", "client", "net", "plan", "survey", "why"]),
     ("testbed", &["testkit"]),
     ("testkit", &[]),
 ];

@@ -9,7 +9,7 @@ use kogge_client::ObjectKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::link::{Desired, Work};
+use crate::link::{Data, Desired, Propagation, Work};
 
 /// Applies messages as the agent does: a new work counts at once. Works that a new set lacks are
 /// removed when that set is complete.
@@ -18,6 +18,8 @@ pub(super) struct DesiredSet {
     pub hub: String,
     works: BTreeMap<ObjectKey, Arc<Work>>,
     autoscalers: BTreeMap<String, Value>,
+    /// Deleted objects whose pods stay. The agent may restart before it has deleted them.
+    orphaning: BTreeSet<ObjectKey>,
     /// The keys of a new set that is not complete yet.
     pass: Option<BTreeSet<ObjectKey>>,
     /// The set has been complete at least once. Until then it is neither stored nor sent.
@@ -32,6 +34,8 @@ pub(super) struct StoredSet {
     hub: String,
     works: Vec<Arc<Work>>,
     autoscalers: BTreeMap<String, Value>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    orphaning: BTreeSet<ObjectKey>,
 }
 
 impl DesiredSet {
@@ -51,7 +55,13 @@ impl DesiredSet {
     fn update(&mut self, desired: &Desired) -> bool {
         match desired {
             Desired::Begin { .. } => self.pass = Some(BTreeSet::new()),
+            Desired::Remove { key, propagation: Propagation::Orphan, .. } => {
+                self.pass.iter_mut().for_each(|it| it.extend([key.clone()]));
+                self.works.remove(key);
+                return self.orphaning.insert(key.clone()) && self.complete;
+            }
             Desired::Put(work) => {
+                self.orphaning.remove(&work.key);
                 if let Some(pass) = &mut self.pass {
                     pass.insert(work.key.clone());
                 }
@@ -67,6 +77,7 @@ impl DesiredSet {
             Desired::Complete => {
                 if let Some(pass) = self.pass.take() {
                     self.works.retain(|key, _| pass.contains(key));
+                    self.orphaning.retain(|key| pass.contains(key));
                 }
                 self.complete = true;
                 return true;
@@ -88,6 +99,9 @@ impl DesiredSet {
         }
         let mut messages = vec![Desired::Begin { hub: self.hub.clone() }];
         messages.extend(self.works.values().cloned().map(Desired::Put));
+        let (asked, propagation, data) = (true, Propagation::Orphan, Data::Deleted);
+        let keys = self.orphaning.iter().cloned();
+        messages.extend(keys.map(|key| Desired::Remove { key, asked, propagation, data }));
         messages.push(Desired::Autoscalers(self.autoscalers.clone()));
         messages.push(Desired::Complete);
         messages
@@ -99,6 +113,7 @@ impl DesiredSet {
             hub: self.hub.clone(),
             works: self.works.values().cloned().collect(),
             autoscalers: self.autoscalers.clone(),
+            orphaning: self.orphaning.clone(),
         })
     }
 }
@@ -109,6 +124,7 @@ impl From<StoredSet> for DesiredSet {
             hub: stored.hub,
             works: stored.works.into_iter().map(|it| (it.key.clone(), it)).collect(),
             autoscalers: stored.autoscalers,
+            orphaning: stored.orphaning,
             pass: None,
             complete: true,
             changes: 0,

@@ -4,7 +4,7 @@ use kogge_client::ObjectKey;
 use serde_json::json;
 
 use super::*;
-use crate::link::{Handling, Mode, Propagation, Work};
+use crate::link::{Data, Handling, Mode, Propagation, Work};
 
 fn key(name: &str) -> ObjectKey {
     ObjectKey::new("", "Secret", "shop", name)
@@ -145,13 +145,28 @@ async fn an_agent_without_its_hub_starts_with_the_last_desired_state() {
     assert_eq!(receive(dir.path(), "two", vec![Vec::new(), third.clone()], 2).await, third);
 }
 
+#[test]
+fn stored_set_repeats_an_orphaning_deletion_until_a_new_set_lacks_it() {
+    let (propagation, data) = (Propagation::Orphan, Data::Deleted);
+    let orphan = Desired::Remove { key: key("a"), asked: true, propagation, data };
+    let mut messages = vec![begin(), put("a", "1"), Desired::Complete, orphan.clone()];
+    assert!(set(&messages).messages().contains(&orphan));
+    messages.extend([begin(), Desired::Complete]);
+    assert!(!set(&messages).messages().contains(&orphan));
+}
+
 #[tokio::test]
 async fn each_message_is_on_disk_before_the_agent_receives_it() {
     let dir = tempfile::tempdir().unwrap();
     let whole = [begin(), put("a", "1"), Desired::Complete];
     let changes = [
         put("b", "1"),
-        Desired::Remove { key: key("a"), asked: true, propagation: Propagation::default() },
+        Desired::Remove {
+            key: key("a"),
+            asked: true,
+            propagation: Propagation::default(),
+            data: Data::Deleted,
+        },
         put("b", "2"),
     ];
     let script = [&whole[..], &changes].concat();

@@ -1,19 +1,18 @@
-//! Deletes or releases one object. A namespace stays while it has objects of others.
+//! Deletes, releases or leaves one object.
 
-use std::collections::BTreeSet;
-
-use kogge_client::{Client, DeleteOptions, Error, ObjectKey};
+use kogge_client::{Apply, Client, DeleteOptions, Error, ObjectKey, Resource};
 use serde_json::{Value, json};
 
-use super::{EffectResult, FailureKind};
+use super::{EffectResult, FailureKind, users};
 use crate::{
     FIELD_MANAGER, MANAGED_LABEL, PRESERVED_ANNOTATION,
     link::Propagation,
     secrets::without_values,
-    tracked_object::{Meta, Removal},
+    tracked_object::{Meta, Removal, STOP_MANAGER},
 };
 
-/// Deletes an object, or releases it.
+const STOP: Apply<'static> = Apply { manager: STOP_MANAGER, force: true, dry_run: false };
+
 pub(crate) async fn remove(
     client: &Client,
     key: &ObjectKey,
@@ -22,6 +21,8 @@ pub(crate) async fn remove(
 ) -> EffectResult {
     let done = match removal {
         Removal::Release => try_release(client, key, meta).await,
+        Removal::Leave => try_stop(client, key, meta).await,
+        Removal::Purge => try_purge(client, key, meta).await,
         Removal::Delete(propagation) => try_delete(client, key, meta, propagation).await,
     };
     match done {
@@ -77,12 +78,8 @@ async fn try_delete(
     propagation: Propagation,
 ) -> Result<EffectResult, Error> {
     let resource = client.resource_of_kind(&key.group, &key.kind).await?;
-    if key.group.is_empty()
-        && key.kind == "Namespace"
-        && let Some(foreign) = foreign_object_in(client, &key.name).await?
-    {
-        let message = format!("namespace {} is kept because it contains {foreign}", key.name);
-        return Ok(EffectResult::NamespaceInUse { message });
+    if let Some(message) = users::of(client, &resource, key).await? {
+        return Ok(EffectResult::InUse { message });
     }
     let options = DeleteOptions {
         uid: Some(meta.uid.clone()),
@@ -93,91 +90,36 @@ async fn try_delete(
     Ok(EffectResult::Deleted { uid: meta.uid.clone() })
 }
 
-/// Returns the first object in a namespace that neither kogge nor the platform created.
-///
-/// Searches all kinds that the cluster serves. Ignores objects with an owner.
-async fn foreign_object_in(client: &Client, namespace: &str) -> Result<Option<String>, Error> {
-    let not_ours = format!("{MANAGED_LABEL}!=true");
-    let mut seen = BTreeSet::new();
-    let resources = client.discover().await?;
-    let is_openshift = resources.iter().any(|it| it.group == "project.openshift.io");
-    for resource in resources {
-        let (group, kind) = (resource.group.clone(), resource.kind.clone());
-        let is_ephemeral = EPHEMERAL.contains(&(group.as_str(), kind.as_str()));
-        // One version of each kind is enough.
-        if !resource.namespaced || is_ephemeral || !seen.insert((group, kind)) {
-            continue;
-        }
-        for object in client.list(&resource, namespace, &not_ours).await? {
-            let is_standard = is_created_by_kubernetes(&object)
-                || (is_openshift && is_created_by_openshift(&object));
-            if !is_standard {
-                return Ok(Some(ObjectKey::of(&object).to_string()));
-            }
-        }
+async fn try_purge(client: &Client, key: &ObjectKey, meta: &Meta) -> Result<EffectResult, Error> {
+    // An operator may delete volumes or a cloud's database in its finalizer.
+    if !meta.finalizers.is_empty() || users::owns_claim(client, &key.namespace, &meta.uid).await? {
+        return Ok(EffectResult::Left { meta: meta.clone() });
     }
-    Ok(None)
+    try_delete(client, key, meta, Propagation::Foreground).await
 }
 
-/// Kinds of short-lived or computed objects, which may be deleted with their namespace.
-const EPHEMERAL: [(&str, &str); 7] = [
-    ("", "Event"),
-    ("", "Endpoints"),
-    ("events.k8s.io", "Event"),
-    ("discovery.k8s.io", "EndpointSlice"),
-    ("coordination.k8s.io", "Lease"),
-    ("metrics.k8s.io", "PodMetrics"),
-    ("packages.operators.coreos.com", "PackageManifest"),
-];
-
-/// The ConfigMaps that Kubernetes, OpenShift and Istio put into every namespace.
-const ROOT_CERTIFICATES: [&str; 3] =
-    ["kube-root-ca.crt", "openshift-service-ca.crt", "istio-ca-root-cert"];
-
-/// On another cluster, a user has chosen these names.
-fn is_created_by_openshift(object: &Value) -> bool {
-    let key = ObjectKey::of(object);
-    let annotation = |name| kogge_client::object::annotation(object, name).is_some();
-    match (key.kind.as_str(), key.name.as_str()) {
-        ("ServiceAccount", "builder" | "deployer")
-        | ("RoleBinding", "system:image-pullers" | "system:image-builders" | "system:deployers") => {
-            true
-        }
-        // The credentials of each ServiceAccount for the cluster's registry.
-        ("Secret", _) => {
-            annotation("kubernetes.io/service-account.name")
-                || annotation("openshift.io/internal-registry-auth-token.service-account")
-        }
-        // Operators that serve all namespaces have a copy in each.
-        ("ClusterServiceVersion", _) => object["metadata"]["labels"]["olm.copiedFrom"].is_string(),
-        _ => false,
-    }
+/// Scales a StatefulSet to zero. Its claims stay, whatever its own policy for scaling is.
+async fn try_stop(client: &Client, key: &ObjectKey, meta: &Meta) -> Result<EffectResult, Error> {
+    let resource = client.resource_of_kind(&key.group, &key.kind).await?;
+    let mut object = bare(&resource, key);
+    // With a uid the apply creates nothing.
+    object["metadata"]["uid"] = meta.uid.as_str().into();
+    object["spec"] =
+        json!({"replicas": 0, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Retain"}});
+    let stopped = client.apply(&resource, &object, STOP).await?;
+    Ok(EffectResult::Left { meta: Meta::of(&stopped) })
 }
 
-fn is_created_by_kubernetes(object: &Value) -> bool {
-    let key = ObjectKey::of(object);
-    object.pointer("/metadata/ownerReferences").is_some()
-        || (key.kind == "ConfigMap" && ROOT_CERTIFICATES.contains(&key.name.as_str()))
-        || (key.kind == "ServiceAccount" && key.name == "default")
-        || kogge_client::object::text(object, "/type") == "kubernetes.io/service-account-token"
+/// Ends the stop of a StatefulSet that is desired again. Returns the object.
+pub(super) async fn resume(
+    client: &Client,
+    resource: &Resource,
+    key: &ObjectKey,
+) -> Result<Value, Error> {
+    client.apply(resource, &bare(resource, key), STOP).await
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn openshift_creates_accounts_bindings_and_their_secrets() {
-        let is_standard = |kind: &str, metadata: Value| {
-            is_created_by_openshift(
-                &json!({"apiVersion": "v1", "kind": kind, "metadata": metadata}),
-            )
-        };
-        assert!(is_standard("ServiceAccount", json!({"name": "builder"})));
-        assert!(is_standard("RoleBinding", json!({"name": "system:image-pullers"})));
-        let of_account = json!({"kubernetes.io/service-account.name": "default"});
-        assert!(is_standard("Secret", json!({"name": "a", "annotations": of_account})));
-        assert!(!is_standard("Secret", json!({"name": "builder"})));
-        assert!(!is_standard("ServiceAccount", json!({"name": "shop"})));
-    }
+fn bare(resource: &Resource, key: &ObjectKey) -> Value {
+    json!({"apiVersion": resource.api_version(), "kind": key.kind,
+        "metadata": {"name": key.name, "namespace": key.namespace}})
 }

@@ -24,6 +24,7 @@ enum Key {
     Cluster,
     Held,
     Metrics,
+    Notices,
     Autoscaler(String),
     Applied(ObjectKey),
     Status(ObjectKey),
@@ -146,6 +147,7 @@ fn key(report: &Report) -> Key {
         Report::DeletionsHeld { .. } => Key::Held,
         Report::Cluster(_) => Key::Cluster,
         Report::Metrics(_) => Key::Metrics,
+        Report::Notices(_) => Key::Notices,
         Report::Autoscaler { name, .. } => Key::Autoscaler(name.clone()),
     }
 }

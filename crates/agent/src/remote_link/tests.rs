@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::*;
 use crate::link::{
-    ClusterState, Drift, FreeCapacity, Handling, Mode, Outcome, Propagation, Unready, Work,
+    ClusterState, Data, Drift, FreeCapacity, Handling, Mode, Outcome, Propagation, Unready, Work,
 };
 
 fn web() -> ObjectKey {
@@ -38,7 +38,12 @@ fn hub_messages() -> Vec<HubMessage> {
     let desired = [
         Desired::Begin { hub: "one".into() },
         Desired::Put(work.into()),
-        Desired::Remove { key: web(), asked: true, propagation: Propagation::Foreground },
+        Desired::Remove {
+            key: web(),
+            asked: true,
+            propagation: Propagation::Foreground,
+            data: Data::Deleted,
+        },
         Desired::Release { key: web(), asked: false },
         Desired::Complete,
         Desired::Autoscalers(autoscalers),

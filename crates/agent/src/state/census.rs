@@ -6,7 +6,7 @@ use super::State;
 use crate::{
     decide::{Action, decide},
     metrics::Objects,
-    tracked_object::{Live, TrackedObject},
+    tracked_object::TrackedObject,
 };
 
 impl State {
@@ -23,7 +23,7 @@ impl State {
 }
 
 fn count(objects: &mut Objects, tracked: &TrackedObject, is_complete: bool, now: Instant) {
-    let is_owned = matches!(&tracked.live, Live::Present(meta) if meta.owned);
+    let is_owned = tracked.owned().is_some() && !tracked.is_left();
     let state = match &tracked.desired {
         // Before the desired state is complete, the object's work may still arrive.
         None if !is_owned || !is_complete => return,
@@ -50,6 +50,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::tracked_object::Live;
     use crate::{
         link::{Handling, Mode, Work},
         tracked_object::{Applied, Meta},
@@ -66,11 +67,16 @@ mod tests {
             mode: Mode::Abort,
             handling: Handling::default(),
         };
-        let object = json!({"metadata": {"labels": {crate::MANAGED_LABEL: "true"}}});
+        let object =
+            json!({"metadata": {"managedFields": [{"manager": "kogge", "operation": "Apply"}]}});
         let mut tracked = TrackedObject {
             desired: Some(Arc::new(work)),
             live: Live::Present(Meta::of(&object)),
-            applied: Some(Applied { hash: "a".into(), fields: None, scaler: Scaler::None }),
+            applied: Some(Applied {
+                hash: "a".into(),
+                fields: Meta::of(&object).fields,
+                scaler: Scaler::None,
+            }),
             ..TrackedObject::default()
         };
         change(&mut tracked);

@@ -6,7 +6,8 @@ use kogge_client::ObjectKey;
 
 use super::{State, is_autoscaled};
 use crate::{
-    link::{Desired, Report, Work},
+    heal_backoff::HealBackoff,
+    link::{Data, Desired, Report, Work},
     tracked_object::{Live, Removal},
 };
 
@@ -27,11 +28,12 @@ impl State {
                 let request = request(&work.key);
                 self.put(work, request);
             }
-            Desired::Remove { key, asked, propagation } => {
-                self.remove(&key, asked, Some(Removal::Delete(propagation)), request(&key));
+            Desired::Remove { key, asked, propagation, data } => {
+                let removal = (Removal::Delete(propagation), if asked { data } else { Data::Kept });
+                self.remove(&key, asked, Some(removal), request(&key));
             }
             Desired::Release { key, asked } => {
-                self.remove(&key, asked, Some(Removal::Release), request(&key));
+                self.remove(&key, asked, Some((Removal::Release, Data::Kept)), request(&key));
             }
             Desired::Complete => self.complete_pass(),
             Desired::Autoscalers(autoscalers) => {
@@ -57,8 +59,15 @@ impl State {
             tracked.live = Live::Absent;
         }
         let is_new = tracked.desired.as_ref().is_none_or(|it| it.hash != work.hash);
-        if is_new {
+        let ignored = tracked.desired.as_ref().map(|it| &it.handling.ignored);
+        let has_new_rules = ignored.is_some_and(|it| *it != work.handling.ignored);
+        if has_new_rules {
+            tracked.applied.iter_mut().for_each(|it| it.hash.clear());
+            tracked.heal_backoff = HealBackoff::default();
+        }
+        if is_new || has_new_rules {
             tracked.succeeded();
+            tracked.contest = None;
         }
         // A new stream repeats all works without their causes.
         if is_new || request.is_some() {
@@ -66,7 +75,7 @@ impl State {
             tracked.request = request.filter(|_| !is_applied || tracked.in_flight);
         }
         tracked.removal_requested = false;
-        tracked.removal = None;
+        (tracked.removal, tracked.data, tracked.is_spared) = (None, None, false);
         tracked.desired = Some(work);
         self.enqueue(&key);
         self.review_held_deletions();
@@ -76,7 +85,7 @@ impl State {
         &mut self,
         key: &ObjectKey,
         asked: bool,
-        removal: Option<Removal>,
+        removal: Option<(Removal, Data)>,
         request: Option<Arc<str>>,
     ) {
         if let Some(pass) = &mut self.pass {
@@ -90,7 +99,8 @@ impl State {
             tracked.live = Live::Absent;
         }
         // The hub may wait for this report, and a denial may never end.
-        if (tracked.live == Live::Absent || is_denied) && !tracked.in_flight {
+        tracked.is_removal_reported = is_denied && !tracked.in_flight;
+        if tracked.is_removal_reported {
             self.link.report(Report::Removed { key: key.clone() });
         }
         let last = tracked.desired.take();
@@ -100,7 +110,9 @@ impl State {
         tracked.applied = None;
         tracked.pending_repair = None;
         tracked.removal_requested = asked;
-        tracked.removal = removal.or(last.map(|it| Removal::of_missing(it.handling.preserved)));
+        let of_work = last.map(|it| Removal::of_missing(it.handling.is_preserved()));
+        (tracked.removal, tracked.data) =
+            (removal.map(|it| it.0).or(of_work), removal.map(|it| it.1));
         tracked.succeeded();
         if !asked {
             self.retry_in(key, DEBOUNCE);

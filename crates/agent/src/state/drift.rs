@@ -1,6 +1,8 @@
 //! Drift: changes that others make to kogge's objects. The agent reports a change after it has
 //! undone it.
 
+use std::time::Duration;
+
 use kogge_client::ObjectKey;
 use kogge_sync::drift::fields_taken;
 use serde_json::Value;
@@ -9,6 +11,7 @@ use tokio::time::Instant;
 use super::State;
 use crate::{
     FIELD_MANAGER,
+    heal_backoff::QUIET,
     link::{Drift, Mode, Report},
     repair::{ForeignChange, PendingRepair},
     tracked_object::{Live, TrackedObject},
@@ -35,7 +38,12 @@ impl State {
         let fields = tracked.applied.as_ref().and_then(|it| it.fields.as_deref());
         let repaired = tracked.pending_repair.take().and_then(|it| it.describe(fields));
         let Some(mut what) = repaired else { return };
-        if tracked.heal_backoff.record(Instant::now()) {
+        let has_begun = tracked.heal_backoff.record(Instant::now());
+        if tracked.heal_backoff.is_active(Instant::now()) {
+            tracked.contest = Some(what.as_str().into());
+            self.retries.insert((Instant::now() + QUIET + Duration::from_secs(1), key.clone()));
+        }
+        if has_begun {
             what += " repeatedly, so kogge now waits longer before each repair";
         }
         self.report_drift(key, what, false);

@@ -50,9 +50,6 @@ impl State {
         for key in gone {
             if let Some(tracked) = self.objects.get_mut(&key) {
                 tracked.observe(Live::Absent, listed_at);
-                if tracked.desired.is_none() {
-                    self.link.report(Report::Removed { key: key.clone() });
-                }
             }
             self.enqueue(&key);
         }
@@ -100,9 +97,7 @@ impl State {
             tracked.pending_repair =
                 change.map(|it| Box::new(PendingRepair { noticed_at: Instant::now(), change: it }));
         }
-        if tracked.desired.is_none() {
-            self.link.report(Report::Removed { key: key.clone() });
-        }
+        tracked.is_removal_reported = false;
         self.enqueue(&key);
         self.review_held_deletions();
     }
@@ -126,6 +121,13 @@ impl State {
     /// If the kind is no longer served, it has no objects either.
     pub fn on_no_watch(&mut self, kind: &GroupKind, message: &str, is_unknown: bool) {
         if is_unknown {
+            if self.awaited.contains(kind) {
+                let of_kind = self
+                    .objects
+                    .iter_mut()
+                    .filter(|it| (&it.0.group, &it.0.kind) == (&kind.0, &kind.1));
+                of_kind.filter(|it| it.1.desired.is_none()).for_each(|it| it.1.live = Live::Absent);
+            }
             self.no_longer_awaited(kind);
         }
         // Only an apply clears this report. Objects of a listed kind may need none, and suspended
@@ -163,7 +165,9 @@ pub(super) fn report_status(
     generation: i64,
     status: Option<&Value>,
 ) {
-    let Some(status) = status else { return };
+    // The hub may still have the status of an earlier object of this name.
+    let none = kogge_sync::status::is_reported(&key.group, &key.kind).then_some(&Value::Null);
+    let Some(status) = status.or(none) else { return };
     let mut hasher = DefaultHasher::new();
     (status.to_string(), generation).hash(&mut hasher);
     let hash = hasher.finish();

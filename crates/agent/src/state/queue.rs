@@ -75,7 +75,7 @@ impl State {
     }
 
     /// Whether the agent has the complete desired state and has listed all objects that it owns.
-    fn may_delete(&self) -> bool {
+    pub(super) fn may_delete(&self) -> bool {
         self.complete && self.awaited.is_empty()
     }
 
@@ -88,12 +88,13 @@ impl State {
         let tracked = self.objects.get_mut(key)?;
         tracked.in_flight = true;
         let (work, live) = (tracked.desired.clone()?, tracked.live.clone());
-        Some(Step::Apply { work, live, scaler: tracked.scaler() })
+        let is_repair = tracked.applied.as_ref().is_some_and(|it| it.hash == work.hash);
+        Some(Step::Apply { work, live, scaler: tracked.scaler(), is_repair })
     }
 
     fn start_delete(&mut self, key: &ObjectKey) -> Option<Step> {
         let tracked = self.objects.get_mut(key)?;
-        let Live::Present(meta) = tracked.live.clone() else { return None };
+        let meta = tracked.owned()?.clone();
         tracked.in_flight = true;
         Some(Step::Delete { key: key.clone(), meta, removal: tracked.removal() })
     }
@@ -103,7 +104,7 @@ impl State {
     fn contains_preserved(&self, key: &ObjectKey) -> bool {
         let waits = |of: &ObjectKey, it: &TrackedObject| {
             let is_denied = self.denied.contains(&(of.group.clone(), of.kind.clone()));
-            let is_ours = matches!(&it.live, Live::Present(meta) if meta.owned);
+            let is_ours = it.owned().is_some();
             (is_ours || is_denied) && it.removal() == Removal::Release
         };
         let is_released = self.objects.get(key).is_some_and(|it| it.removal() == Removal::Release);
@@ -189,6 +190,7 @@ impl State {
     /// deletions, verifications.
     pub(super) fn enqueue(&mut self, key: &ObjectKey) {
         let may_delete = self.may_delete();
+        self.review(key);
         let Some(tracked) = self.objects.get_mut(key) else { return };
         self.tally.update(tracked);
         let stage = kogge_sync::order::stage(&key.group, &key.kind);

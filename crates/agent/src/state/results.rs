@@ -6,9 +6,10 @@ use tokio::time::Instant;
 
 use super::{State, events::report_status};
 use crate::{
-    effects::{EffectResult, FailureKind},
+    effects::{ApplyResult, EffectResult, FailureKind},
+    heal_backoff::HealBackoff,
     link::{Outcome, Report},
-    tracked_object::{Applied, Live, TrackedObject},
+    tracked_object::{Applied, Content, Live, TrackedObject},
 };
 
 impl State {
@@ -22,26 +23,10 @@ impl State {
         }
         let (mut generation, mut scaled) = (0, false);
         let report = match done {
-            EffectResult::Applied { hash, meta, scaler, overruled, status } => {
-                let now = Applied { hash: hash.clone(), fields: meta.fields.clone(), scaler };
-                let before = tracked.applied.replace(now);
-                let is_new = before.as_ref().is_none_or(|it| it.hash != hash);
-                let is_changed = is_new || before.is_some_and(|it| it.scaler != scaler);
-                (generation, scaled) = (meta.generation, scaler != Scaler::None);
-                let version = meta.version;
-                let is_latest = tracked.newest <= version;
-                tracked.observe(Live::Present(meta), version);
-                if is_latest && tracked.desired.is_some() {
-                    report_status(&*self.link, key, tracked, generation, status.as_ref());
-                }
-                let is_reported = is_changed || 0 < tracked.failures;
-                tracked.is_overruled = !overruled.is_empty();
-                tracked.succeeded();
-                self.report_repair(key);
-                if is_new {
-                    self.report_overruled(key, &overruled);
-                }
-                is_reported.then_some((hash, Outcome::Applied))
+            EffectResult::Applied(done) => {
+                generation = done.meta.generation;
+                scaled = done.scaler != Scaler::None || done.keeps_replicas;
+                self.on_apply_result(key, done).map(|hash| (hash, Outcome::Applied))
             }
             EffectResult::Ensured { hash } => {
                 tracked.applied =
@@ -57,6 +42,7 @@ impl State {
             }
             EffectResult::Failed { hash, message, fault } => {
                 tracked.failed(Instant::now());
+                tracked.obstacle = tracked.desired.is_none().then(|| message.as_str().into());
                 let is_reported = is_reported(fault, tracked.failures);
                 if fault == FailureKind::NotFound {
                     self.recheck_namespace(key);
@@ -68,8 +54,17 @@ impl State {
                 tracked.succeeded();
                 None
             }
-            EffectResult::NamespaceInUse { message } => {
-                tracked.failures = 10;
+            EffectResult::Left { meta } => {
+                tracked.is_spared = meta.content == Content::Custom;
+                let version = meta.version;
+                tracked.observe(Live::Present(meta), version);
+                tracked.succeeded();
+                None
+            }
+            EffectResult::InUse { message } => {
+                // The search is expensive, so its retries start after seconds.
+                tracked.failures = tracked.failures.max(4);
+                tracked.obstacle = Some(message.as_str().into());
                 tracked.failed(Instant::now());
                 Some((String::new(), Outcome::Conflict(message)))
             }
@@ -82,6 +77,34 @@ impl State {
             self.retries.insert((at, key.clone()));
         }
         self.enqueue(key);
+    }
+
+    /// Returns the hash of the work if the hub needs a report.
+    fn on_apply_result(&mut self, key: &ObjectKey, done: ApplyResult) -> Option<String> {
+        let ApplyResult { hash, meta, scaler, overruled, status, .. } = done;
+        let tracked = self.objects.get_mut(key)?;
+        let now = Applied { hash: hash.clone(), fields: meta.fields.clone(), scaler };
+        let before = tracked.applied.replace(now);
+        let is_new = before.as_ref().is_none_or(|it| it.hash != hash);
+        let is_changed = is_new || before.is_some_and(|it| it.scaler != scaler);
+        let (generation, version) = (meta.generation, meta.version);
+        let is_latest = tracked.newest <= version;
+        tracked.observe(Live::Present(meta), version);
+        if is_latest && tracked.desired.is_some() {
+            report_status(&*self.link, key, tracked, generation, status.as_ref());
+        }
+        let is_reported = is_changed || 0 < tracked.failures || done.keeps_replicas;
+        tracked.is_overruled = !overruled.is_empty();
+        tracked.succeeded();
+        if done.kept_everything {
+            (tracked.pending_repair, tracked.contest) = (None, None);
+            tracked.heal_backoff = HealBackoff::default();
+        }
+        self.report_repair(key);
+        if is_new {
+            self.report_overruled(key, &overruled);
+        }
+        is_reported.then_some(hash)
     }
 
     /// The agent does not watch a namespace that somebody else created. A failed apply inside it
@@ -110,10 +133,10 @@ fn is_reported(fault: FailureKind, failures: u32) -> bool {
 /// Whether the cluster has the desired state after a step. The hub may have changed it meanwhile.
 fn has_latest_change(tracked: &TrackedObject, done: &EffectResult) -> bool {
     match done {
-        EffectResult::Applied { hash, .. } | EffectResult::Ensured { hash } => {
+        EffectResult::Applied(ApplyResult { hash, .. }) | EffectResult::Ensured { hash } => {
             tracked.desired.as_ref().is_some_and(|it| it.hash == *hash)
         }
-        EffectResult::Deleted { .. } => tracked.desired.is_none(),
+        EffectResult::Deleted { .. } | EffectResult::Left { .. } => tracked.desired.is_none(),
         _ => false,
     }
 }

@@ -26,6 +26,7 @@ enum Action {
     Repair,
     Delete,
     Release,
+    Stop,
 }
 
 impl StepLog {
@@ -38,6 +39,7 @@ impl StepLog {
             }
             (Some(_), _) => Action::Apply,
             (None, _) if tracked.removal() == Removal::Release => Action::Release,
+            (None, _) if tracked.removal() == Removal::Leave => Action::Stop,
             (None, _) => Action::Delete,
         };
         // After its start the agent applies every object again. Imported slices change with each pod.
@@ -57,18 +59,22 @@ impl StepLog {
             Action::Repair => ("repaired an object", "could not repair an object"),
             Action::Delete => ("deleted an object", "could not delete an object"),
             Action::Release => ("released an object", "could not release an object"),
+            Action::Stop => ("left an object", "could not scale a StatefulSet to zero"),
         };
         let (error, is_passing) = match result {
+            EffectResult::Left { .. } => {
+                return tracing::info!(%object, cluster, request, "left an object for its data");
+            }
             EffectResult::Ensured { .. } => {
                 return tracing::debug!(%object, cluster, request, "the object exists already");
             }
-            EffectResult::Applied { .. } | EffectResult::Deleted { .. } if self.is_routine => {
+            EffectResult::Applied(_) | EffectResult::Deleted { .. } if self.is_routine => {
                 return tracing::debug!(%object, cluster, request, "{done}");
             }
-            EffectResult::Applied { .. } | EffectResult::Deleted { .. } => {
+            EffectResult::Applied(_) | EffectResult::Deleted { .. } => {
                 return tracing::info!(%object, cluster, request, "{done}");
             }
-            EffectResult::Conflict { message, .. } | EffectResult::NamespaceInUse { message } => {
+            EffectResult::Conflict { message, .. } | EffectResult::InUse { message } => {
                 (message, false)
             }
             EffectResult::Failed { message, fault, .. } => {

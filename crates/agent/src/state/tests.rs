@@ -14,7 +14,7 @@ use tokio::{sync::watch, time::Instant};
 
 use super::{State, Step};
 use crate::{
-    effects::{EffectResult, FailureKind},
+    effects::{ApplyResult, EffectResult, FailureKind},
     inventory::Inventory,
     link::{Desired, Handling, HubLink, Mode, Outcome, Report, Work},
     tracked_object::{Meta, Removal},
@@ -41,9 +41,13 @@ fn state(client: Client, awaited: BTreeSet<GroupKind>) -> State {
 }
 
 fn applied(object: &Value) -> EffectResult {
-    let (scaler, overruled) = (Scaler::None, Vec::new());
     let (hash, status) = ("h".into(), object.get("status").cloned());
-    EffectResult::Applied { hash, meta: Meta::of(object), scaler, overruled, status }
+    EffectResult::Applied(ApplyResult {
+        hash,
+        meta: Meta::of(object),
+        status,
+        ..Default::default()
+    })
 }
 
 /// A client without a server.
@@ -60,7 +64,7 @@ fn kind(name: &str) -> GroupKind {
 fn owned(version: u64) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {
         "name": "a", "namespace": "n", "uid": "u", "resourceVersion": version.to_string(),
-        "labels": {"kogge.dev/managed": "true"}}})
+        "managedFields": [{"manager": "kogge", "operation": "Apply", "fieldsV1": {}}]}})
 }
 
 #[tokio::test]
@@ -199,7 +203,8 @@ async fn the_deletion_guard_does_not_count_imported_slices() {
 #[tokio::test]
 async fn an_object_that_inherits_the_label_is_not_deleted() {
     let (mut state, mut child) = (state(client(), BTreeSet::new()), owned(5));
-    child["metadata"]["ownerReferences"] = json!([{"kind": "Service", "name": "web"}]);
+    child["metadata"]["labels"] = json!({"kogge.dev/managed": "true"});
+    child["metadata"]["managedFields"][0]["manager"] = "operator".into();
     state.on_desired(Desired::Complete);
     state.on_list(&kind("ConfigMap"), &[child], 6);
     assert!(state.next_step(Instant::now()).is_none());

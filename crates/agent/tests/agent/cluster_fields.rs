@@ -2,7 +2,7 @@
 
 use kogge_agent::{
     MANAGED_LABEL,
-    link::{Desired, Handling, Mode, Outcome, Propagation, Report},
+    link::{Data, Desired, Handling, Mode, Outcome, Propagation, Report},
 };
 use kogge_client::{Apply, Client, DeleteOptions, Error, ObjectKey, Resource, object};
 use kogge_testkit::wait_until_async;
@@ -205,7 +205,12 @@ async fn objects_without_content_are_recognised_when_their_cluster_joins_again()
     }
     for kind in ["ServiceAccount", "ConfigMap"] {
         let (key, asked) = (ObjectKey::of(&named(kind)), true);
-        second.hub.send(Desired::Remove { key, asked, propagation: Propagation::default() });
+        second.hub.send(Desired::Remove {
+            key,
+            asked,
+            propagation: Propagation::default(),
+            data: Data::Deleted,
+        });
     }
     for of in [&accounts, &config_maps] {
         wait_until_async(SOON, "it is deleted", || async {

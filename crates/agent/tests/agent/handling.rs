@@ -2,7 +2,7 @@
 
 use kogge_agent::{
     MANAGED_LABEL, PRESERVED_ANNOTATION,
-    link::{Desired, Handling, Mode, Outcome, Propagation, Report},
+    link::{Data, Desired, Handling, Mode, Outcome, Propagation, Report},
 };
 use kogge_client::{Client, ObjectKey, Resource, object};
 use kogge_testkit::wait_until_async;
@@ -194,10 +194,56 @@ async fn the_removal_of_a_missing_object_is_reported() {
         key: key.clone(),
         asked: true,
         propagation: Propagation::Foreground,
+        data: Data::Deleted,
     });
     let is_gone = |it: &Report| match it {
         Report::Removed { key } => Some(key.clone()),
         _ => None,
     };
     assert_eq!(agent.hub.wait_for("that the object is removed", is_gone).await, key);
+}
+
+#[tokio::test]
+async fn namespace_is_deleted_although_a_kind_has_just_gone() {
+    let member = common::member(Vec::new()).await;
+    let server = member.server().local(kogge_apiserver::User::system("agent"));
+    let rename = |mut request: http::Request<_>| {
+        *request.uri_mut() =
+            request.uri().to_string().replace("limitranges", "gone").parse().unwrap();
+        request
+    };
+    let agent =
+        Agent::start(kogge_client::from_service(tower::ServiceExt::map_request(server, rename)));
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}});
+    agent.hub.put(&namespace, Mode::Ensure);
+    agent.hub.send(Desired::Complete);
+    let client = member.client();
+    wait_until(&client, &namespace, "exists", is_marked).await;
+    let (key, propagation) = (ObjectKey::of(&namespace), Propagation::Background);
+    agent.hub.send(Desired::Remove { key, asked: true, propagation, data: Data::Deleted });
+    let is_gone = || async { client.get(&namespaces(), "", "shop").await.err() };
+    assert!(wait_until_async(SOON, "the namespace is gone", is_gone).await.is_not_found());
+}
+
+#[tokio::test]
+async fn restored_copy_with_kogges_field_manager_stays() {
+    let member = common::member(Vec::new()).await;
+    let client = member.client();
+    for name in ["own", "copy"] {
+        let mut object = config_map("default", name, "");
+        object["metadata"]["labels"] = json!({MANAGED_LABEL: "true"});
+        let options = kogge_client::Apply { manager: "kogge", force: true, dry_run: false };
+        client.apply(&config_maps(), &object, options).await.unwrap();
+    }
+    let older = json!([{"op": "add", "path": "/metadata/managedFields/0/time", "value": "2020-01-01T00:00:00Z"},
+        {"op": "add", "path": "/metadata/labels/restored", "value": "true"}]);
+    client.json_patch(&config_maps(), "default", "copy", &older).await.unwrap();
+    let agent = Agent::start(client.clone());
+    let wanted = config_map("default", "wanted", "");
+    agent.hub.put(&wanted, Mode::Abort);
+    agent.hub.send(Desired::Complete);
+    let is_gone =
+        |it: &Report| matches!(it, Report::Removed { key } if key.name == "own").then_some(());
+    agent.hub.wait_for("that the own object is removed", is_gone).await;
+    client.get(&config_maps(), "default", "copy").await.unwrap();
 }

@@ -1,6 +1,6 @@
 //! One agent with one cluster: it applies, repairs, holds and deletes objects.
 
-use kogge_agent::link::{Desired, Mode, Outcome, Propagation, Report};
+use kogge_agent::link::{Data, Desired, Mode, Outcome, Propagation, Report};
 use kogge_client::{Apply, Client, DeleteOptions, ObjectKey, Resource};
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
@@ -117,6 +117,7 @@ async fn a_foreign_object_is_a_conflict_and_stays_unchanged() {
         key: ObjectKey::of(&config_map("theirs", "")),
         asked: true,
         propagation: Propagation::default(),
+        data: Data::Deleted,
     });
     agent.hub.put(&config_map("theirs-too", "new"), Mode::Abort);
     wait_for_value(&client, "theirs-too", Some("new")).await;
@@ -233,7 +234,12 @@ async fn a_cluster_of_another_hub_is_left_alone() {
 fn lose(agent: &Agent, names: &[String]) {
     for name in &names[1..] {
         let key = ObjectKey::of(&config_map(name, ""));
-        agent.hub.send(Desired::Remove { key, asked: false, propagation: Propagation::default() });
+        agent.hub.send(Desired::Remove {
+            key,
+            asked: false,
+            propagation: Propagation::default(),
+            data: Data::Deleted,
+        });
     }
 }
 
@@ -297,6 +303,7 @@ async fn a_namespace_with_foreign_objects_is_not_deleted() {
         key: ObjectKey::of(&namespace),
         asked: true,
         propagation: Propagation::default(),
+        data: Data::Deleted,
     });
     let message = agent
         .hub
@@ -333,6 +340,7 @@ async fn the_number_of_owned_objects_is_reported() {
             key: ObjectKey::of(object),
             asked: true,
             propagation: Propagation::default(),
+            data: Data::Deleted,
         });
     }
     owns(0).await;

@@ -165,6 +165,8 @@ pub(super) fn row() -> Row {
             Column::text("Mode", ".spec.syncMode"),
             Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
             Column::age(),
+            // Last, so that the other columns keep their positions.
+            Column::text("Note", r#".status.conditions[?(@.reason=="WaitsForState")].type"#),
             Column::text("Region", ".spec.region").wide(),
             Column::text("Zones", ".spec.zones").wide(),
             Column::text("APIEndpoint", ".spec.apiEndpoint").wide(),

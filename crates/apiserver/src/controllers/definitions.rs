@@ -1,44 +1,91 @@
 //! The conditions of CustomResourceDefinitions, and the deletion of their objects.
 
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use futures::FutureExt as _;
 use http::Method;
-use kogge_store::RangeQuery;
+use kogge_model::locks;
+use kogge_store::{Event, RangeQuery};
 use serde_json::{Value, json};
 
 use crate::{
-    changes::ObjectChange,
-    crd::{CLEANUP, CustomKinds, Definition, is_definition, text, texts},
+    crd::{CLEANUP, Definition, is_definition, text, texts},
+    follow,
     object::{self, finalizers, is_terminating, set_finalizers},
     server::ApiServer,
     state::State,
 };
 
 const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const PREFIX: &str = "/apiextensions.k8s.io/customresourcedefinitions/";
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Updates the conditions of all definitions.
-pub(crate) async fn update_all(server: &ApiServer, custom: &CustomKinds) {
-    for definition in custom.definitions.values() {
-        update(server, definition).await;
-    }
+/// Starts the controller. It ends with the last handle of the server.
+pub(crate) fn start(server: &ApiServer) {
+    let state = Arc::downgrade(&server.state);
+    server.state.run(async move {
+        while run(&state).await.is_some() {
+            // The watch was too slow or the store is closed.
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    });
 }
 
-/// Reacts to a change of a definition, or of an object of a custom kind.
-pub(crate) async fn on_change(server: &ApiServer, custom: &CustomKinds, change: &ObjectChange) {
-    let resource = &change.resource;
-    if is_definition(resource) {
-        if let Some(definition) = custom.definitions.get(change.name.as_ref()) {
-            update(server, definition).await;
+/// Returns when the watch ends. Returns `None` when the server has been dropped.
+async fn run(state: &Weak<State>) -> Option<()> {
+    let server = || state.upgrade().map(|state| ApiServer { state });
+    let watch = state.upgrade().map(|it| it.store.watch("/", it.store.revision()))?;
+    let Ok(mut watch) = watch else { return Some(()) };
+    update_all(&server()?).await;
+    while let Some(first) = watch.next().await {
+        let server = server()?;
+        let waiting = std::iter::from_fn(|| watch.next().now_or_never().flatten());
+        let events = std::iter::once(first).chain(waiting);
+        let names: BTreeSet<String> = events.filter_map(|it| affected(&server, &it)).collect();
+        if !names.is_empty() {
+            update_some(&server, |it| names.contains(it)).await;
         }
-    } else if resource.custom
-        && change.object.is_none()
-        && let Some(definition) = custom.definitions.get(&resource.qualified())
-        && is_terminating(&definition.object)
-    {
+    }
+    Some(())
+}
+
+/// The name of a changed definition, or of a terminating one that has lost an object.
+fn affected(server: &ApiServer, event: &Event) -> Option<String> {
+    if let Some(name) = event.key.strip_prefix(PREFIX) {
+        return Some(name.to_owned());
+    }
+    let mut steps = event.key.split('/').skip(1).filter(|_| event.value.is_none());
+    let (group, plural) = (steps.next()?, steps.next()?);
+    let (name, followed) = (format!("{plural}.{group}"), locks::lock(&server.state.followed));
+    is_terminating(&followed.custom.definitions.get(&name)?.object).then_some(name)
+}
+
+/// Updates the conditions of all definitions, and deletes the objects of terminating ones.
+pub(super) async fn update_all(server: &ApiServer) {
+    update_some(server, |_| true).await;
+}
+
+async fn update_some(server: &ApiServer, is_affected: impl Fn(&str) -> bool) {
+    let state = &server.state;
+    for resource in state.fixed.iter().filter(|it| is_definition(it)) {
+        follow::catch_up(state, resource);
+    }
+    let definitions: Vec<Definition> = {
+        let followed = locks::lock(&state.followed);
+        let all = followed.custom.definitions.iter();
+        all.filter(|it| is_affected(it.0)).map(|it| it.1.clone()).collect()
+    };
+    for definition in &definitions {
         update(server, definition).await;
     }
 }
 
 async fn update(server: &ApiServer, definition: &Definition) {
-    let object = &definition.object;
+    let object = &*definition.object;
     let path = format!("{PATH}/{}", object::meta(object, "name"));
     if is_terminating(object) {
         if finalizers(object).iter().any(|it| it == CLEANUP)
@@ -83,7 +130,7 @@ async fn delete_objects(server: &ApiServer, definition: &Definition) -> bool {
 }
 
 fn status(definition: &Definition, now: &str) -> Value {
-    let object = &definition.object;
+    let object = &*definition.object;
     let (accepted, reason, message) = match &definition.refused {
         None => ("True", "NoConflicts", "no conflicts found".to_owned()),
         Some(conflict) => ("False", "NamesConflict", conflict.clone()),

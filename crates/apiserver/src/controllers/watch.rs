@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::{
     caller::Caller,
+    definitions,
     expiry::{self, Expiry},
     garbage,
     graph::{Graph, Item, ObjectKey},
@@ -55,8 +56,8 @@ pub(crate) async fn run_until_idle(server: &ApiServer) {
     let Ok(mut changes) = server.changes(None) else { return };
     let (mut state, unserved) = (Loop::default(), Metrics::new(&Registry::default()));
     loop {
-        server.state.caught_up().await;
         let revision = server.store().revision();
+        definitions::update_all(server).await;
         while let Some(Some(change)) = changes.next().now_or_never() {
             state.record(server, &change);
         }

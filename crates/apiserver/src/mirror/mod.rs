@@ -23,7 +23,8 @@ use tokio::time::{Instant, sleep};
 use self::contents::Contents;
 use crate::{object, registry::Resource};
 
-/// All versions of mirrors are above this one. No store reaches it.
+/// All versions of mirrors are above this one. Only a restored store reaches it: that starts at the
+/// time of its restore, and so stays below the versions of later mirrors.
 pub(crate) const FIRST_VERSION: Revision = 1 << 50;
 
 /// Watchers must not fall behind the history when a large origin arrives or leaves.

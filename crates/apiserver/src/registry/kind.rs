@@ -33,6 +33,8 @@ pub struct Resource {
     pub verbs: Verbs,
     /// Whether a CustomResourceDefinition or the embedder defines the kind.
     pub custom: bool,
+    /// Whether a webhook converts between the versions of the kind. This server calls none.
+    pub(crate) has_webhook: bool,
     pub(crate) is_served: bool,
     pub(crate) on_definition: OnDefinition,
     pub(crate) is_storage_version: bool,
@@ -103,6 +105,7 @@ impl Resource {
             schema: custom.then(|| Schema::of_kind(&version.schema)),
             open_api: version.schema.clone(),
             custom,
+            has_webhook: false,
             is_served: !version.not_served,
             on_definition: version.on_definition,
             is_storage_version: version.name == storage,
@@ -116,6 +119,12 @@ impl Resource {
     /// `apps/v1`, or `v1` for the core group.
     pub fn api_version(&self) -> &str {
         &self.api_version
+    }
+
+    /// The stored apiVersion, if only a conversion webhook could convert this version to it. This
+    /// server changes the apiVersion of such an object, and none of its fields.
+    pub fn unconverted_to(&self) -> Option<&str> {
+        (self.has_webhook && !self.is_storage_version).then_some(&self.stored_as)
     }
 
     /// `deployments.apps`, the format of messages.
@@ -204,6 +213,16 @@ impl Resource {
         match namespace.filter(|_| self.is_namespaced()) {
             Some(namespace) => format!("{}{namespace}/{name}", self.prefix),
             None => format!("{}{name}", self.prefix),
+        }
+    }
+
+    /// Splits a storage key of this kind into namespace and name.
+    pub(crate) fn locate<'k>(&self, key: &'k str) -> Option<(Option<&'k str>, &'k str)> {
+        let rest = key.strip_prefix(&self.prefix)?;
+        match (self.is_namespaced(), rest.split_once('/')) {
+            (true, Some((namespace, name))) => Some((Some(namespace), name)),
+            (false, None) => Some((None, rest)),
+            _ => None,
         }
     }
 

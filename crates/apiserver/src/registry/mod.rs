@@ -64,14 +64,8 @@ impl Registry {
 
     /// Splits a storage key into row, namespace and name.
     pub fn locate<'k>(&self, key: &'k str) -> Option<(&Arc<Resource>, Option<&'k str>, &'k str)> {
-        let mut slashes = key.match_indices('/').map(|(at, _)| at);
-        let end = slashes.nth(2)? + 1;
-        let resource = self.by_prefix.get(&key[..end])?;
-        match (resource.is_namespaced(), key[end..].split_once('/')) {
-            (true, Some((namespace, name))) => Some((resource, Some(namespace), name)),
-            (false, None) => Some((resource, None, &key[end..])),
-            _ => None,
-        }
+        let resource = self.by_prefix.get(prefix_of(key)?)?;
+        resource.locate(key).map(|(namespace, name)| (resource, namespace, name))
     }
 
     /// The served versions of a group, the preferred one first.
@@ -95,6 +89,11 @@ impl Registry {
         groups.sort_by_key(|it| shared.contains(it));
         groups
     }
+}
+
+/// The start `/group/plural/` of a storage key.
+pub(crate) fn prefix_of(key: &str) -> Option<&str> {
+    key.match_indices('/').nth(2).map(|(at, _)| &key[..=at])
 }
 
 /// The built-in kinds and the ones of the embedder.

@@ -157,7 +157,7 @@ pub fn listen_with(
         authenticators,
         extra_routes,
         alias,
-        draining: Draining(stop),
+        draining: Draining::new(stop),
         limits,
         in_flight: InFlight::new(
             limits.max_requests_inflight,

@@ -1,6 +1,7 @@
 //! Creates an object.
 
 use http::Response;
+use kogge_model::locks;
 use kogge_store::Entry;
 use serde_json::Value;
 use uuid::Uuid;
@@ -36,6 +37,7 @@ pub(super) async fn insert(
     mut object: Value,
     owners: FieldOwners,
 ) -> Result<Stored, Failure> {
+    check_definition(call)?;
     meta::normalize(call, &mut object)?;
     meta::check_identity(call, &mut object, None)?;
     set_server_metadata(call, &mut object)?;
@@ -60,6 +62,20 @@ pub(super) async fn insert(
         }
     }
     Err(refused.unwrap_or_else(|| Failure::conflict("the namespace keeps changing; try again")))
+}
+
+/// Refuses a new object of a kind that is being deleted. It could outlive its definition.
+fn check_definition(call: &Call) -> Result<(), Failure> {
+    if !call.resource.custom {
+        return Ok(());
+    }
+    let (followed, name) = (locks::lock(&call.state.followed), call.resource.qualified());
+    let definition = followed.custom.definitions.get(&name).filter(|it| !it.rows.is_empty());
+    if !definition.is_some_and(|it| is_terminating(&it.object)) {
+        return Ok(());
+    }
+    let message = format!("{name} cannot be created while their definition is being deleted");
+    Err(Failure::new(405, "MethodNotAllowed", message))
 }
 
 /// Sets the metadata of a new object that only the server may set.

@@ -23,33 +23,16 @@ mod write;
 
 use http::Response;
 
-use crate::{
-    authz::rbac,
-    body::Body,
-    call::Call,
-    crd,
-    registry::{Resource, Verbs},
-    selector::Selector,
-    status::Failure,
-    user::APISERVER,
-};
+use crate::{body::Body, call::Call, follow, registry::Verbs, selector::Selector, status::Failure};
 
 pub(crate) async fn serve(call: &mut Call) -> Result<Response<Body>, Failure> {
     computed::read_view(call).await?;
-    let response = dispatch(call).await?;
-    let writes = !matches!(call.info.verb.as_str(), "get" | "list" | "watch");
-    // The task that follows changes writes definitions itself, and must not wait for itself.
-    let waits = call.user.name != APISERVER;
-    if writes && waits && is_followed(&call.resource) {
-        // A client can then use a new kind or role at once.
-        call.state.caught_up().await;
+    let response = dispatch(call).await;
+    // Also after an error: `deletecollection` may have deleted some objects.
+    if !call.info.is_read_only() && follow::is_followed(&call.resource) {
+        follow::catch_up(&call.state, &call.resource);
     }
-    Ok(response)
-}
-
-/// Whether the server itself depends on objects of this kind. See the module `follow`.
-fn is_followed(resource: &Resource) -> bool {
-    resource.group == rbac::GROUP || crd::is_definition(resource)
+    response
 }
 
 async fn dispatch(call: &mut Call) -> Result<Response<Body>, Failure> {

@@ -15,6 +15,7 @@ use crate::{
     call::Call,
     encode::{self, Stored},
     object::{self, set_meta},
+    size,
     status::{Cause, Failure},
 };
 
@@ -88,11 +89,14 @@ async fn try_replace(
         write::remove(call, live).await?;
         return Ok(Stored { bytes: write::stored_bytes(call, &object), ..live.stored() });
     }
-    if object::same_content(&object, &live.object)
-        || write::stored_bytes(call, &object) == live.entry.value
-    {
+    if object::same_content(&object, &live.object) {
         return Ok(live.stored());
     }
+    let bytes = write::stored_bytes(call, &object);
+    if bytes == live.entry.value {
+        return Ok(live.stored());
+    }
+    size::check(bytes.len(), &object, Some(&live.object))?;
     write::replace(call, live, &object).await
 }
 

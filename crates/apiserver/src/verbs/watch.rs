@@ -15,7 +15,8 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_unti
 use super::{computed, list, selector};
 use crate::{
     body::Body, call::Call, draining::Draining, encode::Events, metrics::Counted, mirror,
-    options::VersionMatch, response, selector::Selector, status::Failure, view::Source,
+    options::VersionMatch, response, right::Right, selector::Selector, status::Failure,
+    view::Source,
 };
 
 /// The interval of bookmarks with the newest revision.
@@ -70,7 +71,8 @@ fn start_revision(call: &Call, selector: &Selector) -> Result<Option<Revision>, 
     // A get or a write returns the version at the object's origin, which has no position in a mirror.
     // If the object is gone, the version stays and is too old. The client then lists again.
     let is_foreign = |revision: &Revision| {
-        matches!(call.source, Source::Mirror(_)) && *revision < mirror::FIRST_VERSION
+        matches!(call.source, Source::Mirror(_))
+            && (*revision < mirror::FIRST_VERSION || *revision <= call.state.store.revision())
     };
     let exists = || call.store().get(&list::prefix(call, selector)).is_some();
     Ok(revision.filter(|it| !(is_foreign(it) && exists())))
@@ -97,6 +99,7 @@ struct Feed {
     ticks: Interval,
     deadline: Instant,
     draining: Option<Draining>,
+    right: Option<Right>,
     ended: bool,
     _counted: Counted,
     /// Keeps a mirror in use.
@@ -134,6 +137,7 @@ impl Feed {
             ticks,
             deadline: now + Duration::from_secs(seconds),
             draining: call.draining.clone(),
+            right: call.right.take(),
             ended: false,
             _counted: call.state.metrics.requests.open_watch(&call.info, &call.resource),
             selector,
@@ -143,6 +147,9 @@ impl Feed {
 
     /// The next chunk of the body. `None` at the end of the watch.
     async fn next(&mut self) -> Option<Bytes> {
+        if self.ended {
+            return None;
+        }
         let mut out = Vec::new();
         while out.is_empty() && !self.ended {
             if !self.initial.is_empty() {
@@ -152,6 +159,12 @@ impl Feed {
             } else {
                 self.wait(&mut out).await;
             }
+        }
+        // Checked last, so that no event from after the loss of the right is sent.
+        let refusal = self.right.as_mut().and_then(Right::refusal);
+        if let Some(refusal) = refusal.filter(|it| it.code != 404) {
+            self.ended = true;
+            return Some(error_line(refusal));
         }
         (!out.is_empty()).then(|| out.into())
     }
@@ -177,6 +190,12 @@ impl Feed {
             _ = self.ticks.tick(), if self.bookmarks => self.send_bookmark(out),
             () = sleep_until(self.deadline) => self.end(out),
             () = begun(self.draining.as_mut()) => self.end(out),
+            // The watch of a deleted kind still gets the deletions of its objects.
+            _ = Right::lost(self.right.as_mut()) => {
+                if self.drain(out) {
+                    self.ended = true;
+                }
+            }
         }
     }
 

@@ -10,6 +10,7 @@ use crate::{
     encode::Stored,
     object::meta,
     request_log::Origin,
+    size,
     status::Failure,
 };
 
@@ -90,6 +91,7 @@ pub(super) async fn insert(
     let name = meta(object, "name");
     let key = call.resource.key(call.namespace(), name);
     let bytes = stored_bytes(call, object);
+    size::check(bytes.len(), object, None)?;
     let change = Change::Put(bytes.clone());
     let mut ops = vec![Op { key: key.as_str().into(), expect: Expect::Absent, change }];
     if let Some(entry) = namespace {

@@ -6,6 +6,7 @@ mod common;
 mod controllers;
 mod depth;
 mod examples;
+mod following;
 mod kubectl;
 mod ordinary;
 mod sockets;

@@ -183,6 +183,17 @@ impl Backup {
         self.annotation(names::PARENT)
     }
 
+    /// Whether it has completed without any object, as after a mistyped filter.
+    pub fn is_empty(&self) -> bool {
+        self.status.phase == BackupPhase::Completed
+            && self.status.progress.is_some_and(|it| it.items_backed_up == 0)
+    }
+
+    /// Whether it protects its source: it has completed, and has objects.
+    pub fn is_good(&self) -> bool {
+        self.status.phase == BackupPhase::Completed && !self.is_empty()
+    }
+
     /// Returns the size of its tarball in bytes. Velero does not record it.
     pub fn size(&self) -> Option<u64> {
         self.annotation(names::SIZE)?.parse().ok()

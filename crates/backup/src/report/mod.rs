@@ -109,6 +109,15 @@ impl Report {
         self.add(Section::Errors, Cause::new(problem, at, Vec::new()));
     }
 
+    /// Records an error if a restore has ended without any object.
+    pub fn fail_if_empty(&mut self) {
+        if self.counts.total() == 0 && self.errors() == 0 {
+            let message = "the restore selects no object of the backup; check the name of the \
+                           backup and the filters";
+            self.fail(None, Problem::new("NothingSelected", message));
+        }
+    }
+
     pub fn merge(&mut self, other: Self) {
         self.counts.created += other.counts.created;
         self.counts.updated += other.counts.updated;

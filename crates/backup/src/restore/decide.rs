@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Difference, Prepared, RestoreRules, Skip, compare, marks::is_managed, skip};
 use crate::{
-    json::{annotation, items, label, set},
+    json::{annotation, items, label, set, text},
     names::{BACKUP_NAME_LABEL, LAST_APPLIED, RESTORE_NAME_LABEL},
     resources::{BINDINGS, ROLE_BINDINGS, SERVICE_ACCOUNTS, VOLUMES},
 };
@@ -59,10 +59,12 @@ impl RestoreRules {
     /// A retained volume keeps the uid of its deleted claim, so the restored claim would not bind.
     fn frees_volume(&self, prepared: &Prepared, live: &Value) -> bool {
         let (saved, claim) = (&prepared.object["spec"]["claimRef"], &live["spec"]["claimRef"]);
+        let namespace = text(&claim["namespace"]);
         live["status"]["phase"] == "Released"
             && live["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
             && claim["uid"].is_string()
-            && ["namespace", "name"].iter().all(|it| saved[it] == claim[it])
+            && saved["name"] == claim["name"]
+            && [namespace, self.mapping.target(namespace)].contains(&text(&saved["namespace"]))
             && self.selection.has_claim_of(&prepared.at.name)
             && !is_managed(live)
     }
@@ -73,9 +75,11 @@ impl RestoreRules {
     }
 }
 
-/// The volume stays reserved for the name of its claim.
+/// The volume is reserved for the name of its restored claim, which may have another namespace.
 fn free_volume(desired: &Value, live: &Value) -> Action {
-    let mut patch = json!({"spec": {"claimRef": {"uid": null, "resourceVersion": null}}});
+    let namespace = &desired["spec"]["claimRef"]["namespace"];
+    let claim = json!({"namespace": namespace, "uid": null, "resourceVersion": null});
+    let mut patch = json!({"spec": {"claimRef": claim}});
     copy_restore_labels(desired, &mut patch);
     let (path, uid) = ("spec.claimRef.uid".to_owned(), live["spec"]["claimRef"]["uid"].to_string());
     Action::Update { patch, differences: vec![Difference { path, backup: None, live: Some(uid) }] }

@@ -8,8 +8,13 @@ use crate::{
     Problem,
     json::{items, items_mut, namespace, text},
     names::LAST_APPLIED,
-    resources::{BINDINGS, NAMESPACES, ROLE_BINDINGS, VOLUMES},
+    resources::{
+        BINDINGS, CLUSTER_OVERRIDES, CLUSTER_POLICIES, NAMESPACES, OVERRIDES, POLICIES,
+        ROLE_BINDINGS, VOLUMES,
+    },
 };
+
+const SELECTORS: &str = "/spec/resourceSelectors";
 
 #[derive(Debug, Clone)]
 pub(super) struct Mapping(BTreeMap<String, String>);
@@ -24,7 +29,8 @@ impl Mapping {
         self.0.get(namespace).map_or(namespace, String::as_str)
     }
 
-    /// Maps the object, the subjects of a binding, and the claim of a volume.
+    /// Maps the object, the subjects of a binding, the claim of a volume, and the selectors of a
+    /// policy.
     pub fn apply(&self, resource: &str, object: &mut Value) {
         self.map(object, "/metadata/namespace");
         match resource {
@@ -38,7 +44,24 @@ impl Mapping {
                     self.map(subject, "/namespace");
                 }
             }
+            OVERRIDES | POLICIES => {
+                for selector in items_mut(object, SELECTORS) {
+                    self.map(selector, "/namespace");
+                }
+            }
+            CLUSTER_OVERRIDES | CLUSTER_POLICIES => self.add_selectors(object),
             _ => {}
+        }
+    }
+
+    /// A policy for all namespaces must still select the objects in the old one.
+    fn add_selectors(&self, policy: &mut Value) {
+        let Some(Value::Array(all)) = policy.pointer_mut(SELECTORS) else { return };
+        for mut selector in all.clone() {
+            self.map(&mut selector, "/namespace");
+            if !all.contains(&selector) {
+                all.push(selector);
+            }
         }
     }
 

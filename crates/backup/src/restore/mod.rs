@@ -11,6 +11,7 @@ mod mapping;
 mod marks;
 mod modifiers;
 mod order;
+mod placement;
 mod scrub;
 mod selection;
 mod skip;
@@ -27,6 +28,7 @@ pub use self::{
     decide::Action,
     modifiers::Modifiers,
     order::waves,
+    placement::EarlierPlacement,
     skip::Skip,
     storage_classes::StorageClasses,
 };
@@ -34,7 +36,10 @@ use crate::{
     ApiResource, Backup, FieldError, ObjectRef, Problem, Restore, Source,
     json::{annotation, name, remove, set, text},
     names::{BACKUP_NAME_LABEL, RESTORE_NAME_LABEL, label_value},
-    resources::{CLAIMS, DEFINITIONS, NAMESPACES, PODS, REPLICA_SETS, VOLUMES},
+    resources::{
+        CLAIMS, CLUSTER_OVERRIDES, CLUSTER_POLICIES, DEFINITIONS, NAMESPACES, PODS, REPLICA_SETS,
+        VOLUMES,
+    },
     select::NameFilter,
 };
 use mapping::Mapping;
@@ -141,7 +146,7 @@ impl RestoreRules {
         resource == DEFINITIONS || Selection::observes(resource)
     }
 
-    /// Records the facts about one object that others depend on. The order does not matter.
+    /// Records the facts about one object that others depend on. Definitions must come first.
     pub fn observe(&mut self, resource: &str, object: &Value) {
         let Some(defined) = defined_resource(resource, object) else {
             return self.selection.observe(resource, object);
@@ -157,6 +162,15 @@ impl RestoreRules {
     /// Even if this is false for Namespaces, [`Self::prepare`] accepts those that objects need.
     pub fn may_select(&self, resource: &str, namespace: &str) -> bool {
         self.selection.may_select(resource, namespace)
+    }
+
+    /// Whether the restore can select any object in a namespace of the backup, or without one.
+    pub fn may_select_namespace(&self, namespace: &str) -> bool {
+        namespace.is_empty() || self.selection.has_namespace(namespace)
+    }
+
+    pub fn is_into_hub(&self) -> bool {
+        self.is_into_hub
     }
 
     pub fn target_namespace<'a>(&'a self, namespace: &'a str) -> &'a str {
@@ -202,7 +216,9 @@ impl RestoreRules {
         set(&mut object, &["metadata", "labels", BACKUP_NAME_LABEL], self.backup_label.as_str());
         set(&mut object, &["metadata", "labels", RESTORE_NAME_LABEL], self.restore_label.as_str());
         let placed = was_placed.then(|| Problem::new("Placed", marks::PLACED));
-        let warnings = self.mapping.leftover(&object).into_iter().chain(placed).collect();
+        let keeps_old_names = [CLUSTER_OVERRIDES, CLUSTER_POLICIES].contains(&resource);
+        let leftover = self.mapping.leftover(&object).filter(|_| !keeps_old_names);
+        let warnings = leftover.into_iter().chain(placed).collect();
         Preparation::Ready(Prepared {
             at: ObjectRef::of(resource, &object),
             object,

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::resources::{
-    BINDINGS, CLAIMS, CLUSTER_ROLES, DEFINITIONS, MUTATING_WEBHOOKS, NAMESPACES, PODS,
-    PRIORITY_CLASSES, REPLICA_SETS, ROLE_BINDINGS, SERVICE_ACCOUNTS, VALIDATING_WEBHOOKS, VOLUMES,
+    BINDINGS, CLAIMS, CLUSTER_OVERRIDES, CLUSTER_POLICIES, CLUSTER_ROLES, DEFINITIONS,
+    MUTATING_WEBHOOKS, NAMESPACES, OVERRIDES, PODS, POLICIES, PRIORITY_CLASSES, REPLICA_SETS,
+    ROLE_BINDINGS, SERVICE_ACCOUNTS, VALIDATING_WEBHOOKS, VOLUMES,
 };
 
 /// Stands for all resources that [`WAVES`] does not name.
@@ -16,8 +17,7 @@ const WAVES: &[&[&str]] = &[
     &[NAMESPACES],
     &["storageclasses.storage.k8s.io", "volumesnapshotclasses.snapshot.storage.k8s.io"],
     &[VOLUMES],
-    // The hub must have the overrides before it places a template.
-    &["overridepolicies.policy.karmada.io", "clusteroverridepolicies.policy.karmada.io"],
+    &[OVERRIDES, CLUSTER_OVERRIDES],
     &[CLAIMS, CLUSTER_ROLES, "roles.rbac.authorization.k8s.io", SERVICE_ACCOUNTS],
     &[BINDINGS, ROLE_BINDINGS],
     &["secrets", "configmaps", "limitranges", PRIORITY_CLASSES, "runtimeclasses.node.k8s.io"],
@@ -25,9 +25,8 @@ const WAVES: &[&[&str]] = &[
     &[REPLICA_SETS, "controllerrevisions.apps", "clusterclasses.cluster.x-k8s.io", "endpoints"],
     &["services"],
     &[OTHERS],
-    // A template stays with the first policy that claims it, so the templates precede the policies.
-    &["propagationpolicies.policy.karmada.io"],
-    &["clusterpropagationpolicies.policy.karmada.io"],
+    &[POLICIES],
+    &[CLUSTER_POLICIES],
     &["clusterbootstraps.run.tanzu.vmware.com"],
     &["clusters.cluster.x-k8s.io"],
     &["clusterresourcesets.addons.cluster.x-k8s.io"],
@@ -47,12 +46,18 @@ const WAVES: &[&[&str]] = &[
     ],
 ];
 
+/// The first waves of a restore into the hub, which places each object at once.
+const FIRST_ON_HUB: [&str; 5] =
+    [CLUSTER_OVERRIDES, CLUSTER_POLICIES, NAMESPACES, OVERRIDES, POLICIES];
+
 /// Groups resource ids into waves. A wave begins when the one before has ended. None is empty.
-pub fn waves(resources: impl IntoIterator<Item = String>) -> Vec<Vec<String>> {
+pub fn waves(resources: impl IntoIterator<Item = String>, is_into_hub: bool) -> Vec<Vec<String>> {
     let wave = |id: &str| WAVES.iter().position(|it| it.contains(&id));
     let mut waves = BTreeMap::<_, BTreeSet<String>>::new();
     for id in resources {
-        waves.entry(wave(&id).or_else(|| wave(OTHERS))).or_default().insert(id);
+        let first = FIRST_ON_HUB.iter().position(|it| is_into_hub && *it == id);
+        let place = (first.unwrap_or(usize::MAX), wave(&id).or_else(|| wave(OTHERS)));
+        waves.entry(place).or_default().insert(id);
     }
     waves.into_values().map(Vec::from_iter).collect()
 }

@@ -56,7 +56,7 @@ impl Selection {
     }
 
     pub fn observes(resource: &str) -> bool {
-        [PODS, CLAIMS, VOLUMES].contains(&resource) || CONTROLLERS.contains(&resource)
+        [PODS, CLAIMS, VOLUMES].contains(&resource) || may_control_pods(resource)
     }
 
     pub fn observe(&mut self, resource: &str, object: &Value) {
@@ -70,7 +70,7 @@ impl Selection {
         } else if resource == VOLUMES && object["spec"]["persistentVolumeReclaimPolicy"] == "Delete"
         {
             self.disposable.insert(name(object).to_owned(), is_selected);
-        } else if is_selected && CONTROLLERS.contains(&resource) {
+        } else if is_selected && may_control_pods(resource) {
             self.controllers.extend(object["metadata"]["uid"].as_str().map(Box::from));
         }
     }
@@ -82,6 +82,10 @@ impl Selection {
 
     pub fn unknown_resources(&self) -> &[String] {
         self.resources.unresolved()
+    }
+
+    pub fn has_namespace(&self, name: &str) -> bool {
+        self.namespaces.selects(name)
     }
 
     pub fn may_select(&self, resource: &str, namespace: &str) -> bool {
@@ -118,7 +122,8 @@ impl Selection {
     }
 
     fn passes_filters(&self, resource: &str, object: &Value) -> bool {
-        self.lists(resource, namespace(object)) && self.labels.selects(object)
+        self.lists(resource, namespace(object))
+            && self.labels.selects(&super::marks::without_copied_label(object))
     }
 
     fn lists(&self, resource: &str, namespace: &str) -> bool {
@@ -140,6 +145,12 @@ impl Selection {
         self.admits(&at.resource)
             && (self.needed.contains(at) || claim.is_some_and(|it| self.is_needed(it)))
     }
+}
+
+/// Any custom resource may have an operator that creates pods. Its group has a dot.
+fn may_control_pods(resource: &str) -> bool {
+    let is_custom = resource.matches('.').count() >= 2 && !resource.ends_with(".k8s.io");
+    is_custom || CONTROLLERS.contains(&resource)
 }
 
 pub(super) fn controller(object: &Value) -> Option<&Value> {

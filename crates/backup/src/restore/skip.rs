@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::{
     json::{annotation, items, label, name, namespace, text},
     names::NAMESPACE,
-    resources::{BINDINGS, CLUSTER_ROLES, JOBS, NEVER_RESTORED, PODS, SNAPSHOTS, WORKS},
+    resources::{BINDINGS, CLUSTER_ROLES, DECISIONS, JOBS, NEVER_RESTORED, PODS, SNAPSHOTS, WORKS},
 };
 
 pub(super) const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
@@ -172,10 +172,8 @@ pub(super) fn is_hub_state(resource: &str, object: &Value) -> bool {
     // The hub applies the objects of Git, and updates its own.
     let is_internal = |it: &Value| it["manager"] == "kogge-hub" && it["operation"] == "Update";
     match resource {
-        WORKS
-        | "resourcebindings.work.karmada.io"
-        | "clusterresourcebindings.work.karmada.io"
-        | "clusters.cluster.karmada.io" => true,
+        WORKS | "clusters.cluster.karmada.io" => true,
+        _ if DECISIONS.contains(&resource) => true,
         // A token that was revoked must not become valid again.
         "secrets" if object["type"] == "bootstrap.kubernetes.io/token" => true,
         _ => {

@@ -16,7 +16,7 @@ use std::{
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
 
 use crate::{
-    Backup, BackupPhase, Keep, Schedule, Source,
+    Backup, Keep, Schedule, Source,
     names::{KEEP, label_value},
 };
 
@@ -142,7 +142,7 @@ impl<'a> Runs<'a> {
 
     /// Keeps the backups of a missing Schedule with a [`Keep`]. Most of them have long expired.
     fn keep_orphans(&mut self, backups: &[&'a Backup]) {
-        for backup in backups.iter().filter(|it| it.schedule().is_some() && is_complete(it)) {
+        for backup in backups.iter().filter(|it| it.schedule().is_some() && it.is_good()) {
             if self.root(backup).annotation(KEEP).is_some() {
                 self.keep(backup, KeepReason::MissingSchedule);
             }
@@ -174,7 +174,7 @@ impl<'a> Runs<'a> {
             self.keep_last_good(&series, is_current && schedule.is_some());
             if !is_current {
                 // The last backup of a cluster that has left the fleet stays until it expires.
-                let last = series.iter().find(|it| is_complete(it));
+                let last = series.iter().find(|it| it.is_good());
                 if let Some(last) = last.filter(|it| self.is_alive(it)) {
                     self.keep(last, KeepReason::NotExpired);
                 }
@@ -195,7 +195,7 @@ impl<'a> Runs<'a> {
 
     /// Keeps the newest complete backup after a failure. A partial one is kept beside it.
     fn keep_last_good(&mut self, series: &[&'a Backup], is_scheduled: bool) {
-        let complete = series.iter().position(|it| is_complete(it));
+        let complete = series.iter().position(|it| it.is_good());
         let restorable = series.iter().position(|it| it.status.phase.is_restorable());
         // A Schedule keeps its newest backup too, since the hub may have been down for long.
         for at in [complete, restorable].into_iter().flatten().filter(|at| *at > 0 || is_scheduled)
@@ -205,7 +205,7 @@ impl<'a> Runs<'a> {
     }
 
     fn keep_counted(&mut self, series: &[&'a Backup], keep: Keep, zone: &TimeZone) {
-        let complete: Vec<&Backup> = series.iter().copied().filter(|it| is_complete(it)).collect();
+        let complete: Vec<&Backup> = series.iter().copied().filter(|it| it.is_good()).collect();
         for (at, backup) in (0..).zip(&complete) {
             self.counted.insert(self.root(backup).name());
             if at < keep.last {
@@ -246,8 +246,4 @@ impl<'a> Runs<'a> {
             None => Retention::Delete(DeleteReason::Expired),
         }
     }
-}
-
-fn is_complete(backup: &Backup) -> bool {
-    backup.status.phase == BackupPhase::Completed
 }

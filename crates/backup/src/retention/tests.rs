@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 use crate::{
-    BackupPhase::{Completed, Failed, InProgress, PartiallyFailed},
+    BackupPhase::{self, Completed, Failed, InProgress, PartiallyFailed},
     BackupSpec, names,
     testing::time,
 };
@@ -178,7 +178,7 @@ proptest! {
     fn each_source_keeps_its_newest_completed_backup(backups in fleet(), schedules in any_schedule()) {
         let kept = kept(&backups, &schedules);
         for source in [Source::Hub, Source::Cluster("eu".into())] {
-            let newest = backups.iter().find(|it| it.source() == source && is_complete(it));
+            let newest = backups.iter().find(|it| it.source() == source && it.is_good());
             prop_assert!(newest.is_none_or(|it| kept.contains(it)));
         }
     }
@@ -198,4 +198,11 @@ proptest! {
         got.reverse();
         prop_assert_eq!(got, want);
     }
+}
+
+#[test]
+fn empty_backups_do_not_replace_the_last_good_one() {
+    let mut backups = [scheduled(1, Completed), scheduled(2000, Completed)];
+    backups[0].status.progress = Some(crate::BackupProgress::default());
+    assert_eq!(kept(&backups, &[schedule(Some("last=1"), "@daily")]), backups);
 }

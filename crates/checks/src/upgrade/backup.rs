@@ -47,7 +47,7 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
         Some((end, key)) => {
             format!("The newest complete backup is older than a day: {key}, from {end}.")
         }
-        None => "No Backup of the cluster has completed.".to_owned(),
+        None => "No Backup of the cluster has completed with any object.".to_owned(),
     };
     let obstacle = Obstacle::new(Level::Blocker, CHECK, message, &format!("Run: {create}"));
     let show = if by_hub.is_empty() {
@@ -60,7 +60,11 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
 
 fn completion(backup: &Object) -> Option<Timestamp> {
     let status = &backup["status"];
-    text(&status["completionTimestamp"]).parse().ok().filter(|_| status["phase"] == "Completed")
+    // Velero omits a count of 0.
+    let progress = &status["progress"];
+    let is_empty = progress.is_object() && progress["itemsBackedUp"].as_u64().unwrap_or(0) == 0;
+    let is_good = status["phase"] == "Completed" && !is_empty;
+    text(&status["completionTimestamp"]).parse().ok().filter(|_| is_good)
 }
 
 #[cfg(test)]
@@ -104,7 +108,7 @@ mod tests {
 
     #[test]
     fn old_or_incomplete_backup_blocks() {
-        for status in [OLD, PARTIAL] {
+        for status in [OLD, PARTIAL, &format!("{RECENT}, progress: {{}}")] {
             check(&of_kogge(HUB_NAMESPACE, "eu-1", status), "", Some(Level::Blocker));
             check("", &backup("velero", "", status), Some(Level::Blocker));
         }

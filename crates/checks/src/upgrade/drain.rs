@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{Node, Phase, Pod, ResourceName, Resources};
+use kogge_model::{Node, Phase, Pod, ResourceName, Resources, Selector};
 
 use super::plan::{Level, Obstacle};
 use crate::{Cluster, Command, Key, Kind, Object, kinds};
@@ -13,6 +13,8 @@ pub fn obstacles(cluster: &Cluster, runs_elsewhere: &dyn Fn(&Key) -> bool) -> Ve
     let workloads = [kinds::DEPLOYMENT, kinds::STATEFUL_SET];
     [
         assess(cluster, BUDGETS, &[kinds::DISRUPTION_BUDGET], || budgets(cluster)),
+        // A kind that is not read is reported by the checks around this one.
+        overlapping_budgets(cluster),
         assess(cluster, HEADROOM, &[kinds::NODE, kinds::POD], || headroom(cluster)),
         assess(cluster, UNMANAGED, &[kinds::POD], || unmanaged_pods(cluster)),
         assess(cluster, REPLICAS, &workloads, replicas),
@@ -67,6 +69,42 @@ fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
         Some(obstacle.shown_by(Some(&cluster.name), Command::on("get", &key, &[])))
     };
     cluster.all(kinds::DISRUPTION_BUDGET).iter().filter_map(check).collect()
+}
+
+/// Kubernetes refuses to evict a running pod that two budgets select, whatever they allow.
+fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
+    let mut selectors = BTreeMap::<&str, Vec<(Key, Selector)>>::new();
+    for budget in cluster.all(kinds::DISRUPTION_BUDGET) {
+        // A missing selector selects no pod, and an empty one all.
+        let selector = Some(&budget["spec"]["selector"]).filter(|it| it.is_object());
+        let selector = selector.and_then(|it| Selector::from_value(it).ok());
+        selectors
+            .entry(budget.namespace())
+            .or_default()
+            .extend(selector.map(|it| (budget.key(), it)));
+    }
+    let mut pods = BTreeMap::<Vec<&Key>, Key>::new();
+    for object in cluster.all(kinds::POD) {
+        let Some(budgets) = selectors.get(object.namespace()).filter(|it| it.len() > 1) else {
+            continue;
+        };
+        let is_guarded = |it: &Pod| it.node.is_some() && !it.mirror && !it.daemon();
+        let pod = Pod::from_value(object).ok().filter(is_guarded);
+        let Some(pod) = pod.filter(|_| object["status"]["phase"] == "Running") else { continue };
+        let selecting = budgets.iter().filter(|it| it.1.matches(&pod.labels));
+        pods.entry(selecting.map(|it| &it.0).collect()).or_insert_with(|| object.key());
+    }
+    let to_obstacle = |(budgets, pod): (Vec<&Key>, Key)| {
+        let names: Vec<&str> = budgets.iter().map(|it| it.name.as_str()).collect();
+        let message = format!(
+            "{pod} has more than one PodDisruptionBudget ({}), so no drain can evict it.",
+            names.join(", ")
+        );
+        let advice = "Delete a budget, or narrow its selector.";
+        let obstacle = Obstacle::new(Level::Blocker, BUDGETS.0, message, advice);
+        obstacle.shown_by(Some(&cluster.name), Command::on("describe", budgets[0], &[]))
+    };
+    pods.into_iter().filter(|it| it.0.len() > 1).map(to_obstacle).collect()
 }
 
 #[derive(Default)]

@@ -196,6 +196,38 @@ fn pods_without_a_controller_stop_a_drain() {
 }
 
 #[test]
+fn pod_under_two_budgets_stops_a_drain() {
+    let budget = |name: &str, selector: &str| {
+        format!(
+            "---\n{{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {{name: {name}, \
+             namespace: shop}}, spec: {{selector: {selector}}}, status: {{observedGeneration: 1, \
+             expectedPods: 3, disruptionsAllowed: 1}}}}\n"
+        )
+    };
+    let pod = |name: &str, app: &str| {
+        format!(
+            "---\n{{apiVersion: v1, kind: Pod, metadata: {{name: {name}, namespace: shop, labels: \
+             {{app: {app}}}, ownerReferences: [{{apiVersion: apps/v1, kind: ReplicaSet, name: a, \
+             controller: true}}]}}, spec: {{nodeName: b}}, status: {{phase: Running}}}}\n"
+        )
+    };
+    let yaml = [
+        node("a", "v1.37.0"),
+        budget("all", "{}"),
+        budget("none", "null"),
+        budget("web", "{matchLabels: {app: web}}"),
+        pod("db-1", "db"),
+        pod("web-1", "web"),
+        pod("web-2", "web"),
+    ];
+    assert_eq!(
+        obstacles(&fixture::cluster(&yaml.concat())),
+        "blocker: Pod shop/web-1 has more than one PodDisruptionBudget (all, web), so no drain \
+         can evict it."
+    );
+}
+
+#[test]
 fn alpha_api_warns_at_the_next_step() {
     let (mut snapshot, mut input) = (fixture::cluster(""), Input::default());
     let rule: Object = serde_json::json!({

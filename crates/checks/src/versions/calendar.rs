@@ -84,6 +84,18 @@ impl Calendar {
         self.0.iter().rev().filter(move |it| it.1.date <= today).map(|it| *it.0)
     }
 
+    /// Refuses a target that cannot be released within a year. Kubernetes has three releases in one.
+    pub fn check_target(&self, target: Minor, today: Date) -> Result<(), String> {
+        let Some((last, release)) = self.0.last_key_value() else { return Ok(()) };
+        let years = i32::from(today.year() - release.date.year()).max(0) + 1;
+        if i32::from(target.0) <= i32::from(last.0) + 3 * years {
+            return Ok(());
+        }
+        Err(format!(
+            "there is no Kubernetes {target}; the calendar ends at {last}, and --calendar replaces it"
+        ))
+    }
+
     /// Returns a sentence if newer versions than the calendar's are likely.
     pub fn age_warning(&self, today: Date) -> Option<String> {
         let dates = self.0.values().flat_map(|it| [Some(it.date), it.patched]).flatten();

@@ -96,8 +96,10 @@ impl Registry {
     }
 
     /// Reads the manifest of a tag or a digest. For an index, that is the manifest for linux/amd64
-    /// or the first one.
+    /// or the first one. In `TAG@DIGEST` the digest decides, as for an image.
     pub fn manifest(&self, reference: &str) -> Result<Manifest> {
+        let pinned = reference.split_once('@').filter(|it| is_tag(it.0) && is_digest(it.1));
+        let reference = pinned.map_or(reference, |it| it.1);
         let (digest, mut document) = self.document(reference)?;
         if let Some(entries) = document["manifests"].as_array() {
             let is_default = |it: &&Value| {
@@ -132,7 +134,7 @@ impl Registry {
     fn document(&self, reference: &str) -> Result<(String, Value)> {
         if !is_digest(reference) && !is_tag(reference) {
             let reason = format!("{reference:?} is neither a tag nor a sha256 digest");
-            return Err(Error::bad_url(&self.url(), reason));
+            return Err(Error::NotFound { url: format!("that version of {}", self.url()), reason });
         }
         let bytes = self.get(&format!("manifests/{reference}"))?.bytes(MAX_JSON_BYTES)?;
         let found = digest(&bytes);

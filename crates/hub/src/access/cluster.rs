@@ -299,18 +299,18 @@ impl ClusterApi {
         })
     }
 
-    /// Returns the reason as soon as the cluster has an outage, or the hub stops.
+    /// Returns the reason as soon as the cluster has an outage, the hub stops, or the right ends.
     fn interruption(&self, draining: Option<Draining>) -> BoxFuture<'static, String> {
         let mut state = self.state.subscribe();
         let outage = async move {
             let state = state.wait_for(|it| it.facts.outage.is_some()).await;
             state.ok().and_then(|it| it.facts.outage.clone()).unwrap_or_default()
         };
-        let Some(mut draining) = draining else { return outage.boxed() };
+        let Some(draining) = draining else { return outage.boxed() };
         Box::pin(async move {
             tokio::select! {
                 why = outage => why,
-                () = draining.begun() => "the hub stops".to_owned(),
+                why = draining.interrupted() => why,
             }
         })
     }

@@ -1,11 +1,11 @@
-//! Clients with which the hub itself acts on a cluster, as a user that the cluster's RBAC limits.
+//! Clients with which the hub acts on a cluster, as a user that the cluster's RBAC limits.
 
 use std::{io, sync::Arc};
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response};
 use http_body_util::BodyExt as _;
-use kogge_apiserver::Body;
+use kogge_apiserver::{Body, User};
 use kogge_client::{Client, forward::IMPERSONATE_USER};
 
 use super::ClusterApi;
@@ -17,6 +17,30 @@ impl ClusterApi {
         let api = self.clone();
         kogge_client::from_service(tower::service_fn(move |it| send(api.clone(), user, it)))
     }
+
+    /// Returns a client that acts as a caller of the hub.
+    pub fn client_for(self: &Arc<Self>, user: User) -> Client {
+        let (api, user) = (self.clone(), Arc::new(user));
+        kogge_client::from_service(tower::service_fn(move |it| {
+            forward(api.clone(), user.clone(), it)
+        }))
+    }
+}
+
+async fn forward<B>(
+    api: Arc<ClusterApi>,
+    user: Arc<User>,
+    request: Request<B>,
+) -> io::Result<Response<Body>>
+where
+    B: hyper::body::Body<Data = Bytes>,
+    B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
+{
+    let (parts, body) = request.into_parts();
+    let body = body.collect().await.map_err(io::Error::other)?.to_bytes();
+    let target = parts.uri.to_string();
+    let response = api.forward(&user, &target, Request::from_parts(parts, body)).await;
+    response.map_err(|it| io::Error::other(it.message))
 }
 
 async fn send<B>(

@@ -1,4 +1,4 @@
-//! Checks the name of a new Cluster, and warns about fields without effect.
+//! Checks the name of a new Cluster, warns about fields without effect, and records a removal.
 
 use kogge_apiserver::{
     AdmissionRequest, Operation,
@@ -7,6 +7,19 @@ use kogge_apiserver::{
 use serde_json::Value;
 
 use super::{invalid, invalid_value};
+use crate::{engine::context::Context, state::kinds::CLUSTER_GROUP};
+
+/// Stores that a Cluster is being deleted. After a restart its agent could otherwise join again.
+pub(super) fn announce_removal(
+    request: &AdmissionRequest,
+    hub: Option<&Context>,
+) -> Result<(), Failure> {
+    let is_cluster = request.resource.group == CLUSTER_GROUP && request.resource.kind == "Cluster";
+    let Some(hub) = hub.filter(|_| is_cluster && !request.dry_run) else { return Ok(()) };
+    hub.departures.announce(&request.name).map_err(|error| {
+        Failure::internal(format!("could not record the removal of {}: {error}", request.name))
+    })
+}
 
 pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {
     let is_new = request.operation == Operation::Create;

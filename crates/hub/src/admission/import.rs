@@ -50,7 +50,7 @@ fn faults_of_service(import: &Value) -> Vec<Cause> {
     causes
 }
 
-fn invalid(field: &str, value: &Value, why: &str) -> Cause {
+pub(super) fn invalid(field: &str, value: &Value, why: &str) -> Cause {
     let message = format!("Invalid value: {value}: {why}");
     Cause { reason: "FieldValueInvalid", message, field: field.to_owned() }
 }

@@ -8,8 +8,10 @@
 mod agents;
 mod backups;
 mod cluster;
+mod conversion;
 mod flux;
 mod handover;
+mod health_rules;
 mod import;
 mod job;
 mod namespace;
@@ -112,7 +114,7 @@ impl HubAdmission {
             return policy::review(request, &self.policies, &self.cache);
         }
         if id.0 == policies::GROUP && id.1.ends_with("OverridePolicy") {
-            return overrides::review(request, &self.policies, server);
+            return overrides::review(request, &self.policies, &self.cache, server);
         }
         if id.0 == kogge_api::scaling::GROUP && id.1.ends_with("FederatedHPA") {
             return scaling::review(request, server);
@@ -133,7 +135,12 @@ impl HubAdmission {
         if id.0 == "batch" && id.1 == "Job" {
             job::set_selector(&mut request.object, &request.old);
         }
-        let causes = [pod::faults(request, &self.cache), import::faults(request)].concat();
+        let causes = [
+            pod::faults(request, &self.cache),
+            import::faults(request),
+            template::ignored_field_faults(request),
+        ]
+        .concat();
         if !causes.is_empty() {
             return Err(invalid(request, causes));
         }
@@ -141,6 +148,8 @@ impl HubAdmission {
         warnings.extend(backups::advise(request).filter(|_| !warnings.is_empty()));
         warnings.extend(pod::advise(request));
         warnings.extend(import::advise(request));
+        warnings.extend(overrides::advise(request, &self.policies));
+        warnings.extend(conversion::review(request, &self.cache)?);
         Ok(warnings)
     }
 }
@@ -158,18 +167,21 @@ impl Admission for HubAdmission {
             return rollout::review(request, &self.policies, server);
         }
         if !request.subresource.is_empty() {
-            return Ok(Vec::new());
+            return conversion::review(request, &self.cache);
         }
         if let Some(hub) = self.hub.get() {
             agents::review(request, &self.pace, (hub.now)())?;
             secrets::review(request, &hub)?;
             namespace::review(request, &hub)?;
+            template::await_stored_deletion(request, &hub)?;
         }
+        health_rules::review(request)?;
         if backups::applies_to(request) {
             return backups::review(request);
         }
         if request.operation == Operation::Delete {
             template::may_be_deleted(request, &self.cache)?;
+            cluster::announce_removal(request, hub.as_deref())?;
         }
         if id.0 == policies::GROUP && id.1 == "ClusterTaintPolicy" {
             return taint_policy::review(request);

@@ -4,7 +4,7 @@
 //! to write any such object on the hub.
 
 use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
-use kogge_client::object;
+use kogge_client::{ObjectKey, object};
 use kogge_placement::policy::ResourceSelector;
 use serde::Deserialize as _;
 
@@ -14,16 +14,21 @@ use super::{
     template::ignored_marks,
 };
 use crate::state::{
+    cache::Cache,
     overrides::{self, INACTIVE},
     policies::Policies,
 };
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 
+/// The number of workloads that the warnings about a policy name.
+const MAX_WORKLOADS: usize = 5;
+
 /// `server` is `None` while the hub starts. Only the hub itself writes then.
 pub(super) fn review(
     request: &AdmissionRequest,
     policies: &Policies,
+    cache: &Cache,
     server: Option<&ApiServer>,
 ) -> Result<Vec<String>, Failure> {
     let mut warnings = ignored_marks(&request.object);
@@ -52,6 +57,12 @@ pub(super) fn review(
         check_rights(request, &policy.spec.resource_selectors, &power, server)?;
     }
     warnings.extend(policy.warnings(&policies.clusters()));
+    let workloads = cache.templates().into_iter().filter(|it| overrides::may_affect(&policy, it));
+    // Few objects have the field, and only they are parsed.
+    let workloads =
+        workloads.filter_map(|it| cache.get(&it)).filter(|it| it.mentions("initContainers"));
+    let skipped = workloads.filter_map(|it| policy.skipped_init_containers(&it.value()));
+    warnings.extend(skipped.take(MAX_WORKLOADS));
     if let Some(namespace) = policy.namespace.filter(|it| policies.is_reserved(it)) {
         warnings.push(format!(
             "namespace {namespace} is reserved, so this policy changes nothing; use a \
@@ -59,6 +70,13 @@ pub(super) fn review(
         ));
     }
     Ok(warnings)
+}
+
+/// Returns warnings about a written workload whose init containers keep their images.
+pub(super) fn advise(request: &AdmissionRequest, policies: &Policies) -> Vec<String> {
+    let (overrides, workload) = (policies.overrides(), &request.object);
+    let candidates = overrides.candidates(&ObjectKey::of(workload)).into_iter();
+    candidates.filter_map(|it| it.skipped_init_containers(workload)).collect()
 }
 
 /// Turning a policy off changes its objects, so it needs the same rights as writing it.

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::{crossed, invalid, template::ignored_marks};
 use crate::{
-    controllers::placement::name_of,
+    controllers::placement::{how_to_take_over, name_of},
     state::{
         bindings::{self, claim},
         cache::Cache,
@@ -67,6 +67,7 @@ pub(crate) fn checked_spec(
 ) -> Result<PolicySpec, Vec<Cause>> {
     let mut spec: PolicySpec = read(object.get("spec")).map_err(|it| vec![it])?;
     spec.ignored = policies::ignored(kind, object);
+    spec.takes_over = policies::takes_over(object);
     let faults = new_faults(object, &spec, old);
     if faults.is_empty() { Ok(spec) } else { Err(faults) }
 }
@@ -191,10 +192,9 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
         selects_something = true;
         if let Some(holder) = holder(policy, &all, &object, cache) {
             return Some(format!(
-                "{key} stays with {}, which placed it, and others may stay too; to take over an \
-                 object, name it in spec.resourceSelectors, with preemption: Always and a higher \
-                 priority",
-                name_of(&holder)
+                "{key} stays with {}, and others may stay too. This policy does not take it over; {}",
+                name_of(&holder),
+                how_to_take_over(&object, &holder, policy)
             ));
         }
     }
@@ -207,7 +207,10 @@ fn holder(policy: &Policy, all: &PolicyIndex, object: &Value, cache: &Cache) -> 
     let binding = cache.value(&bindings::key_for(&ObjectKey::of(object)))?;
     let claim = claim(&binding, object)?;
     let id = |it: &Policy| (it.namespace.clone(), it.name.clone());
-    policies::follow(all, object, Some(claim)).0.filter(|it| id(it) != id(policy))
+    let holder = policies::follow(all, object, Some(claim)).0.filter(|it| id(it) != id(policy));
+    // A policy for `*` is meant to leave objects to the policies that name their kinds.
+    let names_kind = |it: &Policy| policies::names_kind_of(it, object);
+    holder.filter(|it| names_kind(policy) || !names_kind(it))
 }
 
 #[cfg(test)]

@@ -1,13 +1,23 @@
 //! Objects that policies place: protection from deletion, and warnings if a write reaches no
 //! cluster.
 
+use kogge_agent::link::Propagation;
 use kogge_api::policy::{DELETION_PROTECTED, PROTECTED, unsupported_marks};
-use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
+use kogge_apiserver::{
+    AdmissionRequest, Operation,
+    status::{Cause, Failure},
+};
 use kogge_client::{ObjectKey, object};
+use kogge_sync::steered;
 use serde_json::Value;
 
 use super::HUB_USER;
-use crate::state::{bindings, cache::Cache, policies::Policies};
+use crate::{
+    controllers::deletions,
+    engine::context::Context,
+    state::{bindings, cache::Cache, policies::Policies},
+    works::claims::propagation,
+};
 
 /// Kinds that run on no cluster if a user writes them to the hub, and the kind to use instead.
 const RUN_NOWHERE: [(&str, &str, &str); 2] =
@@ -39,6 +49,46 @@ pub(super) fn may_be_deleted(request: &AdmissionRequest, cache: &Cache) -> Resul
         }
         None => Ok(()),
     }
+}
+
+/// Keeps the garbage collector from ending an orphaning deletion before the hub has stored its
+/// meaning. After a restart, an absent agent would delete the pods.
+pub(super) fn await_stored_deletion(
+    request: &AdmissionRequest,
+    hub: &Context,
+) -> Result<(), Failure> {
+    let orphans = |it: &Value| propagation(it) == Propagation::Orphan;
+    let is_collector = request.user.name.ends_with(":generic-garbage-collector");
+    let is_ended = request.operation == Operation::Update && !orphans(&request.object);
+    if !is_collector || !is_ended || !orphans(&request.old) {
+        return Ok(());
+    }
+    let key = ObjectKey::of(&request.old);
+    let is_stored = || {
+        hub.cache.get(&key).is_some_and(|it| it.is_deleting()) && deletions::is_stored(hub, &key)
+    };
+    if hub.cache.may_be_template(&key) && !is_stored() {
+        return Err(Failure::conflict(format!("the deletion of {key} is not stored yet")));
+    }
+    Ok(())
+}
+
+/// Returns the faults in the annotation that leaves fields to the clusters. A stored value stays
+/// writable.
+pub(super) fn ignored_field_faults(request: &AdmissionRequest) -> Vec<Cause> {
+    let is_new = |it: &&str| !steered::annotated(&request.old).any(|old| old == *it);
+    let faults =
+        steered::annotated(&request.object).filter(|it| !it.starts_with('/')).filter(is_new);
+    let field = format!("metadata.annotations[{}]", steered::ANNOTATION);
+    faults
+        .map(|it| {
+            super::import::invalid(
+                &field,
+                &it.into(),
+                "must be a JSON pointer, such as /spec/replicas",
+            )
+        })
+        .collect()
 }
 
 /// A revision has the labels of its workload's pods, and they do not protect it.

@@ -5,6 +5,7 @@ pub(crate) mod autoscaler;
 pub(crate) mod backups;
 pub(crate) mod charts;
 pub(crate) mod cluster;
+pub(crate) mod deletions;
 pub(crate) mod failover;
 pub(crate) mod federation;
 pub(crate) mod history;

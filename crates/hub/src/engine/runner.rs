@@ -6,13 +6,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     future::Future,
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use futures::future::BoxFuture;
 use kogge_client::{Fault, ObjectKey};
 use kogge_metrics::{ControllerMetrics, Outcome, Reconcile, Registry};
+use kogge_model::locks;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{Id, JoinError, JoinSet},
@@ -65,32 +66,55 @@ pub(crate) trait Controller: Send + Sync + 'static {
 
 /// The queue of a running controller.
 #[derive(Clone)]
-pub(crate) struct Handle(mpsc::UnboundedSender<Message>);
+pub(crate) struct Handle(mpsc::UnboundedSender<Message>, Inbox);
+
+/// The causes of the keys in the channel. A key is in the channel at most once.
+type Inbox = Arc<Mutex<BTreeMap<ObjectKey, Causes>>>;
 
 enum Message {
-    Enqueue(ObjectKey, Causes),
-    /// Asks for an answer when all earlier keys have been reconciled.
-    Wait(oneshot::Sender<()>),
+    Enqueue(ObjectKey),
+    Wait(Waiter),
+}
+
+/// A caller that waits for the keys that were enqueued before its call.
+struct Waiter {
+    keys: BTreeSet<ObjectKey>,
+    needs_success: bool,
+    done: oneshot::Sender<()>,
 }
 
 impl Handle {
     /// The queue of a controller that does not run. It drops all keys.
     pub fn stopped() -> Self {
-        Self(mpsc::unbounded_channel().0)
+        Self(mpsc::unbounded_channel().0, Inbox::default())
     }
 
     pub fn enqueue(&self, key: ObjectKey) {
         let causes = Causes::current().unwrap_or_else(Causes::other);
-        // The runner is gone only when the hub stops.
-        let _ = self.0.send(Message::Enqueue(key, causes));
+        let mut inbox = locks::lock(&self.1);
+        if let Some(earlier) = inbox.get_mut(&key) {
+            earlier.extend(causes);
+        } else if self.0.send(Message::Enqueue(key.clone())).is_ok() {
+            inbox.insert(key, causes);
+        }
     }
 
-    /// Returns when every key that was enqueued until now has been reconciled once.
+    /// Returns when every key that was enqueued until now has been reconciled once, or has failed.
     pub async fn caught_up(&self) {
-        let (done, caught_up) = oneshot::channel();
-        let _ = self.0.send(Message::Wait(done));
+        self.wait(false).await;
+    }
+
+    /// Like [`Handle::caught_up`], but a key that fails counts only after a retry has succeeded. The
+    /// exception is a write that the API server refuses as invalid or forbidden, since a retry will not help.
+    pub async fn succeeded(&self) {
+        self.wait(true).await;
+    }
+
+    async fn wait(&self, needs_success: bool) {
+        let (done, answer) = oneshot::channel();
+        let _ = self.0.send(Message::Wait(Waiter { keys: BTreeSet::new(), needs_success, done }));
         // The runner is gone only when the hub stops.
-        let _ = caught_up.await;
+        let _ = answer.await;
     }
 }
 
@@ -132,11 +156,12 @@ fn start_queue(
     metrics: &Registry,
     tasks: &mut JoinSet<()>,
 ) -> Handle {
-    let (send, receive) = mpsc::unbounded_channel();
+    let ((send, receive), inbox) = (mpsc::unbounded_channel(), Inbox::default());
     let queue = Queue {
         metrics: metrics.controller(controller.name, controller.concurrency),
         controller,
         receive,
+        inbox: inbox.clone(),
         recovering,
         due: BTreeMap::new(),
         order: BTreeSet::new(),
@@ -148,12 +173,13 @@ fn start_queue(
         waiting: Vec::new(),
     };
     tasks.spawn(queue.run());
-    Handle(send)
+    Handle(send, inbox)
 }
 
 struct Queue {
     controller: Erased,
     receive: mpsc::UnboundedReceiver<Message>,
+    inbox: Inbox,
     recovering: watch::Receiver<Option<Recovering>>,
     /// The time at which each waiting key is due, and the same in the order of time.
     due: BTreeMap<ObjectKey, Instant>,
@@ -166,8 +192,7 @@ struct Queue {
     /// The causes of each key's next reconcile, and of its running one.
     causes: BTreeMap<ObjectKey, Causes>,
     busy_causes: BTreeMap<ObjectKey, Causes>,
-    /// The callers of [`Handle::caught_up`], and the keys that each still waits for.
-    waiting: Vec<(BTreeSet<ObjectKey>, oneshot::Sender<()>)>,
+    waiting: Vec<Waiter>,
     metrics: Arc<ControllerMetrics>,
 }
 
@@ -194,10 +219,10 @@ impl Queue {
             let next = self.order.first().map_or_else(|| Instant::now() + IDLE, |(at, _)| *at);
             tokio::select! {
                 message = self.receive.recv() => match message {
-                    Some(Message::Enqueue(key, causes)) => self.enqueue(key, causes),
-                    Some(Message::Wait(done)) => {
+                    Some(Message::Enqueue(key)) => self.enqueue(key),
+                    Some(Message::Wait(waiter)) => {
                         let keys = self.due.keys().chain(self.busy.keys()).cloned().collect();
-                        self.waiting.push((keys, done));
+                        self.waiting.push(Waiter { keys, ..waiter });
                         self.answer_waiting();
                     }
                     None => return,
@@ -235,13 +260,14 @@ impl Queue {
 
     /// Answers the callers that wait for no more keys.
     fn answer_waiting(&mut self) {
-        for (_, done) in self.waiting.extract_if(.., |it| it.0.is_empty()) {
+        for waiter in self.waiting.extract_if(.., |it| it.keys.is_empty()) {
             // The caller may be gone.
-            let _ = done.send(());
+            let _ = waiter.done.send(());
         }
     }
 
-    fn enqueue(&mut self, key: ObjectKey, causes: Causes) {
+    fn enqueue(&mut self, key: ObjectKey) {
+        let causes = locks::lock(&self.inbox).remove(&key).unwrap_or_default();
         if self.controller.follows_requests {
             self.causes.entry(key.clone()).or_default().extend(causes);
         }
@@ -286,6 +312,9 @@ impl Queue {
         let again = self.busy.remove(key).unwrap_or(false);
         let causes = self.busy_causes.remove(key).unwrap_or_default();
         let has_conflict = result.as_ref().is_err_and(kogge_client::Error::is_conflict);
+        let has_failed = result
+            .as_ref()
+            .is_err_and(|it| !matches!(it.fault, Fault::Invalid(_) | Fault::Forbidden(_)));
         match result {
             Ok(after) => {
                 self.failures.remove(key);
@@ -317,8 +346,8 @@ impl Queue {
         if again || has_conflict {
             return;
         }
-        for (keys, _) in &mut self.waiting {
-            keys.remove(key);
+        for waiter in self.waiting.iter_mut().filter(|it| !(has_failed && it.needs_success)) {
+            waiter.keys.remove(key);
         }
         self.answer_waiting();
     }
@@ -383,6 +412,22 @@ mod tests {
             handle.caught_up().await;
             assert_eq!(*locks::lock(&slow.0), 40 * round);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failed_reconcile_has_caught_up_but_has_not_succeeded() {
+        let (mut tasks, controller) = (JoinSet::new(), Arc::new(Panicking::default()));
+        let handle =
+            start(controller.clone(), watch::channel(None).1, &Registry::default(), &mut tasks);
+        let key = ObjectKey::new("", "ConfigMap", "shop", "a");
+        for _ in 0..3 {
+            handle.enqueue(key.clone());
+        }
+        assert_eq!(locks::lock(&handle.1).len(), 1, "equal keys wait once");
+        handle.caught_up().await;
+        assert_eq!(locks::lock(&controller.0)[&key], 1);
+        handle.succeeded().await;
+        assert_eq!(locks::lock(&controller.0)[&key], 2);
     }
 
     #[tokio::test]

@@ -259,21 +259,22 @@ pub fn uid_of(text: &str) -> [u8; 16] {
 /// Removes the members whose Cluster is deleted. Never returns.
 ///
 /// The fence is permanent, so late records do not bring a member back. A member stays if this hub
-/// has never seen its Cluster, since the hub may have been restored with an older store.
+/// has not deleted its Cluster, since the hub may have been restored with an older store.
 async fn remove_deleted_clusters(hub: Shared, fences: Fences) {
     let mut interval = tokio::time::interval(CHECK_INTERVAL);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut seen: BTreeSet<String> = BTreeSet::new();
+    let mut fenced = BTreeSet::new();
     loop {
         interval.tick().await;
-        let clusters = hub.cache.all(CLUSTER_GROUP, "Cluster");
-        let now: BTreeSet<String> = clusters.into_iter().map(|it| it.0.name).collect();
-        for gone in seen.difference(&now) {
-            if let Some(name) = Name::new(gone) {
-                fences.remove(&name).await;
-            }
+        // Before its first listing, the cache may lack a Cluster whose deletion had failed.
+        if hub.revisions.newest() == 0 {
+            continue;
         }
-        seen = now;
+        let unfenced = BTreeSet::from_iter(hub.departures.unfenced());
+        for name in unfenced.difference(&fenced).filter_map(|it| Name::new(it)) {
+            fences.remove(&name).await;
+        }
+        fenced = unfenced;
     }
 }
 

@@ -14,6 +14,7 @@ use crate::{
         },
         charts::{ChartController, Charts, RepositoryController},
         cluster::ClusterController,
+        deletions::DeletionsController,
         failover::FailoverController,
         federation::FederationController,
         history::HistoryController,
@@ -61,6 +62,7 @@ pub(super) struct Parts {
 pub(super) struct Controllers {
     pub autoscaler: Handle,
     pub cluster: Handle,
+    pub deletions: Handle,
     pub failover: Handle,
     pub placement: Handle,
     pub quota: Handle,
@@ -104,6 +106,7 @@ impl Controllers {
             placement_statuses.clone(),
         ));
         let works = start.add(WorksController::new(hub(), policies(), reports()));
+        let deletions = start.add(DeletionsController::new(hub()));
         let quota = start.add(QuotaController::new(hub(), policies(), reports()));
         let status = StatusController::new(
             hub(),
@@ -127,11 +130,16 @@ impl Controllers {
         start.add(RepositoryController(charts.clone()));
         start.add(ChartController(charts.clone()));
         let queue = Arc::default();
-        let releases =
-            ReleaseController::new(hub(), git.clone(), charts, reports(), Arc::clone(&queue));
+        let releases = ReleaseController::new(
+            hub(),
+            git.clone(),
+            charts,
+            (policies(), reports()),
+            Arc::clone(&queue),
+        );
         queue.get_or_init(|| start.add(releases));
         start.add(SourceController::new(hub(), git.clone()));
-        start.add(KustomizationController::new(hub(), git, reports()));
+        start.add(KustomizationController::new(hub(), git, policies(), reports()));
         start.add_backups(backups);
         if let Some(certificates) = certificates {
             start.add(SigningController::new(hub(), certificates));
@@ -139,6 +147,7 @@ impl Controllers {
         Self {
             autoscaler,
             cluster,
+            deletions,
             failover,
             placement,
             quota,

@@ -2,20 +2,25 @@
 //!
 //! `sets` continues this type: it completes the set of works of each cluster.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use futures::StreamExt as _;
 use kogge_agent::link::{AgentEvent, Drift};
 use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange};
 use kogge_client::ObjectKey;
 use kogge_placement::Cluster;
-use tokio::sync::mpsc;
 
 use super::controllers::Controllers;
 use crate::{
-    controllers::failover,
+    controllers::{deletions, failover},
     engine::{context::Shared, events::Event},
-    reports::{ReportEvent, placement_status::PlacementStatuses},
+    reports::{ReportEvent, ReportEvents, placement_status::PlacementStatuses},
     state::{
         cache::{Changed, NOT_CACHED, Object},
         causes::Causes,
@@ -34,9 +39,20 @@ pub(super) struct Dispatch {
     pub policies: Policies,
     pub placement_statuses: PlacementStatuses,
     pub controllers: Controllers,
+    /// The cache has been filled once.
+    has_listed: AtomicBool,
 }
 
 impl Dispatch {
+    pub fn new(
+        hub: Shared,
+        policies: Policies,
+        placement_statuses: PlacementStatuses,
+        controllers: Controllers,
+    ) -> Self {
+        Self { hub, policies, placement_statuses, controllers, has_listed: AtomicBool::new(false) }
+    }
+
     /// Feeds the cache and the controllers from the API server. Never returns.
     pub async fn follow_changes(self: Arc<Self>, server: ApiServer) {
         loop {
@@ -75,6 +91,10 @@ impl Dispatch {
         let key = ObjectKey::new(&resource.group, &resource.kind, namespace, &change.name);
         let revision = change.revision;
         let object = change.object.map(|bytes| Object { bytes, revision });
+        // The first list has the stored deletions, which come first.
+        if listed.is_none() || self.has_listed.load(Ordering::Relaxed) {
+            deletions::observe(&self.hub, &key, object.as_ref(), listed.is_some());
+        }
         let previous = self.hub.departures.update_cache(&self.hub.cache, &key, object.clone());
         match listed {
             Some(keys) => {
@@ -90,9 +110,13 @@ impl Dispatch {
     fn finish_listing(self: &Arc<Self>, listed: BTreeSet<ObjectKey>) {
         for key in self.hub.cache.keys(|_| true) {
             if !listed.contains(&key) {
+                deletions::observe(&self.hub, &key, None, true);
                 let previous = self.hub.departures.update_cache(&self.hub.cache, &key, None);
                 self.dispatch(&Changed::new(key, None, previous));
             }
+        }
+        if !self.has_listed.swap(true, Ordering::Relaxed) {
+            deletions::restore(&self.hub);
         }
         self.policies.read(&self.hub.cache);
         self.hub.rollouts.read(&self.hub.cache);
@@ -104,6 +128,7 @@ impl Dispatch {
         }
         for key in listed {
             let object = self.hub.cache.get(&key);
+            deletions::observe(&self.hub, &key, object.as_ref(), false);
             self.controllers.enqueue_affected(&Changed::new(key, object, None));
         }
         tokio::spawn(self.clone().complete_all_sets());
@@ -196,15 +221,16 @@ impl Dispatch {
     }
 
     /// Enqueues the keys that reports of agents affect. Never returns.
-    pub async fn follow_reports(self: Arc<Self>, mut events: mpsc::UnboundedReceiver<ReportEvent>) {
+    pub async fn follow_reports(self: Arc<Self>, mut events: ReportEvents) {
         let to = &self.controllers;
         while let Some(event) = events.recv().await {
             match event {
-                ReportEvent::Object { cluster, key } => {
-                    for template in self.hub.works.templates(&cluster, &key) {
-                        let queue = if is_quota(&template) { &to.quota } else { &to.status };
-                        queue.enqueue(template);
+                ReportEvent::Object { cluster, key } => self.enqueue_claimants(&cluster, &key),
+                ReportEvent::Removed { cluster, key } => {
+                    if self.hub.works.confirm_deletion(&cluster, &key) {
+                        to.deletions.enqueue(key.clone());
                     }
+                    self.enqueue_claimants(&cluster, &key);
                 }
                 ReportEvent::Placement(template) => {
                     // Its overrides may have changed.
@@ -230,6 +256,14 @@ impl Dispatch {
                     to.autoscaler.enqueue(key);
                 }
             }
+        }
+    }
+
+    fn enqueue_claimants(&self, cluster: &str, key: &ObjectKey) {
+        let to = &self.controllers;
+        for template in self.hub.works.templates(cluster, key) {
+            let queue = if is_quota(&template) { &to.quota } else { &to.status };
+            queue.enqueue(template);
         }
     }
 

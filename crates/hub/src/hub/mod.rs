@@ -6,6 +6,8 @@ mod kinds;
 pub(crate) mod rehearsal;
 mod roles;
 mod sets;
+#[cfg(test)]
+mod tests;
 mod upgrade;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
@@ -17,7 +19,7 @@ use kogge_apiserver::{ApiServer, Authorization, Config, User, audit::Audit, serv
 use kogge_archive::Bounds;
 use kogge_metrics::Registration;
 use kogge_store::Store;
-use tokio::{sync::mpsc, task::JoinSet};
+use tokio::task::JoinSet;
 
 use self::{
     controllers::{Controllers, Parts},
@@ -41,17 +43,19 @@ use crate::{
     metrics::{self, SERIES_LIMIT, Sources, Summaries},
     pull::{self, AgentCertificates},
     reports::{
-        ReportEvent, Reports, peer_health::FleetHealth, placement_status::PlacementStatuses,
+        ReportEvents, Reports, peer_health::FleetHealth, placement_status::PlacementStatuses,
     },
     routes,
     state::{
         cache::Cache,
         departures::Departures,
+        health::StoredRules,
         kinds::CLUSTER_GROUP,
         moves::Moves,
         node_history::NodeHistories,
         policies::Policies,
         recovery::{Recovering, Recovery},
+        rendered::Rendered,
         revisions::Revisions,
         rollouts::Rollouts,
         snapshot::Host,
@@ -92,7 +96,7 @@ impl Options {
 pub enum StartError {
     #[error("could not start the hub's API server")]
     ApiServer(#[from] kogge_apiserver::StartError),
-    #[error("could not read the mark of a recovery")]
+    #[error("could not read the mark of a recovery, or the list of removed clusters")]
     Recovery(#[source] std::io::Error),
     #[error("could not write the hub's own objects")]
     Grant(#[from] kogge_client::Error),
@@ -133,8 +137,7 @@ impl Hub {
         certificates: Option<AgentCertificates>,
         runs: fn(&str) -> bool,
     ) -> Result<Self, StartError> {
-        let (revision, now) = (options.store.revision(), (options.now)());
-        let recovery = Recovery::open(&options.data_dir, revision, now);
+        let recovery = Recovery::open(&options.data_dir, options.store.revision(), (options.now)());
         let recovery = recovery.map_err(StartError::Recovery)?;
         let policies = Policies::new(options.tenancy.policies.clone());
         let (cache, started) = (Cache::default(), Started::default());
@@ -151,7 +154,9 @@ impl Hub {
             events,
             now: options.now,
             recovery: recovery.clone(),
-            departures: Departures::default(),
+            departures: Departures::open(&options.data_dir).map_err(StartError::Recovery)?,
+            health_rules: StoredRules::default(),
+            rendered: Rendered::default(),
             moves: Moves::default(),
             node_histories: NodeHistories::default(),
             rollouts: Rollouts::default(),
@@ -184,7 +189,7 @@ impl Hub {
             backups,
         };
         let controllers = Controllers::start(parts, certificates, runs, &mut tasks);
-        let dispatch = Dispatch { hub: hub.clone(), policies, placement_statuses, controllers };
+        let dispatch = Dispatch::new(hub.clone(), policies, placement_statuses, controllers);
         let dispatch = start_dispatch(dispatch, &server, report_events, &mut tasks);
         let fleet = Summaries::new(options.series_limit);
         let sources =
@@ -257,7 +262,7 @@ impl Hub {
 fn start_dispatch(
     dispatch: Dispatch,
     server: &ApiServer,
-    reports: mpsc::UnboundedReceiver<ReportEvent>,
+    reports: ReportEvents,
     tasks: &mut JoinSet<()>,
 ) -> Arc<Dispatch> {
     let dispatch = Arc::new(dispatch);

@@ -39,15 +39,20 @@ impl Dispatch {
             return;
         }
         works.all_rendered();
+        let mut begun = Vec::new();
         for cluster in self.policies.clusters().iter() {
             let has_answered = cluster.apis.is_some();
-            if !has_answered {
+            if has_answered {
+                begun.extend(works.begin_set(&cluster.name).map(|it| (cluster.name.clone(), it)));
+            } else {
                 self.complete_set(&cluster.name);
-            } else if let Some(join) = works.begin_set(&cluster.name) {
-                works.finish_set(&cluster.name, join);
             }
         }
         self.enqueue_clusters();
+        self.failures_resolved().await;
+        for (cluster, join) in begun {
+            works.finish_set(&cluster, join);
+        }
     }
 
     /// Completes each set as if its cluster joined, since a cluster that is away may run templates
@@ -69,6 +74,7 @@ impl Dispatch {
         loop {
             self.hub.recovery.begun().await;
             self.hub.works.hold();
+            self.hub.works.forget_deletions();
             self.enqueue_clusters();
             self.complete_recovered_sets().await;
         }
@@ -93,13 +99,22 @@ impl Dispatch {
         }
     }
 
-    /// Returns when every template that is cached now has been placed and rendered.
+    /// Returns after an attempt to place and render every template that is cached now.
     pub async fn all_placed(&self) {
         self.controllers.quota.caught_up().await;
         self.controllers.placement.caught_up().await;
         self.controllers.works.caught_up().await;
         self.enqueue_services();
         self.controllers.services.caught_up().await;
+    }
+
+    /// Returns when the templates whose attempt has failed are placed and rendered too. Until then
+    /// a set may lack a workload that runs.
+    async fn failures_resolved(&self) {
+        let to = &self.controllers;
+        for queue in [&to.quota, &to.placement, &to.works, &to.services] {
+            queue.succeeded().await;
+        }
     }
 
     /// Completes the set of a ready cluster after every template has been placed with it. If the
@@ -117,6 +132,7 @@ impl Dispatch {
             let (dispatch, cluster) = (self.clone(), cluster.to_owned());
             tokio::spawn(async move {
                 dispatch.all_placed().await;
+                dispatch.failures_resolved().await;
                 dispatch.hub.works.finish_set(&cluster, join);
             });
         }

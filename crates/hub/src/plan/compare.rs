@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::{flux::has_secrets, work::TargetCluster};
 use kogge_client::ObjectKey;
-use kogge_plan::{Action, Change, Field, Move, Plan};
+use kogge_plan::{Action, Change, Field, Move, Plan, Remark};
+use kogge_sync::ownership::may_hold_data;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -14,8 +15,10 @@ use super::{
     reader::{Reader, is_secret},
     render::Rendered,
     sandbox::Sandbox,
+    scope::is_namespace,
 };
 use crate::{
+    reports::notices::removal,
     state::{
         bindings,
         cache::{Object, without_status},
@@ -42,9 +45,41 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
         let states = states.map(|it| it.get(name).unwrap_or(&nothing));
         let keys: BTreeSet<_> = states.iter().flat_map(|it| &it.works).map(|it| &it.key).collect();
         let changes = keys.into_iter().filter_map(|it| comparison.on_cluster(name, it, states));
-        plan.add_cluster(name, changes.collect());
+        let mut changes: Vec<Change> = changes.collect();
+        plan.warnings.extend(take_left(reader, name, states[0], &mut changes));
+        plan.add_cluster(name, changes);
     }
     plan.incomplete |= comparison.incomplete;
+}
+
+/// Removes the deletions that the agent will not make, since the object may hold data and stays on
+/// the hub. Returns a warning for each.
+fn take_left(
+    reader: &Reader,
+    cluster: &str,
+    before: &ClusterSnapshot,
+    changes: &mut Vec<Change>,
+) -> Vec<Remark> {
+    let is_left = |it: &mut Change| {
+        let manifest = || serde_json::from_slice(&before.get(&it.object)?.manifest).ok();
+        it.action == Action::Delete
+            && reader.copy.hub.cache.get(&it.object).is_some()
+            && manifest().is_some_and(|it| may_hold_data(&it))
+    };
+    let left: Vec<ObjectKey> = changes.extract_if(.., is_left).map(|it| it.object).collect();
+    changes.retain(|it| {
+        let is_namespace = it.action == Action::Delete && is_namespace(&it.object);
+        !(is_namespace && left.iter().any(|key| key.namespace == it.object.name))
+    });
+    let remark = |key: &ObjectKey| {
+        let scaled = if key.group == "apps" { ", scaled to zero" } else { "" };
+        let removal = removal(cluster, key);
+        Remark::new(
+            key,
+            format!("it stays on {cluster}{scaled}, since it may hold data; {removal}"),
+        )
+    };
+    left.iter().map(remark).collect()
 }
 
 fn moved(old: &Value, new: &Value) -> Option<Move> {
@@ -71,7 +106,7 @@ fn on_hub(key: &ObjectKey, old: Option<Value>, new: Option<Value>) -> Option<Cha
     }
 }
 
-fn fields(key: &ObjectKey, old: &Value, new: &Value) -> Vec<Field> {
+pub(super) fn fields(key: &ObjectKey, old: &Value, new: &Value) -> Vec<Field> {
     let mut fields = kogge_plan::compare(old, new);
     let hides_all = has_secrets(old) || has_secrets(new);
     fields.iter_mut().filter(|it| hides_all || is_secret(key, &it.path)).for_each(Field::hide);

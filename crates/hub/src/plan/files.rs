@@ -66,9 +66,9 @@ pub(super) async fn apply(
     Ok(())
 }
 
-fn stage(manifest: &Manifest) -> u8 {
+fn stage(manifest: &Manifest) -> (u8, u8) {
     let key = ObjectKey::of(&manifest.value);
-    order::stage(&key.group, &key.kind)
+    (order::phase(&manifest.value), order::stage(&key.group, &key.kind))
 }
 
 struct Caller<'a> {
@@ -125,10 +125,7 @@ impl Caller<'_> {
     }
 
     async fn write(&self, path: &str, object: &Value, stored: &Value) -> Written {
-        let managers = stored["metadata"]["managedFields"].as_array();
-        let has = |name: &&str| managers.into_iter().flatten().any(|it| it["manager"] == *name);
-        let last = || [KOGGE, KUBECTL, CLIENT_SIDE].into_iter().find(has).unwrap_or(KOGGE);
-        let manager = self.files.field_manager.as_deref().unwrap_or_else(last);
+        let manager = self.files.field_manager.as_deref().unwrap_or_else(|| last_applier(stored));
         if manager == CLIENT_SIDE {
             return self.write_client_side(path, object, stored).await;
         }
@@ -196,6 +193,18 @@ impl Caller<'_> {
         let quoted = warnings.filter_map(|it| it.as_bytes().strip_prefix(b"299 - "));
         Ok((body, quoted.filter_map(|it| serde_json::from_slice(it).ok()).collect()))
     }
+}
+
+/// The manager that has applied the object. `kubectl scale` also writes as `kubectl`, but does not
+/// apply.
+fn last_applier(stored: &Value) -> &'static str {
+    let has = |name: &&str| {
+        let mut entries = stored["metadata"]["managedFields"].as_array().into_iter().flatten();
+        entries.any(|it| {
+            it["manager"] == *name && (it["operation"] == "Apply" || *name == CLIENT_SIDE)
+        })
+    };
+    [KOGGE, KUBECTL, CLIENT_SIDE].into_iter().find(has).unwrap_or(KOGGE)
 }
 
 fn without_version(mut object: Value) -> Value {

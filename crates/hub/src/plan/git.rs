@@ -34,7 +34,8 @@ pub(super) struct GitSync<'a> {
 impl<'a> GitSync<'a> {
     pub fn new(reader: &'a Reader, git: Git) -> Self {
         let (hub, reports) = (reader.copy.hub.clone(), reader.copy.reports.clone());
-        let controller = KustomizationController::new(hub, git.clone(), reports);
+        let controller =
+            KustomizationController::new(hub, git.clone(), reader.copy.policies.clone(), reports);
         Self { reader, git, controller, queue: BTreeSet::new(), seen: 0 }
     }
 

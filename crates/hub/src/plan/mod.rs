@@ -3,13 +3,15 @@
 //! The copy runs the hub's own API server, admission and controllers, so a plan has no rules of its
 //! own. It has no agents, writes no events, and ends with the plan.
 //!
-//! Reading order: `sandbox` is the copy. `files` and `git` make the change, `place` updates the
-//! bindings, and `render` the works. `compare` and `remarks` describe the result, as far as
-//! `reader` allows.
+//! Reading order: `sandbox` is the copy. `files`, `git` and `approval` make the change, `place`
+//! updates the bindings, and `render` the works. `compare`, `live` and `remarks` describe the
+//! result, as far as `reader` allows.
 
+mod approval;
 mod compare;
 mod files;
 mod git;
+mod live;
 mod place;
 mod reader;
 mod remarks;
@@ -20,13 +22,17 @@ mod scope;
 use std::{io, time::Duration};
 
 use kogge_apiserver::User;
-use kogge_plan::{Plan, Request};
+use kogge_plan::{Action, Plan, Request};
+use tokio::runtime::Handle;
 
 pub(crate) use self::sandbox::HubState;
 use self::{git::GitSync, place::Placer, reader::Reader, sandbox::Sandbox};
-use crate::engine::git::Git;
+use crate::{engine::git::Git, state::kinds::is_cluster};
 
 const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// On a Cluster, this annotation approves the deletions that its agent holds.
+const APPROVE_DELETIONS: &str = "kogge.dev/approve-deletions";
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PlanError {
@@ -53,20 +59,50 @@ pub(crate) fn compute(
 ) -> Result<Plan, PlanError> {
     let (git, _directory) = git.fork()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-    let plan = Box::pin(run(live, git, user, request));
+    let plan = Box::pin(run((live, Handle::current()), git, user, request));
     let plan = runtime.block_on(async { tokio::time::timeout(TIMEOUT, plan).await });
     runtime.shutdown_background();
     plan.map_err(|_| PlanError::Timeout)?
 }
 
-async fn run(live: &HubState, git: Git, user: &User, request: Request) -> Result<Plan, PlanError> {
+async fn run(
+    (live, runtime): (&HubState, Handle),
+    git: Git,
+    user: &User,
+    request: Request,
+) -> Result<Plan, PlanError> {
     let mut sandbox = Sandbox::copy(live).await?;
     let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
     let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git));
     let mut plan = Plan::default();
+    let is_approval = matches!(request, Request::Approval(_));
     match request {
         Request::Files(it) => files::apply(&mut sandbox, &mut placer, user, it, &mut plan).await?,
         Request::Revision(it) => sync.fetch(&mut sandbox, &it, &mut plan).await?,
+        Request::Approval(it)
+            if it.annotation == APPROVE_DELETIONS && it.objects.iter().all(is_cluster) =>
+        {
+            let name = &approval::subject(&reader, &it)?.name;
+            let works = vec![(name.clone(), live.hub.works.of_cluster(name))];
+            live::describe(&reader, &runtime, works, &mut plan).await;
+            // The agent makes all other changes without an approval.
+            for it in &mut plan.clusters {
+                it.changes.retain(|it| matches!(it.action, Action::Delete | Action::Release));
+            }
+            plan.clusters.retain(|it| !it.changes.is_empty());
+            return Ok(plan);
+        }
+        Request::Approval(it) => {
+            approval::approve(&reader, (&mut sandbox, &mut placer), &it, &mut plan).await?;
+        }
+        Request::Recovery => {
+            approval::recover((&mut sandbox, &mut placer), &mut plan).await?;
+            render::render(live, &mut sandbox).await?;
+            let (clusters, works) = (reader.copy.policies.clusters(), &reader.copy.hub.works);
+            let works = clusters.iter().map(|it| (it.name.clone(), works.of_cluster(&it.name)));
+            live::describe(&reader, &runtime, works.collect(), &mut plan).await;
+            return Ok(plan);
+        }
     }
     // A deleted namespace needs a second round, since it waits for the deletion of its bindings.
     for _ in 0..2 {
@@ -75,6 +111,11 @@ async fn run(live: &HubState, git: Git, user: &User, request: Request) -> Result
     }
     let rendered = render::render(live, &mut sandbox).await?;
     compare::describe(&reader, &sandbox, &rendered, &mut plan);
-    remarks::describe(&reader, &sandbox, &rendered, &mut plan);
+    if is_approval {
+        // These changes are the approval itself, and the taints that follow from it.
+        plan.hub.retain(|it| it.action != Action::Change);
+    } else {
+        remarks::describe(&reader, &sandbox, &rendered, &mut plan);
+    }
     Ok(plan)
 }

@@ -12,7 +12,7 @@ use super::{
     reader::Reader,
     render::Rendered,
     sandbox::{HubState, Sandbox},
-    scope::is_namespace,
+    scope::{is_definition, is_namespace},
 };
 use crate::{
     controllers::placement::{Observed, observe, preview},
@@ -57,6 +57,7 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
         }
     }
     plan.warnings.extend(unplanned(&plan.hub));
+    plan.warnings.extend(definitions(plan));
     plan.warnings.extend(endpoints(reader, sandbox));
     plan.warnings.extend(delays(reader, plan));
     if sandbox.is_outdated(&reader.live) {
@@ -127,6 +128,20 @@ fn unplanned(changes: &[Change]) -> Vec<Remark> {
         .then(|| Remark::new(key, "the plan omits the effects of this object"))
     };
     changes.iter().filter_map(remark).collect()
+}
+
+/// Names the definitions that leave a cluster. The plan does not read that cluster's own objects.
+fn definitions(plan: &Plan) -> Vec<Remark> {
+    let mut remarks = Vec::new();
+    for equal in &plan.clusters {
+        let deleted = equal.changes.iter().filter(|it| it.action == Action::Delete);
+        for change in deleted.filter(|it| is_definition(&it.object)) {
+            let clusters = list(&equal.names);
+            let message = format!("it stays on {clusters} while objects of its kind exist there");
+            remarks.push(Remark::new(&change.object, message));
+        }
+    }
+    remarks
 }
 
 /// Names the exports and imports whose clusters change. The copy reads no EndpointSlices.

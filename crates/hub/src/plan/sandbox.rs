@@ -10,11 +10,10 @@ use std::{
 
 use futures::{FutureExt as _, StreamExt as _};
 use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange, User};
-use kogge_client::{ObjectKey, object};
+use kogge_client::ObjectKey;
 use kogge_store::{HistoryError, Revision};
-use serde_json::Value;
 
-use super::scope::{Scope, is_definition};
+use super::scope::Scope;
 use crate::{
     access::ClusterApis,
     admission::{HUB_USER, HubAdmission, Started},
@@ -28,9 +27,11 @@ use crate::{
         bindings,
         cache::{Cache, Changed, NOT_CACHED, Object},
         departures::Departures,
+        health::StoredRules,
         moves::Moves,
         node_history::NodeHistories,
         policies::Policies,
+        rendered::Rendered,
         revisions::Revisions,
         rollouts::Rollouts,
     },
@@ -148,25 +149,9 @@ impl Sandbox {
         let Change::Object(change) = change else { return };
         let revision = change.revision;
         if let Some((key, object)) = cached(change) {
-            if is_definition(&key) && object.is_none() {
-                self.remove_kind(&self.state.hub.cache.value(&key).unwrap_or_default());
-            }
             self.update(key, object);
         }
         self.state.hub.revisions.advance(revision);
-    }
-
-    /// The stream skips the deletions of objects once their kind is no longer served. The hub's own
-    /// kinds are served without a definition.
-    fn remove_kind(&mut self, definition: &Value) {
-        let [group, kind] =
-            ["/spec/group", "/spec/names/kind"].map(|it| object::text(definition, it));
-        if kogge_api::rows().iter().any(|it| it.group == group && it.kind == kind) {
-            return;
-        }
-        for (key, _) in self.state.hub.cache.all(group, kind) {
-            self.update(key, None);
-        }
     }
 
     fn update(&mut self, key: ObjectKey, object: Option<Object>) {
@@ -205,6 +190,8 @@ fn context(live: &Context, server: ApiServer, cache: Cache) -> Context {
         now: live.now,
         recovery: live.recovery.clone(),
         departures: Departures::default(),
+        health_rules: StoredRules::default(),
+        rendered: Rendered::default(),
         moves: Moves::default(),
         node_histories: NodeHistories::default(),
         revisions: Revisions::default(),

@@ -13,7 +13,7 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::{
-    link::{ClusterState, MAX_FAULTS, Outcome, Report, WorkloadFault},
+    link::{ClusterState, MAX_FAULTS, MAX_NOTICES, Notice, Outcome, Report, WorkloadFault},
     without_values,
 };
 use kogge_api::fleet::AgentSummary;
@@ -201,6 +201,16 @@ impl Intake {
                     self.allows_event(cluster, now)
                 });
                 Some(Report::Autoscaler { name, status, events })
+            }
+            Report::Notices(mut notices) => {
+                notices.listed.truncate(4 * MAX_NOTICES);
+                for Notice { key, detail, .. } in &mut notices.listed {
+                    for it in [&mut key.group, &mut key.kind, &mut key.namespace, &mut key.name] {
+                        *it = printable(it).chars().take(253).collect();
+                    }
+                    *detail = message(printable(detail));
+                }
+                Some(Report::Notices(notices))
             }
             // The hub stores only numbers of these, and removals that it waits for.
             Report::Removed { .. } | Report::DeletionsHeld { .. } => Some(report),

@@ -3,9 +3,11 @@
 //! [`peer_health`] holds what other clusters observe, [`placement_status`] and [`failover_status`]
 //! the controllers' reasons. All of it is in memory only.
 
+mod events;
 pub(crate) mod failover_status;
 mod faults;
 mod newest;
+pub(crate) mod notices;
 pub(crate) mod peer_health;
 pub(crate) mod placement_status;
 
@@ -17,15 +19,16 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::{
-    link::{AgentEvent, ClusterState, Drift, FreeCapacity, Outcome, Report, Unready},
+    link::{ClusterState, FreeCapacity, Outcome, Report, Unready},
     metrics::Sample,
 };
 use kogge_client::ObjectKey;
 use kogge_model::locks;
 use kogge_sync::fault::Fault;
 use serde_json::Value;
-use tokio::{sync::mpsc, time::Instant};
+use tokio::time::Instant;
 
+pub(crate) use self::events::{ReportEvent, ReportEvents};
 use self::newest::Newest;
 
 /// The newest report of one cluster about one object.
@@ -64,42 +67,15 @@ pub(crate) fn is_silent(last: Timestamp, now: Timestamp) -> bool {
     SILENCE < now.duration_since(last)
 }
 
-/// A change that controllers react to.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum ReportEvent {
-    Object {
-        cluster: String,
-        key: ObjectKey,
-    },
-    Drift {
-        cluster: String,
-        drift: Drift,
-    },
-    Cluster(String),
-    /// Other clusters observe something new about the health of the fleet.
-    FleetHealth,
-    /// The placement status of a template changed. Its binding may be unchanged.
-    Placement(ObjectKey),
-    /// The endpoints or the clusters of a ServiceImport changed.
-    Service(ObjectKey),
-    /// A cluster has begun or ceased to accept imported slices.
-    Importers,
-    Autoscaler {
-        cluster: String,
-        name: String,
-        notes: Vec<AgentEvent>,
-    },
-}
-
 #[derive(Clone)]
 pub(crate) struct Reports {
     inner: Arc<Mutex<Newest>>,
-    events: mpsc::UnboundedSender<ReportEvent>,
+    events: events::Sender,
 }
 
 impl Reports {
-    pub fn new() -> (Self, mpsc::UnboundedReceiver<ReportEvent>) {
-        let (events, receive) = mpsc::unbounded_channel();
+    pub fn new() -> (Self, ReportEvents) {
+        let (events, receive) = events::channel();
         (Self { inner: Arc::default(), events }, receive)
     }
 
@@ -112,12 +88,15 @@ impl Reports {
             contacts: live.contacts.clone(),
             ..Newest::default()
         };
-        Self { inner: Arc::new(Mutex::new(inner)), events: mpsc::unbounded_channel().0 }
+        Self { inner: Arc::new(Mutex::new(inner)), events: events::channel().0 }
     }
 
     pub fn record(&self, cluster: &str, mut report: Report) {
         if let Report::Cluster(state) = &mut report {
             self.record_faults(cluster, state);
+        }
+        if let Report::Notices(notices) = &mut report {
+            self.record_notices(cluster, Some(std::mem::take(notices)));
         }
         let before = matches!(report, Report::Cluster(_)).then(|| self.accepts_slices(cluster));
         let Some(event) = self.lock().record(cluster, report) else { return };
@@ -153,8 +132,7 @@ impl Reports {
     }
 
     fn send(&self, event: ReportEvent) {
-        // The receiver is gone only while the hub stops.
-        let _ = self.events.send(event);
+        self.events.send(event);
     }
 
     /// Sends an event about a cluster without a report.
@@ -292,6 +270,7 @@ impl Reports {
 
     /// Discards all reports of a cluster whose agent is gone.
     pub fn forget_cluster(&self, cluster: &str) {
+        self.record_notices(cluster, None);
         let mut inner = self.lock();
         inner.clusters.remove(cluster);
         inner.faults.forget(cluster);
@@ -314,6 +293,8 @@ impl Reports {
 
 #[cfg(test)]
 mod tests {
+    use kogge_agent::link::Drift;
+
     use super::*;
 
     #[test]

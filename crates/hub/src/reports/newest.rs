@@ -9,7 +9,9 @@ use kogge_sync::status::{compact, is_aggregated};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::{ObjectReport, ReceivedSample, ReportEvent, faults::ClusterFaults};
+use super::{
+    ObjectReport, ReceivedSample, ReportEvent, faults::ClusterFaults, notices::FleetNotices,
+};
 
 /// The longest status of a custom resource that is kept, in bytes. Some list every step they took.
 const LONGEST_CUSTOM_STATUS: usize = 32 << 10;
@@ -23,6 +25,7 @@ pub(super) struct Newest {
     /// Without their faults.
     pub clusters: BTreeMap<String, ClusterState>,
     pub faults: ClusterFaults,
+    pub notices: FleetNotices,
     /// The number of deletions that wait for approval, and the number of all objects.
     pub held_deletions: BTreeMap<String, (usize, usize)>,
     pub autoscalers: BTreeMap<String, BTreeMap<String, Value>>,
@@ -54,7 +57,7 @@ impl Newest {
                 let status = compact(status, longest);
                 let report = self.report(&key, &cluster);
                 report.generation = generation;
-                report.status = Some(status);
+                report.status = Some(status).filter(|it| !it.is_null());
                 ReportEvent::Object { cluster, key }
             }
             Report::Removed { key } => {
@@ -68,8 +71,9 @@ impl Newest {
                         self.objects.remove(&key);
                     }
                 }
-                ReportEvent::Object { cluster, key }
+                ReportEvent::Removed { cluster, key }
             }
+            Report::Notices(_) => ReportEvent::Cluster(cluster),
             Report::Drift(drift) => ReportEvent::Drift { cluster, drift },
             Report::DeletionsHeld { count, of: owned } => {
                 if count == 0 {

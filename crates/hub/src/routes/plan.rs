@@ -1,5 +1,5 @@
-//! `POST /kogge/v1/plan`: the effect that files or a Git revision would have. The route writes
-//! nothing. [`crate::plan`] checks the caller's rights on each object.
+//! `POST /kogge/v1/plan`: the effect that files, a Git revision or an approval would have. The
+//! route writes nothing. [`crate::plan`] checks the caller's rights on each object.
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +22,10 @@ use super::{
     placement::read,
     response::{Refusal, error, json_answer},
 };
-use crate::plan::{HubState, PlanError, compute};
+use crate::{
+    plan::{HubState, PlanError, compute},
+    pull::RECOVERY_PATH,
+};
 
 /// The number of plans that run at a time. Each one needs a core and a copy of the hub's indexes.
 const CONCURRENCY: usize = 2;
@@ -69,10 +72,14 @@ impl Routes {
             return Err(error(429, "TooManyRequests", "other plans are running; try again"));
         };
         let request = read(request.into_body(), LARGEST_BODY).await?;
-        if let Some(recovering) = self.hub.recovery.get() {
+        if matches!(request, kogge_plan::Request::Recovery) {
+            self.authorize(user, &Method::POST, RECOVERY_PATH)?;
+            if !self.hub.recovery.is_active() {
+                return Err(error(409, "Conflict", "the hub is not recovering"));
+            }
+        } else if let Some(recovering) = self.hub.recovery.get() {
             return Err(error(409, "Conflict", &recovering.message()));
-        }
-        if !self.hub.works.is_all_rendered() {
+        } else if !self.hub.works.is_all_rendered() {
             return Err(error(503, "ServiceUnavailable", "the hub is still starting; try again"));
         }
         let (Self { hub, policies, reports, git, .. }, user) = (self.clone(), user.clone());

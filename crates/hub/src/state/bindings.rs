@@ -16,8 +16,12 @@ pub(crate) const POLICY_NAME: &str = "propagationpolicy.karmada.io/name";
 pub(crate) const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespace";
 pub(crate) const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
 
+/// The annotation of a binding whose policy selects by `*`, and yields to a policy that names the
+/// template's kind. Earlier releases did not write it, so an upgrade moves nothing.
+pub(crate) const YIELDS: &str = "kogge.dev/policy-yields";
+
 /// Groups of objects that configure the hub, and so never run on clusters.
-const HUB_GROUPS: [&str; 10] = [
+pub(crate) const HUB_GROUPS: [&str; 10] = [
     GROUP,
     "apps.karmada.io",
     "autoscaling.karmada.io",
@@ -123,10 +127,12 @@ pub(crate) fn claim<'a>(binding: &'a Value, template: &Value) -> Option<Claim<'a
         return None;
     }
     let recorded = |name: &str| object::annotation(binding, name);
-    match recorded(POLICY_NAME) {
-        Some(name) => Some(Claim { namespace: recorded(POLICY_NAMESPACE), name }),
-        None => Some(Claim { namespace: None, name: recorded(CLUSTER_POLICY_NAME)? }),
-    }
+    let (namespace, name) = match recorded(POLICY_NAME) {
+        Some(name) => (recorded(POLICY_NAMESPACE), name),
+        None => (None, recorded(CLUSTER_POLICY_NAME)?),
+    };
+    let runs = !object::items(binding, "/spec/clusters").is_empty();
+    Some(Claim { namespace, name, is_of_earlier_release: runs && recorded(YIELDS).is_none() })
 }
 
 /// Whether the replicas are divided among the clusters.

@@ -1,11 +1,14 @@
 //! Records which clusters left the fleet. The hub dismisses an agent only if its cluster has left.
 //!
 //! A missing Cluster proves nothing, since the hub may have lost its state or have an older one.
-//! There are two proofs: the Cluster was deleted while this hub ran, or the members' gossip has a
-//! fence that removes it, which only the hub can sign.
+//! There are two proofs: this hub has deleted the Cluster, or the members' gossip has a fence that
+//! removes it, which only the hub can sign. A file has each deletion before the store has it, so
+//! the first proof survives a restart.
 
 use std::{
     collections::BTreeSet,
+    io,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex},
 };
 
@@ -16,7 +19,10 @@ use kogge_model::locks;
 use super::{
     cache::{Cache, Object},
     kinds::is_cluster,
+    recovery::read,
 };
+
+const FILE: &str = "departures.json";
 
 /// If no other member has contacted the hub by this time, the hub counts as the only member.
 const ALONE_AFTER: SignedDuration = SignedDuration::from_secs(15);
@@ -41,8 +47,12 @@ pub(crate) struct Departures(Arc<Mutex<Known>>);
 
 #[derive(Default)]
 struct Known {
-    /// Clusters that were deleted while this hub ran.
+    /// Clusters that this hub has deleted.
     deleted: BTreeSet<String>,
+    /// The content of `file`: the deleted clusters, and those whose deletion was requested.
+    stored: BTreeSet<String>,
+    /// `None` in a copy of the hub.
+    file: Option<PathBuf>,
     /// Clusters that a fence removes.
     removed: BTreeSet<String>,
     /// When the hub joined the gossip.
@@ -51,7 +61,41 @@ struct Known {
     first_contact: Option<Timestamp>,
 }
 
+impl Known {
+    fn store(&mut self, cluster: &str, is_deleted: bool) -> io::Result<()> {
+        let Some(file) = &self.file else { return Ok(()) };
+        if self.stored.contains(cluster) == is_deleted {
+            return Ok(());
+        }
+        let mut stored = self.stored.clone();
+        stored.retain(|it| it != cluster);
+        stored.extend(is_deleted.then(|| cluster.to_owned()));
+        kogge_files::replace(file, &serde_json::to_vec(&stored)?)?;
+        self.stored = stored;
+        Ok(())
+    }
+}
+
 impl Departures {
+    /// A stored cluster counts as deleted until the cache shows that its deletion had failed.
+    pub fn open(data_dir: &Path) -> io::Result<Self> {
+        let file = data_dir.join(FILE);
+        let stored: BTreeSet<String> = read(&file)?.unwrap_or_default();
+        let known = Known { deleted: stored.clone(), stored, file: Some(file), ..Known::default() };
+        Ok(Self(Arc::new(Mutex::new(known))))
+    }
+
+    /// Stores the deletion of a Cluster, before the store commits it.
+    pub fn announce(&self, cluster: &str) -> io::Result<()> {
+        locks::lock(&self.0).store(cluster, true)
+    }
+
+    /// The deleted clusters that no fence removes yet.
+    pub fn unfenced(&self) -> Vec<String> {
+        let known = locks::lock(&self.0);
+        known.deleted.difference(&known.removed).cloned().collect()
+    }
+
     /// Updates the cache, and returns the previous object. A deleted Cluster is recorded here
     /// before it leaves the cache, and a new one is cached before its record is removed. In the
     /// opposite order, the hub could briefly take the agent for one that nobody removed.
@@ -68,8 +112,11 @@ impl Departures {
         if !exists {
             self.record(&key.name, false);
         }
+        let is_deleting = object.as_ref().is_some_and(Object::is_deleting);
         let previous = cache.update(key, object);
-        if exists {
+        if is_deleting {
+            locks::lock(&self.0).deleted.remove(&key.name);
+        } else if exists {
             self.record(&key.name, true);
         }
         previous
@@ -77,10 +124,13 @@ impl Departures {
 
     fn record(&self, cluster: &str, exists: bool) {
         let mut known = locks::lock(&self.0);
-        if exists {
-            known.deleted.remove(cluster);
+        let has_changed = if exists {
+            known.deleted.remove(cluster)
         } else {
-            known.deleted.insert(cluster.to_owned());
+            known.deleted.insert(cluster.to_owned())
+        };
+        if has_changed && let Err(error) = known.store(cluster, !exists) {
+            tracing::warn!(cluster, %error, "could not write {FILE}");
         }
     }
 
@@ -157,6 +207,21 @@ mod tests {
                 assert_eq!(departures.of(&key.name, later), Departure::Left, "{key}");
             }
         });
+    }
+
+    #[test]
+    fn announced_deletion_survives_a_restart_unless_it_failed() {
+        let (dir, now) = (tempfile::tempdir().unwrap(), Timestamp::UNIX_EPOCH);
+        let open = || Departures::open(dir.path()).unwrap();
+        let (first, object) = (open(), Object { bytes: "{}".into(), revision: 1 });
+        for name in ["eu", "us"] {
+            first.announce(name).unwrap();
+            assert_eq!(first.of(name, now), Departure::Unknown);
+        }
+        let us = super::super::kinds::cluster_key("us");
+        open().update_cache(&Cache::default(), &us, Some(object));
+        assert_eq!(open().of("eu", now), Departure::Left);
+        assert_eq!(open().unfenced(), ["eu"]);
     }
 
     #[test]

@@ -24,6 +24,10 @@ use crate::state::{
 
 pub(crate) const GROUP: &str = "policy.karmada.io";
 
+/// The annotation by which a policy gets the objects that an earlier release left with a policy for
+/// `*`. Its value is `true`.
+pub(crate) const TAKE_OVER: &str = "kogge.dev/take-over";
+
 #[derive(Clone, Default)]
 pub(crate) struct Policies {
     index: Arc<RwLock<Arc<PolicyIndex>>>,
@@ -234,6 +238,15 @@ pub(crate) fn follow(
     (followed.cloned(), passed_over.cloned())
 }
 
+/// Whether a policy selects an object by its kind, and not only by `*`.
+pub(crate) fn names_kind_of(policy: &Policy, object: &Value) -> bool {
+    policy.names_kind_of(&template(object, &labels(object)))
+}
+
+pub(crate) fn takes_over(policy: &Value) -> bool {
+    kogge_client::object::annotation(policy, TAKE_OVER) == Some("true")
+}
+
 pub(crate) fn labels(object: &Value) -> BTreeMap<String, String> {
     let labels = object.pointer("/metadata/labels").cloned().unwrap_or_default();
     serde_json::from_value(labels).unwrap_or_default()
@@ -269,6 +282,7 @@ pub(crate) fn ignored(kind: &str, object: &Value) -> Vec<String> {
 pub(crate) fn policy(object: &Value) -> Option<Policy> {
     let mut spec: PolicySpec = serde_json::from_value(object.get("spec")?.clone()).ok()?;
     spec.ignored = ignored(kogge_client::object::text(object, "/kind"), object);
+    spec.takes_over = takes_over(object);
     let namespace = kogge_client::object::namespace(object);
     Some(Policy {
         namespace: Some(namespace.to_owned()).filter(|it| !it.is_empty()),

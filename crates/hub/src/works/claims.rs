@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use kogge_agent::link::{Mode, Propagation, Work};
+use kogge_agent::link::{Data, Handling, Mode, Propagation, Work};
 use kogge_api::work::{BindingSpec, EvictionTask, Suspension};
 use kogge_client::{ObjectKey, object};
 use kogge_placement::webster::{Party, Tie, divide};
@@ -24,7 +24,7 @@ pub(crate) struct TemplateClaims {
     pub claims: Claims,
     /// Objects that failover moved off a cluster, by cluster. Failover has its own guard, so their
     /// deletion needs no approval.
-    pub evicted: BTreeMap<String, BTreeSet<ObjectKey>>,
+    pub evicted: BTreeMap<String, BTreeMap<ObjectKey, Data>>,
     /// Objects that are no longer claimed are released, not deleted.
     pub preserved: bool,
     /// Earlier claims on clusters that the suspension covers stay.
@@ -83,6 +83,20 @@ impl TemplateClaims {
         self.staging.iter().flat_map(|it| it.copies.values()).any(|it| it.quota_refusal.is_some())
     }
 
+    /// Changes the handling of the works. Clusters that share a work still share it afterwards.
+    pub fn update_handling(&mut self, update: impl Fn(&ObjectKey, &mut Handling)) {
+        let mut updated = BTreeMap::new();
+        for work in self.claims.values_mut().flatten() {
+            // The entry keeps the old work alive, so that no other one gets its address.
+            let (_, new) = updated.entry(Arc::as_ptr(work)).or_insert_with(|| {
+                let mut new = (**work).clone();
+                update(&new.key, &mut new.handling);
+                (work.clone(), Arc::new(new))
+            });
+            work.clone_from(new);
+        }
+    }
+
     /// Whether an earlier claim stays although the template no longer makes it.
     pub fn keeps(&self, cluster: &str, key: &ObjectKey) -> bool {
         let is_suspended = self.suspension.as_ref().is_some_and(|it| it.holds(cluster));
@@ -121,7 +135,8 @@ pub(crate) fn claims(placed: &Placed<'_>) -> TemplateClaims {
         if goes_now {
             let goes;
             (stays, goes) = split_data(stays);
-            evicted.insert(from.clone(), goes);
+            let data = if task.purge_mode == "Directly" { Data::Purged } else { Data::Kept };
+            evicted.insert(from.clone(), goes.into_iter().map(|it| (it, data)).collect());
         }
         claims.insert(from.clone(), stays);
     }
@@ -186,6 +201,7 @@ impl<'a> Copies<'a> {
             autoscaled: autoscaled.contains(cluster),
             suspended: is_suspended(binding, cluster),
             preserved: is_preserved(binding),
+            holds_data: false,
         }
     }
 
@@ -214,9 +230,8 @@ fn companions_of(placed: &Placed<'_>, own: &Variant) -> Vec<Arc<Work>> {
     let variant = Variant { suspended, preserved, ..Variant::default() };
     let namespace = placed.namespace.map(|(name, it)| render::namespace(name, it, &variant));
     let dependencies = placed.dependencies.iter().map(|it| {
-        // The mark keeps the data if a restarted hub no longer has the claim.
-        let preserved = preserved || is_data(&ObjectKey::of(it));
-        render::render(it, mode(placed, it), &Variant { preserved, ..variant.clone() })
+        let holds_data = !preserved && is_data(&ObjectKey::of(it));
+        render::render(it, mode(placed, it), &Variant { holds_data, ..variant.clone() })
     });
     namespace.into_iter().chain(dependencies).collect()
 }

@@ -6,12 +6,11 @@ use std::{
     sync::Arc,
 };
 
-use kogge_agent::link::{Desired, Mode, Propagation, Work};
+use kogge_agent::link::{Data, Desired, Handling, Mode, Propagation, Work};
 use kogge_client::ObjectKey;
 use serde_json::Value;
-use tokio::sync::mpsc;
 
-use super::endpoints::ImportedSlices;
+use super::{deletions::Deletion, endpoints::ImportedSlices, listeners::Listeners};
 use crate::state::{causes, quotas::is_quota};
 
 #[derive(Default)]
@@ -21,7 +20,8 @@ pub(super) struct ClusterWorks {
     /// The EndpointSlices among them, by ServiceImport.
     pub imported: BTreeMap<ObjectKey, ImportedSlices>,
     pub autoscalers: BTreeMap<String, Value>,
-    pub listeners: Vec<mpsc::UnboundedSender<Desired>>,
+    pub listeners: Listeners,
+    pub deletions: BTreeMap<ObjectKey, Deletion>,
     /// Objects that were released while no agent listened.
     pub released: BTreeSet<ObjectKey>,
     pub completeness: Completeness,
@@ -40,6 +40,18 @@ pub(super) struct Removal {
     pub asked: bool,
     pub preserved: bool,
     pub propagation: Propagation,
+    pub data: Data,
+}
+
+impl Removal {
+    fn message(self, key: &ObjectKey) -> Desired {
+        let (Self { asked, propagation, data, .. }, key) = (self, key.clone());
+        if self.preserved {
+            Desired::Release { key, asked }
+        } else {
+            Desired::Remove { key, asked, propagation, data }
+        }
+    }
 }
 
 /// Whether the hub has all works of a cluster.
@@ -59,51 +71,95 @@ impl ClusterWorks {
     pub fn claim(&mut self, template: &ObjectKey, work: &Arc<Work>, is_staged: bool) {
         let key = &work.key;
         self.released.remove(key);
-        let claims = self.objects.entry(key.clone()).or_default();
-        let before = winner(key, claims).cloned();
-        let work = match claims.get(template) {
-            // The cluster keeps its last work. That also holds for an agent that ignores the
-            // suspension.
-            Some(last) if work.handling.suspended => {
-                Arc::new(Work { handling: work.handling.clone(), ..(*last.work).clone() })
-            }
-            _ => work.clone(),
-        };
-        claims.insert(template.clone(), ClaimedWork { work, is_staged });
-        let now = winner(key, claims).cloned();
-        self.notify_if_changed(before.as_ref(), now);
+        self.change(key, |works| {
+            let claims = works.objects.entry(key.clone()).or_default();
+            let work = match claims.get(template) {
+                // The cluster keeps its last work. That also holds for an agent that ignores the
+                // suspension.
+                Some(last) if work.handling.suspended => {
+                    let uid = last.work.handling.uid.clone();
+                    let handling = Handling { uid, ..work.handling.clone() };
+                    Arc::new(Work { handling, ..(*last.work).clone() })
+                }
+                _ => work.clone(),
+            };
+            claims.insert(template.clone(), ClaimedWork { work, is_staged });
+        });
     }
 
     pub fn release(&mut self, template: &ObjectKey, key: &ObjectKey, removal: Removal) {
-        let Some(claims) = self.objects.get_mut(key) else { return };
-        let before = winner(key, claims).cloned();
-        claims.remove(template);
-        let now = winner(key, claims).cloned();
-        if now.is_some() {
-            return self.notify_if_changed(before.as_ref(), now);
+        let Some(claims) = self.objects.get(key) else { return };
+        let is_last = claims.keys().all(|it| it == template);
+        self.change(key, |works| {
+            if is_last {
+                works.objects.remove(key);
+                if removal.preserved {
+                    works.deletions.remove(key);
+                }
+            } else if let Some(claims) = works.objects.get_mut(key) {
+                claims.remove(template);
+            }
+        });
+        if !is_last || self.deletions.contains_key(key) {
+            return;
         }
-        self.objects.remove(key);
         self.notify_cause(key);
-        let Removal { asked, preserved, propagation } = removal;
-        if !preserved {
-            return self.notify(&Desired::Remove { key: key.clone(), asked, propagation });
-        }
-        self.notify(&Desired::Release { key: key.clone(), asked });
-        if self.listeners.is_empty() {
+        self.notify(&removal.message(key));
+        if removal.preserved && !self.listeners.is_open() {
             self.released.insert(key.clone());
         }
     }
 
-    pub fn repeat_removal(&mut self, key: &ObjectKey, preserved: bool) {
-        if self.objects.contains_key(key) {
-            return;
+    pub fn repeat_removal(&mut self, key: &ObjectKey, preserved: bool, data: Data) {
+        if !self.objects.contains_key(key) && !self.deletions.contains_key(key) {
+            let propagation = Propagation::Foreground;
+            self.notify(&Removal { asked: true, preserved, propagation, data }.message(key));
         }
-        let (key, asked) = (key.clone(), true);
-        self.notify(&if preserved {
-            Desired::Release { key, asked }
-        } else {
-            Desired::Remove { key, asked, propagation: Propagation::Foreground }
-        });
+    }
+
+    /// Makes a change, and sends the object's new state if it differs.
+    pub fn change(&mut self, key: &ObjectKey, change: impl FnOnce(&mut Self)) {
+        let before = self.message(key);
+        change(self);
+        let Some(now) = self.message(key) else { return };
+        let is_same = match (&before, &now) {
+            (Some(Desired::Put(a)), Desired::Put(b)) => {
+                (&a.hash, a.mode, &a.handling) == (&b.hash, b.mode, &b.handling)
+            }
+            (before, now) => before.as_ref() == Some(now),
+        };
+        if !is_same {
+            self.notify_cause(key);
+            self.notify(&now);
+        }
+    }
+
+    /// Returns the state of an object for the agent: its work, or a user's deletion that comes first.
+    fn message(&self, key: &ObjectKey) -> Option<Desired> {
+        let work = self.winner(key);
+        match self.deletions.get(key) {
+            Some(it) if it.is_paused() => None,
+            Some(it) if !work.is_some_and(|work| it.is_held_by(work)) => {
+                let (propagation, data) = (it.propagation, Data::Deleted);
+                Some(Desired::Remove { key: key.clone(), asked: true, propagation, data })
+            }
+            _ => work.cloned().map(Desired::Put),
+        }
+    }
+
+    /// The states of all objects, for a new stream.
+    pub fn messages(&self) -> impl Iterator<Item = Desired> {
+        let deleted = self.deletions.keys().filter(|it| !self.objects.contains_key(it));
+        self.objects.keys().chain(deleted).filter_map(|it| self.message(it))
+    }
+
+    /// Whether the agent has to delete the object before it gets a work for it.
+    pub fn is_deleting(&self, key: &ObjectKey) -> bool {
+        matches!(self.message(key), Some(Desired::Remove { .. }))
+    }
+
+    pub fn winner(&self, key: &ObjectKey) -> Option<&Arc<Work>> {
+        winner(key, self.objects.get(key)?)
     }
 
     /// Completes a placed set, unless the agent would then delete imported slices that must stay.
@@ -112,6 +168,11 @@ impl ClusterWorks {
             && !self.imported.values().any(|it| it.is_partial)
         {
             self.completeness = Completeness::Complete;
+            for key in self.deletions.keys().cloned().collect::<Vec<_>>() {
+                self.change(&key, |works| {
+                    works.deletions.entry(key.clone()).and_modify(|it| it.is_early = false);
+                });
+            }
             self.notify(&Desired::Autoscalers(self.autoscalers.clone()));
             self.notify(&Desired::Complete);
         }
@@ -119,16 +180,6 @@ impl ClusterWorks {
 
     pub fn winners(&self) -> impl Iterator<Item = &Arc<Work>> {
         self.objects.iter().filter_map(|(key, claims)| winner(key, claims))
-    }
-
-    fn notify_if_changed(&mut self, before: Option<&Arc<Work>>, now: Option<Arc<Work>>) {
-        let state = |it: &Work| (it.hash.clone(), it.mode, it.handling.clone());
-        if let Some(now) = now
-            && before.is_none_or(|it| state(it) != state(&now))
-        {
-            self.notify_cause(&now.key);
-            self.notify(&Desired::Put(now));
-        }
     }
 
     /// Names the request behind the next message, if there is one.
@@ -139,21 +190,21 @@ impl ClusterWorks {
     }
 
     pub fn notify(&mut self, desired: &Desired) {
-        self.listeners.retain(|it| it.send(desired.clone()).is_ok());
+        self.listeners.send(desired);
     }
 }
 
 /// Returns the strongest claim. The object's own comes first. Among dependents, as in Karmada, one
 /// that may change the object comes first, then one that takes it over, then one that preserves it.
 /// A dependent in a staged rollout precedes others, which would bring it untested changes.
-pub(super) fn winner<'a>(
+fn winner<'a>(
     key: &ObjectKey,
     claims: &'a BTreeMap<ObjectKey, ClaimedWork>,
 ) -> Option<&'a Arc<Work>> {
     let weakness = |it: &ClaimedWork| {
         let Work { mode, handling, .. } = &*it.work;
         let is_passive = (*mode == Mode::Ensure, handling.suspended);
-        (is_passive, !it.is_staged, *mode != Mode::Overwrite, !handling.preserved)
+        (is_passive, !it.is_staged, *mode != Mode::Overwrite, !handling.is_preserved())
     };
     // A quota claims its namespace without overrides, so it comes last.
     let strongest = || claims.iter().min_by_key(|it| (is_quota(it.0), weakness(it.1)));

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_agent::link::{Mode, Propagation, Work};
+use kogge_agent::link::{Data, Mode, Propagation, Work};
 use kogge_client::ObjectKey;
 
 use super::{
@@ -77,7 +77,8 @@ impl Works {
                 works.imported.insert(import.clone(), now);
             }
             // A preserved slice would soon have the addresses of other pods.
-            let removal = Removal { asked, preserved: false, propagation: Propagation::default() };
+            let (propagation, data) = (Propagation::default(), Data::Kept);
+            let removal = Removal { asked, preserved: false, propagation, data };
             for key in unwanted.keys() {
                 works.release(import, key, removal);
             }

@@ -5,12 +5,15 @@
 //! workloads name), the strongest claim wins. Reading order: this file keeps the claims, and
 //! `cluster` those of one cluster. `claims` computes the claims of one template for
 //! `controllers/works`, [`render`] builds one work, and `overridden` applies override policies to
-//! it. `staged` selects the revisions of a staged rollout. `view` shows works as Karmada does.
+//! it. `staged` selects the revisions of a staged rollout. `deletions` keeps the deletions by users
+//! until clusters have carried them out. `view` shows works as Karmada does.
 
 pub(crate) mod claims;
 mod cluster;
+pub(crate) mod deletions;
 pub(crate) mod endpoints;
 mod kept;
+mod listeners;
 pub(crate) mod overridden;
 pub(crate) mod render;
 pub(crate) mod snapshot;
@@ -24,15 +27,15 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream::BoxStream};
-use kogge_agent::link::{Desired, Propagation, Work};
+use kogge_agent::link::{Data, Desired, Propagation, Work};
 use kogge_client::ObjectKey;
 use kogge_model::locks;
 use serde_json::Value;
-use tokio::sync::mpsc;
 
 use self::{
     claims::Staging,
-    cluster::{ClusterWorks, Completeness, Removal, winner},
+    cluster::{ClusterWorks, Completeness, Removal},
+    listeners::Listeners,
     overridden::{Overridden, OverriddenWorks},
 };
 pub(crate) use self::{claims::TemplateClaims, view::WorksView};
@@ -48,7 +51,7 @@ pub(crate) struct Works {
 struct Inner {
     clusters: BTreeMap<String, ClusterWorks>,
     /// Objects that failover moved off clusters, by template. See [`TemplateClaims`].
-    evicted: BTreeMap<ObjectKey, BTreeMap<String, BTreeSet<ObjectKey>>>,
+    evicted: BTreeMap<ObjectKey, BTreeMap<String, BTreeMap<ObjectKey, Data>>>,
     /// The clusters and objects that each template claims.
     claimed: BTreeMap<ObjectKey, BTreeSet<(String, ObjectKey)>>,
     /// The part of `claimed` that stays only while an override fails.
@@ -68,7 +71,7 @@ struct Inner {
     is_paused: bool,
     /// The streams that were opened during the pause. They end with it, and the agents open new
     /// ones.
-    paused_streams: Vec<mpsc::UnboundedSender<Desired>>,
+    paused_streams: Listeners,
 }
 
 impl Works {
@@ -112,15 +115,15 @@ impl Works {
                 now.insert((cluster, key));
                 continue;
             }
-            let is_evicted = wanted.evicted.get(&cluster).is_some_and(|it| it.contains(&key));
-            let propagation = match deleted {
-                Some(it) if key == *template => it,
+            let evicted = wanted.evicted.get(&cluster).and_then(|it| it.get(&key));
+            let (propagation, data) = match (deleted, evicted) {
+                (Some(it), _) if key == *template => (it, Data::Deleted),
                 // The copy on the next cluster may wait until these pods have ended.
-                _ if is_evicted => Propagation::Foreground,
-                _ => Propagation::default(),
+                (_, Some(data)) => (Propagation::Foreground, *data),
+                _ => (Propagation::default(), Data::Kept),
             };
-            let removal =
-                Removal { asked: deleted.is_some() || is_evicted, preserved, propagation };
+            let asked = deleted.is_some() || evicted.is_some();
+            let removal = Removal { asked, preserved, propagation, data };
             if let Some(works) = inner.clusters.get_mut(&cluster) {
                 works.release(template, &key, removal);
             }
@@ -168,21 +171,20 @@ impl Works {
         let evicted = inner.evicted.iter().filter_map(|(template, it)| {
             Some((inner.preserved.contains(template), it.get(cluster)?))
         });
-        let evicted: BTreeSet<(ObjectKey, bool)> = evicted
-            .flat_map(|(preserved, keys)| keys.iter().map(move |it| (it.clone(), preserved)))
-            .collect();
-        if let Some(works) = inner.clusters.get_mut(cluster) {
-            for (key, preserved) in &evicted {
-                works.repeat_removal(key, *preserved);
+        let evicted: Vec<_> = evicted.map(|(preserved, it)| (preserved, it.clone())).collect();
+        let Some(works) = inner.clusters.get_mut(cluster) else { return };
+        for (preserved, objects) in evicted {
+            for (key, data) in objects {
+                works.repeat_removal(&key, preserved, data);
             }
         }
     }
 
-    /// Asks a cluster again to delete an object and to report that. A preserved object is released
+    /// Asks a cluster again to purge an object and to report that. A preserved object is released
     /// instead.
     pub fn repeat_removal(&self, cluster: &str, key: &ObjectKey, preserved: bool) {
         if let Some(works) = self.lock().clusters.get_mut(cluster) {
-            works.repeat_removal(key, preserved);
+            works.repeat_removal(key, preserved, Data::Purged);
         }
     }
 
@@ -217,7 +219,7 @@ impl Works {
         let mut inner = self.lock();
         inner.all_rendered = true;
         inner.is_paused = false;
-        inner.paused_streams.clear();
+        inner.paused_streams.close();
     }
 
     /// Ends all streams, since the hub's state may be an older one. New ones stay silent until
@@ -227,7 +229,7 @@ impl Works {
         let mut inner = self.lock();
         inner.is_paused = true;
         for works in inner.clusters.values_mut() {
-            works.listeners.clear();
+            works.listeners.close();
             works.completeness = Completeness::Partial;
         }
     }
@@ -261,24 +263,19 @@ impl Works {
     pub fn leave(&self, cluster: &str) {
         if let Some(works) = self.lock().clusters.get_mut(cluster) {
             works.completeness = Completeness::Partial;
+            works.deletions.clear();
         }
     }
 
     /// The stream for one cluster's agent: the whole set, then its changes.
     pub fn listen(&self, cluster: &str) -> BoxStream<'static, Desired> {
-        let (send, receive) = mpsc::unbounded_channel();
         let mut inner = self.lock();
-        let changes = futures::stream::unfold(receive, |mut receive| async move {
-            receive.recv().await.map(|it| (it, receive))
-        });
         if inner.is_paused {
-            inner.paused_streams.retain(|it| !it.is_closed());
-            inner.paused_streams.push(send);
-            return changes.boxed();
+            return inner.paused_streams.open();
         }
         let works = inner.clusters.entry(cluster.to_owned()).or_default();
         let mut first = vec![Desired::Begin { hub: self.store_id.clone() }];
-        first.extend(works.winners().cloned().map(Desired::Put));
+        first.extend(works.messages());
         let released = std::mem::take(&mut works.released).into_iter();
         first.extend(released.map(|key| Desired::Release { key, asked: true }));
         // Before that, an empty list does not mean that there are no autoscalers.
@@ -286,18 +283,25 @@ impl Works {
             first.push(Desired::Autoscalers(works.autoscalers.clone()));
             first.push(Desired::Complete);
         }
-        works.listeners.retain(|it| !it.is_closed());
-        works.listeners.push(send);
-        futures::stream::iter(first).chain(changes).boxed()
+        futures::stream::iter(first).chain(works.listeners.open()).boxed()
+    }
+
+    pub fn has_claims(&self, template: &ObjectKey) -> bool {
+        self.lock().claimed.contains_key(template)
     }
 
     pub fn staging(&self, template: &ObjectKey) -> Option<Arc<Staging>> {
         self.lock().stagings.get(template).cloned()
     }
 
-    /// The work of an object on a cluster.
+    /// The work of an object on a cluster. While it waits for the deletion of an earlier object, it
+    /// has a hash that no report of that object matches.
     pub fn get(&self, cluster: &str, key: &ObjectKey) -> Option<Arc<Work>> {
-        winner(key, self.lock().clusters.get(cluster)?.objects.get(key)?).cloned()
+        let inner = self.lock();
+        let works = inner.clusters.get(cluster)?;
+        let work = works.winner(key)?.clone();
+        let waiting = || Arc::new(Work { hash: format!("{}-next", work.hash), ..(*work).clone() });
+        Some(if works.is_deleting(key) { waiting() } else { work })
     }
 
     /// The hash of an object's newest version for a cluster.

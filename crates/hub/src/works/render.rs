@@ -33,6 +33,8 @@ pub(crate) struct Variant {
     pub autoscaled: bool,
     pub suspended: bool,
     pub preserved: bool,
+    /// The object is a volume claim that a workload needs.
+    pub holds_data: bool,
 }
 
 /// Builds a cluster's copy of a template, which is given as its author wrote it.
@@ -53,8 +55,13 @@ pub(crate) fn render(template: &Value, mode: Mode, variant: &Variant) -> Arc<Wor
         initial.push("completions".to_owned());
     }
     initial.extend(initial_replicas(&object, variant.autoscaled));
-    let (suspended, preserved) = (variant.suspended, variant.preserved);
-    work(&object, mode, Handling { initial, suspended, preserved })
+    let Variant { suspended, holds_data, .. } = *variant;
+    let preserved = variant.preserved || holds_data;
+    work(
+        &object,
+        mode,
+        Handling { initial, suspended, preserved, holds_data, ..Handling::default() },
+    )
 }
 
 /// Returns the field `replicas` if only the creation of the object sets it.
@@ -90,7 +97,7 @@ pub(crate) fn namespace(name: &str, on_hub: Option<&Value>, variant: &Variant) -
         }
     }
     let (suspended, preserved) = (variant.suspended, variant.preserved);
-    work(&object, Mode::Ensure, Handling { initial: Vec::new(), suspended, preserved })
+    work(&object, Mode::Ensure, Handling { suspended, preserved, ..Handling::default() })
 }
 
 /// Builds a work that keeps an object as it is. The hub no longer has its content. If an agent
@@ -123,6 +130,6 @@ fn hash(manifest: &[u8], handling: &Handling) -> String {
     if handling.initial.is_empty() && !handling.preserved {
         return kogge_sync::canonical::hash(manifest);
     }
-    let more = format!("{:?} {}", handling.initial, handling.preserved);
+    let more = format!("{:?} {}", handling.initial, handling.is_preserved());
     kogge_sync::canonical::hash(&[manifest, more.as_bytes()].concat())
 }

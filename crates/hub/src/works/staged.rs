@@ -27,6 +27,8 @@ pub(crate) type Rendered = (TemplateClaims, OverriddenWorks);
 pub(crate) struct Content<'a> {
     pub template: Value,
     pub dependencies: Vec<Value>,
+    /// The uids of these objects on the hub.
+    pub uids: BTreeMap<ObjectKey, String>,
     pub overrides: &'a Overrides,
 }
 
@@ -167,9 +169,11 @@ impl StagingInput<'_> {
             let is_pruned = found.has_binding && !(self.has_binding)(key);
             (self.binding.propagate_deps || is_pruned).then(|| found.object())
         };
-        let dependencies =
-            bindings::dependencies(&template).iter().filter_map(dependency).collect();
-        Some(Content { template, dependencies, overrides: &revision.overrides })
+        let keys = bindings::dependencies(&template);
+        let dependencies = keys.iter().filter_map(dependency).collect();
+        let uid = |key: &ObjectKey| Some((key.clone(), revision.objects.get(key)?.uid.clone()));
+        let uids = keys.iter().chain([self.key]).filter_map(uid).collect();
+        Some(Content { template, dependencies, uids, overrides: &revision.overrides })
     }
 
     /// Changes the claims on a cluster whose revision lacks the template. The cluster keeps a copy

@@ -34,7 +34,9 @@ fn on(cluster: &str) -> TemplateClaims {
 }
 
 fn removed(asked: bool, propagation: Propagation) -> Desired {
-    Desired::Remove { key: key(), asked, propagation }
+    let data =
+        if asked && propagation != Propagation::Foreground { Data::Deleted } else { Data::Kept };
+    Desired::Remove { key: key(), asked, propagation, data }
 }
 
 /// Works with one copy on `eu`, and the stream of later changes for that cluster.
@@ -49,7 +51,7 @@ fn placed(first: TemplateClaims) -> (Works, BoxStream<'static, Desired>) {
 #[test]
 fn removal_by_failover_needs_no_approval() {
     let (works, mut eu) = placed(on("eu"));
-    let evicted = BTreeMap::from([("eu".to_owned(), BTreeSet::from([key()]))]);
+    let evicted = BTreeMap::from([("eu".to_owned(), BTreeMap::from([(key(), Data::Kept)]))]);
     works.set(&key(), TemplateClaims { evicted, ..on("us") }, None);
     let asked = removed(true, Propagation::Foreground);
     assert_eq!(drain(&mut eu), std::slice::from_ref(&asked));
@@ -127,9 +129,62 @@ fn volume_claim_stays_after_its_workload_while_the_hub_has_it() {
     let gone = TemplateClaims { kept: kept.clone(), ..TemplateClaims::default() };
     works.set(&key(), gone, Some(Propagation::Background));
     assert_eq!(drain(&mut eu), [removed(true, Propagation::Background)]);
+    works.all_rendered();
+    works.record_deletion(&of_data, &data, Vec::new);
     works.set(&key(), TemplateClaims::default(), Some(Propagation::Background));
-    let (asked, propagation) = (true, Propagation::Background);
-    assert_eq!(drain(&mut eu), [Desired::Remove { key: of_data, asked, propagation }]);
+    let (asked, propagation, data) = (true, Propagation::Background, Data::Deleted);
+    assert_eq!(drain(&mut eu), [Desired::Remove { key: of_data, asked, propagation, data }]);
+}
+
+/// One copy on `eu` of the template with this uid.
+fn with_uid(uid: &str) -> TemplateClaims {
+    let mut claims = on("eu");
+    claims.update_handling(|_, it| uid.clone_into(&mut it.uid));
+    claims
+}
+
+#[test]
+fn object_that_is_created_again_waits_for_the_deletion_of_the_old_one() {
+    let (works, mut eu) = placed(with_uid("1"));
+    works.all_rendered();
+    let reported = works.hash("eu", &key());
+    works.record_deletion(&key(), &json!({"metadata": {"uid": "1"}}), Vec::new);
+    assert!(drain(&mut eu).is_empty() && !works.confirm_deletion("eu", &key()), "a stage holds it");
+    works.set(&key(), with_uid("2"), None);
+    let deleted = removed(true, Propagation::Background);
+    assert_eq!(drain(&mut eu), std::slice::from_ref(&deleted));
+    assert_eq!(drain(&mut works.listen("eu"))[1..], [deleted]);
+    assert_ne!(works.hash("eu", &key()), reported);
+    assert!(works.confirm_deletion("eu", &key()) && works.deletions(&key()).is_empty());
+    assert!(matches!(&drain(&mut eu)[..], [Desired::Put(it)] if it.handling.uid == "2"));
+}
+
+#[test]
+fn new_object_waits_until_the_store_has_lost_the_deletion_of_the_old_one() {
+    let (works, mut eu) = placed(with_uid("1"));
+    works.all_rendered();
+    works.record_deletion(&key(), &json!({"metadata": {"uid": "1"}}), Vec::new);
+    works.set(&key(), with_uid("2"), None);
+    assert_eq!((works.begin_record(&key()).1.len(), drain(&mut eu).len()), (1, 1));
+    assert!(works.confirm_deletion("eu", &key()) && drain(&mut eu).is_empty());
+    let (finished, pending) = works.begin_record(&key());
+    assert!(pending.is_empty());
+    works.end_deletions(&key(), &finished);
+    assert!(matches!(&drain(&mut eu)[..], [Desired::Put(it)] if it.handling.uid == "2"));
+}
+
+#[test]
+fn stored_deletion_is_sent_only_with_the_complete_set() {
+    let (before, _) = placed(with_uid("1"));
+    let last =
+        json!({"metadata": {"uid": "1", "deletionTimestamp": "t", "finalizers": ["orphan"]}});
+    before.record_deletion(&key(), &last, Vec::new);
+    let works = Works::new("hub".into(), false);
+    works.restore_deletions(&key(), before.deletions(&key()));
+    let mut eu = works.listen("eu");
+    assert_eq!(drain(&mut eu).len(), 1, "a suspension may still hold it");
+    works.finish_set("eu", works.begin_set("eu").expect("it has not begun"));
+    assert_eq!(drain(&mut eu)[0], removed(true, Propagation::Orphan));
 }
 
 #[test]

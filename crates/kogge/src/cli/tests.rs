@@ -61,9 +61,10 @@ fn help_of_apply() {
     assert_snapshot!(help(&["apply"]), @"
     Create or update objects from YAML or JSON files
 
-    Works like `kubectl apply --server-side`. Nothing is ever deleted. CustomResourceDefinitions and
-    Namespaces are applied first, whatever the order of the files. If a file or an object is refused,
-    the others are still applied; the command then lists the failures and exits with 1.
+    Works like `kubectl apply --server-side`. Nothing is ever deleted. Policies, Namespaces and
+    CustomResourceDefinitions are applied first, whatever the order of the files. If a policy is
+    refused, no other object is applied. After any other failure the others are still applied. The
+    command lists the failures and exits with 1.
 
     Usage: kogge apply [OPTIONS] --filename <FILE>
 
@@ -135,7 +136,8 @@ fn help_of_up() {
               Directory for all data [default: $XDG_DATA_HOME/kogge]
 
           --port <PORT>
-              Port of the fleet's API [default: 6443, or a free one if that is taken]
+              Port of the fleet's API. The console prefers the port before it, and the clusters those
+              after it [default: 6443, or a free one if that is taken]
 
           --metrics-address <IP:PORT>
               Address of /metrics and health checks [default: 127.0.0.1:9464, or a free port if that is
@@ -195,13 +197,17 @@ fn help_of_identity_recovered() {
 
     Ends the recovery of a hub that lost its state. The hub resumes placing, moving and deleting
     workloads. Objects that kogge manages on a cluster but that are missing from the hub are DELETED
-    there. Restore the hub's objects first. A large deletion still needs approval on each cluster.
+    there, unless they may hold data. Restore the hub's objects first, and check the list of --dry-run.
+    A large deletion still needs approval on each cluster.
 
     Usage: kogge identity recovered [OPTIONS]
 
     Options:
           --force
               End the recovery although Kustomizations are not ready or policies have no effect
+
+          --dry-run
+              Only list the changes on each cluster. Fail if the list is incomplete
 
           --kubeconfig <FILE>
               Kubeconfig file [default: $KUBECONFIG, the one of `kogge up`, ~/.kube/config]

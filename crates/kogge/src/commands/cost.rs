@@ -16,7 +16,7 @@ use kogge_cost::{Bill, By, Period, Sheet, View};
 use kogge_model::names;
 
 use super::hub::archive::age;
-use crate::{clock, kubeconfig::Target};
+use crate::{clock, kubeconfig::Target, selection};
 
 const LONGEST_SAMPLE: Duration = Duration::from_hours(24);
 
@@ -80,6 +80,11 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     }
     let namespace = args.namespace.clone();
     let report = found.report(&View { by: args.by, per: args.per, clusters: None, namespace });
+    if let Some(namespace) = &args.namespace
+        && report.warnings.iter().any(|it| it.ends_with(&format!(" in namespace {namespace}.")))
+    {
+        selection::check_namespace(&hub, namespace).await?;
+    }
     let text = match args.output {
         None => report.text(),
         Some(Output::Json) => report.json(),

@@ -14,7 +14,7 @@ use super::{
     get::{objects, table::aligned},
     hub::archive::age,
 };
-use crate::{clock, kinds, kubeconfig::Target};
+use crate::{clock, kinds, kubeconfig::Target, selection};
 
 /// Search the Events of all clusters, also those that the clusters have deleted
 ///
@@ -86,6 +86,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         limit: Some(args.limit),
     };
     let found = search(&hub, &query).await?;
+    check_names(&hub, &query, &found).await?;
     let text = match args.output {
         Some(Output::Json) => objects::json(&serde_json::to_value(&found)?),
         _ if found.items.is_empty() => String::new(),
@@ -119,6 +120,28 @@ async fn search(hub: &Client, query: &Query) -> anyhow::Result<Found> {
         response => response.map_err(|it| it.fault).context("could not search the Events")?,
     };
     serde_json::from_str(&json).context("could not read the hub's response")
+}
+
+/// Fails for a cluster or a namespace that does not exist, and that the archive does not know either.
+async fn check_names(hub: &Client, query: &Query, found: &Found) -> anyhow::Result<()> {
+    let is_archived = async |clusters: Vec<String>, namespace: &str| {
+        let any =
+            Query { clusters, namespace: namespace.into(), limit: Some(1), ..Query::default() };
+        search(hub, &any).await.is_ok_and(|it| !it.items.is_empty())
+    };
+    let has_events = |name: &str| found.items.iter().any(|it| it.cluster == name);
+    for name in query.clusters.iter().filter(|it| *it != HUB && !has_events(it)) {
+        let known = selection::check_clusters(hub, std::slice::from_ref(name)).await;
+        if known.is_err() && !is_archived(vec![name.clone()], "").await {
+            return known;
+        }
+    }
+    let namespace = &query.namespace;
+    if found.items.is_empty() && !namespace.is_empty() && !is_archived(Vec::new(), namespace).await
+    {
+        selection::check_namespace(hub, namespace).await?;
+    }
+    Ok(())
 }
 
 fn warn(found: &Found) {

@@ -9,8 +9,10 @@ use kogge_client::{
     Client, ObjectKey,
     object::{self, condition, text},
 };
+use kogge_plan::{Approval, Request};
 use serde_json::{Value, json};
 
+use super::preview::DryRun;
 use crate::kubeconfig::Target;
 
 const CLUSTER_VERSION: &str = "cluster.karmada.io/v1alpha1";
@@ -47,6 +49,8 @@ struct Approve {
     /// Clusters to approve [default: all held clusters]
     clusters: Vec<String>,
     #[command(flatten)]
+    dry_run: DryRun,
+    #[command(flatten)]
     target: Target,
 }
 
@@ -62,7 +66,14 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Command::Approve(args) => {
             let client = args.target.client().await?;
             let clusters = list(&client, CLUSTER_VERSION, "Cluster").await?;
-            for name in chosen(&clusters, &args.clusters)? {
+            let names = chosen(&clusters, &args.clusters)?;
+            let objects = clusters.iter().filter(|it| names.contains(&object::name(it)));
+            let objects = objects.map(ObjectKey::of).collect();
+            let approval = Approval { objects, annotation: APPROVE.into(), value: "true".into() };
+            if !args.dry_run.show(&client, &Request::Approval(approval), out).await? {
+                return Ok(());
+            }
+            for name in names {
                 approve(&client, name).await?;
                 writeln!(
                     out,

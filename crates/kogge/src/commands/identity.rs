@@ -13,6 +13,7 @@ use kogge_hub::{
 };
 use kogge_net::KeyReport;
 
+use super::preview::DryRun;
 use crate::{data_dir, hub_identity::HubIdentity, kubeconfig::Target};
 
 /// Back up the hub's keys, rotate them, and end a recovery
@@ -41,8 +42,8 @@ enum Command {
     ///
     /// Ends the recovery of a hub that lost its state. The hub resumes placing, moving and deleting
     /// workloads. Objects that kogge manages on a cluster but that are missing from the hub are
-    /// DELETED there. Restore the hub's objects first. A large deletion still needs approval on
-    /// each cluster.
+    /// DELETED there, unless they may hold data. Restore the hub's objects first, and check the
+    /// list of --dry-run. A large deletion still needs approval on each cluster.
     Recovered(Recovered),
 }
 
@@ -51,6 +52,8 @@ struct Recovered {
     /// End the recovery although Kustomizations are not ready or policies have no effect
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    dry_run: DryRun,
     #[command(flatten)]
     target: Target,
 }
@@ -136,6 +139,9 @@ async fn recovered(args: &Recovered, out: &mut dyn Write) -> anyhow::Result<()> 
     let Some(recovering) = recovering else {
         bail!("the hub is not in recovery");
     };
+    if !args.dry_run.show(&hub, &kogge_plan::Request::Recovery, out).await? {
+        return Ok(());
+    }
     let query = if args.force { "?force=true" } else { "" };
     let ended = hub.post_bytes(&format!("{RECOVERY_PATH}{query}"), Vec::new()).await;
     ended.context("could not end the recovery")?;

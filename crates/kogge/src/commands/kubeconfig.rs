@@ -20,7 +20,7 @@ const LONGEST_TOKEN: u64 = 64 << 10;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// File to create or to merge into; - for standard output. Its other entries stay
-    #[arg(short, long, value_name = "FILE", default_value = "-")]
+    #[arg(short, long, value_name = "FILE", default_value = "-", value_parser = file)]
     output: PathBuf,
     /// Write this token instead of your own credentials; - for standard input
     #[arg(long, value_name = "FILE")]
@@ -58,6 +58,16 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let s = if clusters.len() == 1 { "" } else { "s" };
     writeln!(out, "{shown} has contexts for the fleet and its {} cluster{s}", clusters.len())?;
     Ok(())
+}
+
+/// In most commands `-o` is a format. Credentials must not end up in a file of such a name.
+pub(super) fn file(text: &str) -> Result<PathBuf, String> {
+    const FORMATS: [&str; 8] =
+        ["json", "yaml", "yml", "text", "wide", "name", "jsonpath", "go-template"];
+    if FORMATS.contains(&text.split('=').next().unwrap_or_default()) {
+        return Err(format!("it names a file, and not a format; for that file, write ./{text}"));
+    }
+    Ok(text.into())
 }
 
 /// Returns the file to replace and its content. A symbolic link stays, and its target is replaced.

@@ -3,6 +3,7 @@
 pub mod adopt;
 pub mod agent;
 pub mod apply;
+pub mod approve;
 pub mod backup;
 pub mod chart;
 pub mod check;
@@ -24,6 +25,7 @@ pub mod kubeconfig;
 pub mod man;
 mod placing;
 pub mod plan;
+mod preview;
 pub mod reference;
 pub mod render;
 pub mod restore;

@@ -5,12 +5,17 @@ use std::{io::Write, time::Duration};
 use anyhow::{Context as _, bail};
 use kogge_api::{
     find_condition,
-    rollout::{API_VERSION, CLUSTER_KIND, KIND, Phase, RolloutRequest, RolloutStatus},
+    rollout::{API_VERSION, CLUSTER_KIND, GROUP, KIND, Phase, RolloutRequest, RolloutStatus},
 };
-use kogge_client::{Client, Resource};
+use kogge_client::{Client, ObjectKey, Resource};
+use kogge_plan::{Approval, Request};
 use serde_json::json;
 
-use crate::{commands::failover::table, kubeconfig::Target};
+use super::{
+    failover::table,
+    preview::{self, DryRun},
+};
+use crate::kubeconfig::Target;
 
 /// The hub takes less time than this to notice a change.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -65,14 +70,27 @@ struct RequestArgs {
     /// Fail unless this is the newest revision
     #[arg(long)]
     revision: Option<u32>,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     match &args.command {
         Command::Status { rollout, watch: true } => watch(rollout, out).await,
         Command::Status { rollout, watch: false } => {
-            let status = rollout.status(&rollout.target.client().await?).await?;
-            Ok(out.write_all(show(&status, &rollout.arguments()).as_bytes())?)
+            let client = rollout.target.client().await?;
+            let status = rollout.status(&client).await?;
+            out.write_all(show(&status, &rollout.arguments()).as_bytes())?;
+            let (request, title) = match status.phase {
+                Phase::WaitingForApproval => (RolloutRequest::Approve, "The approval"),
+                Phase::Stopped => (RolloutRequest::Undo, "An undo"),
+                _ => return Ok(()),
+            };
+            match preview::plan(&client, &rollout.request(request, &status)).await {
+                Ok(plan) => write!(out, "\n{title} changes:\n{}", kogge_plan::text(&plan))?,
+                Err(error) => eprintln!("warning: {error:#}"),
+            }
+            Ok(())
         }
         Command::Approve(args) => send(args, RolloutRequest::Approve, out).await,
         Command::Undo(args) => send(args, RolloutRequest::Undo, out).await,
@@ -82,10 +100,23 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 }
 
 impl RolloutName {
+    /// Returns the kind and the namespace.
+    fn scope(&self) -> (&'static str, &str) {
+        if self.cluster_wide { (CLUSTER_KIND, "") } else { (KIND, &self.namespace) }
+    }
+
+    fn request(&self, request: RolloutRequest, status: &RolloutStatus) -> Request {
+        let (kind, namespace) = self.scope();
+        Request::Approval(Approval {
+            objects: vec![ObjectKey::new(GROUP, kind, namespace, &self.name)],
+            annotation: request.annotation().to_owned(),
+            value: request.value(status),
+        })
+    }
+
     /// Returns the resource and the namespace.
     async fn locate(&self, client: &Client) -> anyhow::Result<(Resource, &str)> {
-        let (kind, namespace) =
-            if self.cluster_wide { (CLUSTER_KIND, "") } else { (KIND, self.namespace.as_str()) };
+        let (kind, namespace) = self.scope();
         Ok((client.resource(API_VERSION, kind).await?, namespace))
     }
 
@@ -126,6 +157,9 @@ async fn send(
     }
     if let Some(why) = request.refusal(&status) {
         bail!("{why} ({})", message(&status));
+    }
+    if !args.dry_run.show(&client, &rollout.request(request, &status), out).await? {
+        return Ok(());
     }
     let value = request.value(&status);
     let patch = json!({"metadata": {"annotations": {request.annotation(): value}}});

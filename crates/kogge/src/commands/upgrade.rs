@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::{Subcommand, ValueEnum, builder::RangedU64ValueParser};
+use jiff::tz::TimeZone;
 use kogge_checks::{
     upgrade::{self, Level, Options},
     versions::{Apis, Calendar, Minor, TableError, Tables},
@@ -102,13 +103,18 @@ impl TableFiles {
         files.filter_map(|(flag, path)| Some(format!("--{flag}={}", path.as_ref()?.display())))
     }
 
-    pub fn read(&self) -> anyhow::Result<Tables> {
+    /// Fails for a `target` far beyond the calendar.
+    pub fn read(&self, target: Option<Minor>) -> anyhow::Result<Tables> {
         let mut tables = Tables::default();
         if let Some(path) = &self.calendar {
             tables.calendar = read_table(path, Calendar::parse)?;
         }
         if let Some(path) = &self.api_table {
             tables.apis = read_table(path, Apis::parse)?;
+        }
+        if let Some(target) = target {
+            let today = clock::now().to_zoned(TimeZone::UTC).date();
+            tables.calendar.check_target(target, today).map_err(anyhow::Error::msg)?;
         }
         Ok(tables)
     }
@@ -141,7 +147,7 @@ fn options(args: &PlanArgs) -> Options {
 }
 
 async fn plan(args: &PlanArgs, out: &mut dyn Write) -> anyhow::Result<()> {
-    let tables = args.tables.read()?;
+    let tables = args.tables.read(args.to)?;
     let access = args.target.access()?;
     let hub = access.client().await?;
     let clusters = if args.cluster.is_empty() { access.cluster.as_slice() } else { &args.cluster };

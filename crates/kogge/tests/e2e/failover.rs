@@ -235,6 +235,15 @@ fn loss_of_most_clusters_moves_nothing_without_approval() {
     let status = fleet.kogge(&["failover", "status"]);
     assert!(status.contains("member2  held") && status.contains("WaitsForApproval"), "{status}");
 
+    let listed = fleet.kogge(&["failover", "approve", "--dry-run"]);
+    for part in [
+        "spec.replicas: 2 -> 6",
+        "- delete deployment.apps/web",
+        "statefulset.apps/db -n shop: member2",
+    ] {
+        assert!(listed.contains(part), "{listed}");
+    }
+    assert_eq!(fleet.places("web-deployment"), before);
     let output = fleet.kogge(&["failover", "approve"]);
     assert!(
         output.contains("failover of member2 is approved")

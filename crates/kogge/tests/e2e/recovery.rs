@@ -337,6 +337,15 @@ fn older_store_starts_a_recovery() {
     assert!(hub.ok(&["gossip"]).contains("RECOVERING"));
     assert_eq!(eu.uid(), before);
 
+    // The hub reads the cluster of a dialling agent with the caller's rights.
+    let dry_run = || hub.kubectl.kogge("identity recovered --dry-run");
+    wait_until(SOON, "the list is refused", || {
+        dry_run().out.contains("need the right").then_some(())
+    });
+    pulled::admit_admins(&eu.member.kubectl);
+    let listed = dry_run().ok();
+    assert!(listed.contains("- delete deployment.apps/web -n shop"), "{listed}");
+
     hub.kubectl.ok(&create);
     hub.ok(&["identity", "recovered"]);
     hub.kubectl.wait(&WEB, "2/2");

@@ -155,5 +155,6 @@ fn get_lists_any_kind_and_names_the_clusters_that_fail() {
     assert!(printed.err.contains("member3: deployments.apps is forbidden"), "{printed:?}");
     assert_eq!(printed.warns("could not read cluster member2"), "member1 deployment.apps/web\n");
     wire.cut();
-    hub.kogge("get deploy --clusters member2,member9").fails("could not read any cluster");
+    hub.kogge("get deploy --clusters member2").fails("could not read any cluster");
+    hub.kogge("get deploy --clusters member1,member9").fails("no cluster matches \"member9\"");
 }

@@ -16,6 +16,30 @@ use crate::{audit::Finding, cluster::Cluster};
 const MAX_LEVELS: usize = 100;
 
 impl OverridePolicy {
+    /// Returns a warning if the policy changes the images of a workload, and not those of its init
+    /// containers. Karmada skips them too.
+    pub fn skipped_init_containers(&self, workload: &Value) -> Option<String> {
+        let containers = containers_path(workload["kind"].as_str()?)?;
+        let path = containers.replace("/containers", "/initContainers");
+        let first = workload.pointer(&path)?.get(0)?["name"].as_str()?;
+        let mut images = self.spec.rules().flat_map(|it| &it.1.image_overrider);
+        let is_covered = self.spec.rules().any(|(_, all)| {
+            let predicates = all.image_overrider.iter().filter_map(|it| it.predicate.as_ref());
+            let mut paths =
+                predicates.map(|it| &it.path).chain(all.plaintext.iter().map(|it| &it.path));
+            paths.any(|it| it.starts_with(&path))
+        });
+        let is_skipped = images.any(|it| it.predicate.is_none()) && !is_covered;
+        (is_skipped && !super::select([self].into_iter(), workload).is_empty()).then(|| {
+            format!(
+                "{self} does not change the image of init container {first} of {} {}, as in \
+                 Karmada; add an imageOverrider with predicate.path {path}/0/image",
+                workload["kind"].as_str().unwrap_or_default(),
+                workload["metadata"]["name"].as_str().unwrap_or_default(),
+            )
+        })
+    }
+
     /// Returns the mistakes for which the hub refuses the policy.
     pub fn faults(&self) -> Vec<Finding> {
         let (spec, mut faults) = (&self.spec, Faults::default());

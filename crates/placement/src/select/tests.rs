@@ -64,7 +64,7 @@ fn better_match_wins() {
     check(&[policy("shop", "a", 0, &all), policy("shop", "b", 0, &expression)], "b");
     check(&[policy("shop", "a", 1, &all), policy("shop", "b", 0, &name)], "a");
     check(&[policy("shop", "b", 0, &labels), policy("shop", "a", 0, &expression)], "a");
-    check(&[policy("shop", "b", 0, &all), policy("shop", "a", 0, &any)], "a");
+    check(&[policy("shop", "b", 0, &all), policy("shop", "a", 0, &any)], "b");
     check(&[policy("other", "a", 0, &all)], "");
     check(&[policy("", "a", 0, &deployments(&json!({"namespace": "other"})))], "");
     check(&[policy("", "a", 0, &deployments(&json!({"namespace": "shop"})))], "a");
@@ -111,6 +111,7 @@ fn check_held(policies: &[Policy], holder: &str, want: &str) {
     let claim = holder.split_once('/').map(|(namespace, name)| Claim {
         namespace: Some(namespace).filter(|it| !it.is_empty()),
         name,
+        is_of_earlier_release: false,
     });
     let index = PolicyIndex::new(policies.to_vec());
     let followed = index.follow(&template, claim);
@@ -139,8 +140,34 @@ fn policy_keeps_its_templates() {
     let other = policy("", "platform", 1, &deployments(&json!({"name": "other"})));
     check_held(&[other.clone(), policy("shop", "team", 0, &all)], "/platform", "shop/team");
     check_held(&[other], "/platform", "");
+}
+
+#[test]
+fn star_holds_a_template_only_until_a_policy_names_its_kind() {
+    let star = json!({"apiVersion": "*", "kind": "*", "name": "web"});
+    let any = always(policy("shop", "any", 9, &star));
+    for selector in [deployments(&json!({})), json!({"apiVersion": "*", "kind": "Deployment"})] {
+        let both = [any.clone(), policy("", "named", 0, &selector)];
+        for holder in ["", "shop/any", "/named"] {
+            check_held(&both, holder, "/named");
+        }
+    }
+    let other = policy("", "other", 0, &deployments(&json!({"name": "other"})));
+    check_held(&[any, other], "shop/any", "shop/any");
+    // Between two policies for `*`, the holder stays.
+    check_held(&[policy("", "a", 0, &star), policy("", "b", 9, &star)], "/a", "/a");
+}
+
+#[test]
+fn star_keeps_a_template_of_an_earlier_release_until_the_other_policy_asks() {
     let any = policy("", "any", 0, &json!({"apiVersion": "*", "kind": "*"}));
-    check_held(&[any, policy("shop", "team", 0, &all)], "/any", "/any");
+    let claim = Claim { namespace: None, name: "any", is_of_earlier_release: true };
+    for (takes_over, want) in [(false, "any"), (true, "team")] {
+        let mut team = policy("shop", "team", 0, &deployments(&json!({})));
+        team.spec.takes_over = takes_over;
+        let index = PolicyIndex::new(vec![any.clone(), team]);
+        assert_eq!(index.follow(&web(), Some(claim)).unwrap().name, want);
+    }
 }
 
 /// Checks whether `challenger` takes `shop/web` over from `holder`.
@@ -172,17 +199,20 @@ proptest! {
     /// The policy that the first run finds keeps the template in the second.
     #[test]
     fn following_settles_in_one_round(
-        policies in prop::collection::vec((any::<bool>(), 0_i32..4, any::<bool>(), any::<bool>()), 0..6),
+        policies in prop::collection::vec((any::<bool>(), 0_i32..4, any::<bool>(), any::<bool>(), any::<bool>()), 0..6),
         held in 0_usize..6,
     ) {
-        let make = |(i, (wide, priority, named, preempts)): (usize, &(bool, i32, bool, bool))| {
-            let selector = deployments(&if *named { json!({"name": "web"}) } else { json!({}) });
+        let make = |(i, (wide, priority, named, preempts, star)): (usize, &(bool, i32, bool, bool, bool))| {
+            let mut selector = deployments(&if *named { json!({"name": "web"}) } else { json!({}) });
+            if *star {
+                selector["kind"] = "*".into();
+            }
             let made = policy(if *wide { "" } else { "shop" }, &format!("p{i}"), *priority, &selector);
             if *preempts { always(made) } else { made }
         };
         let index = PolicyIndex::new(policies.iter().enumerate().map(make).collect());
         let follow = |held: Option<(Option<String>, String)>| {
-            let claim = held.as_ref().map(|(namespace, name)| Claim { namespace: namespace.as_deref(), name });
+            let claim = held.as_ref().map(|(namespace, name)| Claim { namespace: namespace.as_deref(), name, is_of_earlier_release: false });
             index.follow(&web(), claim).map(claim_of)
         };
         let first = follow(index.policies().get(held).map(claim_of));

@@ -56,7 +56,11 @@ pub struct Job {
     /// Has the rights of the HelmRelease.
     pub client: Client,
     pub judge: Judge,
+    pub guard: Guard,
 }
+
+/// Gets the rendered objects without the hooks. Its error ends Helm before the first write.
+pub type Guard = std::sync::Arc<dyn Fn(Vec<serde_json::Value>) -> Result<(), String> + Send + Sync>;
 
 impl Job {
     fn renders(&self) -> bool {
@@ -80,7 +84,7 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
     let mut helm = start(program, job, place, &gateway, limit).await.map_err(failed)?;
     let too_long = |it| format!("helm took longer than {}", format_duration(it));
     if job.renders() {
-        let answered = timeout(RENDER_TIMEOUT, post_render::answer(&mut helm, place, &job.release));
+        let answered = timeout(RENDER_TIMEOUT, post_render::answer(&mut helm, place, job));
         answered.await.map_err(|_| too_long(RENDER_TIMEOUT) + " to render the chart")??;
         // The directory stays if the hub is killed, and Helm may wait for a long time.
         for it in [VALUES, post_render::RENDERED] {

@@ -12,7 +12,7 @@ use kogge_model::yaml::{self, Reading};
 use serde_json::{Value, json};
 use tokio::{io::AsyncWriteExt as _, net::unix::pipe, time::sleep};
 
-use super::POLL_INTERVAL;
+use super::{Job, POLL_INTERVAL};
 use crate::origin_labels;
 
 /// The directory of plugins, and the name of the only one.
@@ -37,11 +37,7 @@ pub(super) fn install_plugin(place: &Path) -> io::Result<()> {
 }
 
 /// Answers the plugin. Also returns if Helm ends before it has rendered the chart.
-pub(super) async fn answer(
-    helm: &mut Confined,
-    place: &Path,
-    it: &HelmRelease,
-) -> Result<(), String> {
+pub(super) async fn answer(helm: &mut Confined, place: &Path, job: &Job) -> Result<(), String> {
     let failed = |error: io::Error| format!("could not post-render the chart: {error}");
     let mut pipe = loop {
         // This fails until the plugin reads the pipe.
@@ -51,19 +47,22 @@ pub(super) async fn answer(
             Err(_) => sleep(POLL_INTERVAL).await,
         }
     };
-    let (file, it) = (place.join(RENDERED), it.clone());
+    let (file, it, guard) = (place.join(RENDERED), job.release.clone(), job.guard.clone());
     let result = tokio::task::spawn_blocking(move || {
         let rendered = fs::read_to_string(file).map_err(failed)?;
-        post_render(&it, &rendered).map_err(|why| format!("could not post-render the chart: {why}"))
+        let objects = post_render(&it, &rendered);
+        let objects = objects.map_err(|why| format!("could not post-render the chart: {why}"))?;
+        guard(objects.iter().filter(|it| !is_hook(it)).cloned().collect())?;
+        Ok::<_, String>(for_helm(objects))
     });
     let result = result.await.map_err(|it| failed(it.into()))??;
     pipe.write_all(result.as_bytes()).await.map_err(failed)
 }
 
-fn post_render(it: &HelmRelease, rendered: &str) -> Result<String, String> {
+fn post_render(it: &HelmRelease, rendered: &str) -> Result<Vec<Value>, String> {
     let strategy = it.spec.post_render_strategy.as_str();
     if !["nohooks", "separate"].contains(&strategy) {
-        return Ok(for_helm(transform(it, rendered.to_owned())?));
+        return transform(it, rendered.to_owned());
     }
     let all = yaml::objects(rendered, Reading::Kubectl).map_err(|it| it.to_string())?;
     let (mut hooks, others): (Vec<Value>, Vec<Value>) =
@@ -71,7 +70,7 @@ fn post_render(it: &HelmRelease, rendered: &str) -> Result<String, String> {
     if strategy == "separate" {
         hooks = transform(it, to_text(&hooks))?;
     }
-    Ok(for_helm([transform(it, to_text(&others))?, hooks].concat()))
+    Ok([transform(it, to_text(&others))?, hooks].concat())
 }
 
 fn is_hook(it: &Value) -> bool {
@@ -125,7 +124,7 @@ mod tests {
             apiVersion: v1\nkind: Pod\nmetadata: {name: hook, annotations: {helm.sh/hook: test}}\n";
         let it = json!({"metadata": {"name": "web", "namespace": "shop"},
             "spec": {"postRenderStrategy": strategy, "commonMetadata": {"labels": {"team": "a"}}}});
-        let text = post_render(&serde_json::from_value(it).unwrap(), rendered).unwrap();
+        let text = for_helm(post_render(&serde_json::from_value(it).unwrap(), rendered).unwrap());
         let all = yaml::objects(&text, Reading::Kubectl).unwrap();
         assert_eq!((all.len(), &all[0].value["data"]["a"]), (2, &json!("yes")));
         let has_labels = |it: &&Value| {

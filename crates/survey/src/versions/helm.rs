@@ -1,5 +1,7 @@
 //! Reads the manifests of deployed Helm releases. Only kinds and names leave this module.
 
+use std::collections::BTreeMap;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_checks::{
     Object, Unread, text,
@@ -19,13 +21,25 @@ const QUERY: &str = "limit=20&labelSelector=owner%3Dhelm%2Cstatus%3Ddeployed";
 
 pub async fn read(server: Server<'_>, apis: &Apis, usage: &mut Usage) {
     let secrets = Resource::secrets();
-    let listed = server.each(&secrets, QUERY, |secret| match uses(apis, secret) {
-        Some(uses) => usage.uses.extend(uses),
-        None => usage.unread.push((Source::Release, undecodable(secret))),
+    // An interrupted upgrade can leave several revisions marked as deployed. Helm uses the newest.
+    let mut newest = BTreeMap::new();
+    let listed = server.each(&secrets, QUERY, |secret| {
+        let name = secret.label("name").unwrap_or(secret.name());
+        let release = (secret.namespace().to_owned(), name.to_owned());
+        let revision = secret.label("version").and_then(|it| it.parse::<u64>().ok());
+        if newest.get(&release).is_none_or(|(known, _)| *known < revision) {
+            let found = uses(apis, secret).ok_or_else(|| undecodable(secret));
+            newest.insert(release, (revision, found));
+        }
     });
-    if let Err(unread) = listed.await {
-        usage.unread.push((Source::Release, unread));
+    let listed = listed.await;
+    for (_, found) in newest.into_values() {
+        match found {
+            Ok(uses) => usage.uses.extend(uses),
+            Err(unread) => usage.unread.push((Source::Release, unread)),
+        }
     }
+    usage.unread.extend(listed.err().map(|it| (Source::Release, it)));
 }
 
 /// The text has no part of the release, which contains its values.

@@ -85,6 +85,25 @@ async fn broken_release_is_named_and_the_others_are_read() {
 }
 
 #[tokio::test]
+async fn only_the_newest_deployed_revision_counts() {
+    let revision = |release: &str, number: u32, api_version: &str| {
+        let manifest =
+            format!("{{apiVersion: {api_version}, kind: CronJob, metadata: {{name: {release}}}}}");
+        let content = json!({"manifest": manifest}).to_string();
+        let mut it = secret(&format!("{release}.v{number}"), content.as_bytes());
+        it["metadata"]["labels"] = json!({"name": release, "version": number.to_string()});
+        it
+    };
+    let secrets = json!({"items": [
+        revision("new", 10, "batch/v1"),
+        revision("new", 9, "batch/v1beta1"),
+        revision("old", 1, "batch/v1beta1"),
+    ]});
+    let usage = usage(move |it| it.contains("secrets").then(|| (200, secrets.to_string()))).await;
+    assert_eq!(found(&usage), ["batch/v1beta1 CronJob old"]);
+}
+
+#[tokio::test]
 async fn denied_requests_name_the_right() {
     let denial = json!({"kind": "Status", "status": "Failure", "code": 403,
         "reason": "Forbidden", "message": "forbidden"});

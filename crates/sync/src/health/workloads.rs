@@ -20,11 +20,22 @@ fn desired_replicas(object: &Value) -> i64 {
     number(object, "/spec/replicas").unwrap_or(1)
 }
 
-/// Returns the number of pods to expect if the cluster sets `spec.replicas` itself. The `replicas`
-/// in a Deployment's status include the old pods of a rollout, so only the new ones count.
-pub fn own_replicas(kind: &str, status: &Value) -> Option<u64> {
-    let all = status["replicas"].as_u64()?;
-    Some(if kind == "Deployment" { status["updatedReplicas"].as_u64().unwrap_or(0) } else { all })
+/// Returns the number of pods to expect if the cluster sets `spec.replicas` itself. Kubernetes omits
+/// counts of zero. The `replicas` of a Deployment include the old pods of a rollout, and lack the
+/// pods that could not be created yet.
+pub fn own_replicas(kind: &str, status: &Value) -> u32 {
+    let count = |field: &str| status[field].as_u64().and_then(|it| it.try_into().ok()).unwrap_or(0);
+    let (all, updated): (u32, u32) = (count("replicas"), count("updatedReplicas"));
+    if kind != "Deployment" {
+        return all;
+    }
+    if updated < all {
+        return updated;
+    }
+    let reason = condition(status, "Progressing").map_or("", |it| text(it, "/reason"));
+    let is_growing = reason.contains("ReplicaSet") && reason != "NewReplicaSetAvailable";
+    let missing = count("unavailableReplicas").max(is_growing.into());
+    updated.max(count("availableReplicas").saturating_add(missing))
 }
 
 /// Reports pods of an older revision.

@@ -1,6 +1,8 @@
 //! The conditions of a template, aggregated from its clusters. The messages list the counts of each
 //! cluster.
 
+use std::borrow::Borrow;
+
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
@@ -12,6 +14,9 @@ use crate::{
 
 /// The number of different faults that a condition names.
 const MAX_FAULTS: usize = 3;
+
+/// The number of clusters that a condition names.
+const MAX_CLUSTERS: usize = 100;
 
 /// Adds a condition. [`keep_times`] sets its time.
 pub(super) fn push(
@@ -69,31 +74,38 @@ pub fn add_pod_failure(
         }
     }
     let named = groups.iter().take(MAX_FAULTS);
-    let mut parts: Vec<_> = named.map(|it| format!("on {}: {}", it.1.join(", "), it.0)).collect();
+    let mut parts: Vec<_> = named.map(|it| format!("on {}: {}", listed(&it.1), it.0)).collect();
     let others: Vec<&str> = groups.iter().skip(MAX_FAULTS).flat_map(|it| it.1.clone()).collect();
     if !others.is_empty() {
-        parts.push(format!("other faults on {}", others.join(", ")));
+        parts.push(format!("other faults on {}", listed(&others)));
     }
     push(status, POD_FAILURE, true, &first.reason, &parts.join("; "));
     keep_times(template.status, status, template.kind == "Deployment", now);
 }
 
-/// Lists a count for each cluster, such as `member1 2/2, member2 0/2`.
-pub(super) fn by_cluster(template: &Template<'_>, reports: &[Report<'_>], field: &str) -> String {
+/// Joins the first names of a list. A fleet may have thousands of clusters.
+pub fn listed<T: Borrow<str>>(names: &[T]) -> String {
+    match names.split_at_checked(MAX_CLUSTERS).filter(|it| !it.1.is_empty()) {
+        Some((first, rest)) => format!("{} and {} more", first.join(", "), rest.len()),
+        None => names.join(", "),
+    }
+}
+
+/// Lists a count for each cluster, such as `member1 2/2, member2 0/2`. A list that is cut starts
+/// with the clusters that lack pods.
+fn by_cluster(template: &Template<'_>, reports: &[Report<'_>], field: &str) -> String {
     let texts = reports.iter().map(|it| {
         let have = it.status.and_then(|status| status[field].as_u64()).unwrap_or(0);
         let want = desired_replicas(template, it);
-        format!("{} {have}/{want}", it.cluster)
+        (MAX_CLUSTERS < reports.len() && want <= have, format!("{} {have}/{want}", it.cluster))
     });
-    texts.collect::<Vec<_>>().join(", ")
+    let mut texts: Vec<_> = texts.collect();
+    texts.sort_by_key(|it| it.0);
+    listed(&texts.into_iter().map(|it| it.1).collect::<Vec<_>>())
 }
 
-/// Returns the desired replicas of a cluster: those that the hub assigned, else the cluster's own,
-/// which its autoscaler sets, else the template's.
-pub(super) fn desired_replicas(template: &Template<'_>, report: &Report<'_>) -> u64 {
-    let own = || report.status.and_then(|it| it["replicas"].as_u64());
-    let asked = report.overridden_replicas.or(report.replicas).map(u64::from);
-    asked.or_else(own).or(template.replicas.map(u64::from)).unwrap_or(1)
+fn desired_replicas(template: &Template<'_>, report: &Report<'_>) -> u64 {
+    report.actual_replicas.or(report.replicas).or(template.replicas).map_or(1, u64::from)
 }
 
 /// Adds the conditions `Available` and `Progressing` of a Deployment.
@@ -120,6 +132,13 @@ pub(super) fn of_deployment(
         (false, "MinimumReplicasUnavailable")
     };
     push(status, "Available", holds, reason, &message);
+    if holds
+        && reports.iter().any(|it| it.is_silent)
+        && let Some(available) = status.get_mut("conditions").and_then(|it| it.get_mut(0))
+    {
+        available["status"] = json!("Unknown");
+        available["reason"] = json!("ClusterSilent");
+    }
 
     let late = |it: &&Report<'_>| {
         let found = it.status.and_then(|status| condition(status, "Progressing"));
@@ -130,7 +149,7 @@ pub(super) fn of_deployment(
     let counts = by_cluster(template, reports, "updatedReplicas");
     let message = format!("rolled out on {done} of {} clusters: {counts}", reports.len());
     if !stuck.is_empty() {
-        let message = format!("no progress on {}; {message}", stuck.join(", "));
+        let message = format!("no progress on {}; {message}", listed(&stuck));
         push(status, "Progressing", false, "ProgressDeadlineExceeded", &message);
     } else if done == reports.len() {
         push(status, "Progressing", true, "NewReplicaSetAvailable", &message);

@@ -5,23 +5,21 @@ use serde_json::{Map, Value, json};
 use super::{Report, Template, conditions};
 
 /// Returns a count of one cluster. Clients compare counts with the template's replicas, so the
-/// counts of overridden replicas are scaled to the assigned ones. Rounding never hides a missing or
-/// a surplus pod.
+/// counts of a cluster with other replicas are scaled to the assigned ones. Rounding never hides a
+/// missing or a surplus pod.
 fn count(report: &Report<'_>, field: &str) -> u64 {
     let Some(status) = report.status else { return 0 };
     let count = status[field].as_u64().unwrap_or(0);
-    let Some((assigned, overridden)) = report.replicas.zip(report.overridden_replicas) else {
-        return count;
-    };
-    let (assigned, overridden) = (u64::from(assigned), u64::from(overridden));
-    match (field, overridden) {
+    let other = report.replicas.zip(report.actual_replicas).filter(|it| it.0 != it.1);
+    let Some((assigned, actual)) = other else { return count };
+    let (assigned, actual) = (u64::from(assigned), u64::from(actual));
+    match (field, actual) {
+        ("replicas", _) if actual <= count => assigned.saturating_add(count - actual),
         ("unavailableReplicas", 0) => count,
-        ("replicas", 0) => assigned.saturating_add(count),
+        ("unavailableReplicas", _) => count.saturating_mul(assigned).div_ceil(actual),
+        (_, 0) if count < status["replicas"].as_u64().unwrap_or(0) => 0,
         (_, 0) => assigned,
-        ("replicas" | "unavailableReplicas", _) => {
-            count.saturating_mul(assigned).div_ceil(overridden)
-        }
-        _ => count.saturating_mul(assigned) / overridden,
+        _ => count.min(actual) * assigned / actual,
     }
 }
 
@@ -40,16 +38,27 @@ fn pods(
     fields: &[&str],
     status: &mut Map<String, Value>,
 ) {
+    let most = reports.iter().map(|it| count(it, "replicas")).max().unwrap_or(0);
     let replicas = match template.replicas {
-        Some(replicas) if !template.divided && !reports.is_empty() => u64::from(replicas),
         _ if template.divided => sum(reports, "replicas"),
+        // Old pods are left on a cluster.
+        Some(replicas) if u64::from(replicas) < most => most,
         _ => lowest(reports, "replicas"),
     };
     status.insert("replicas".to_owned(), json!(replicas));
     for field in fields {
-        let combine = if template.divided { sum } else { lowest };
+        let combine = if template.divided { sum_of_shares } else { lowest };
         status.insert((*field).to_owned(), json!(combine(reports, field)));
     }
+}
+
+/// A sum in which the surplus of one cluster does not make up for the lack of another.
+fn sum_of_shares(reports: &[Report<'_>], field: &str) -> u64 {
+    let share = |it: &Report<'_>| it.replicas.map_or(count(it, field), u64::from);
+    if reports.iter().all(|it| share(it) <= count(it, field)) {
+        return sum(reports, field);
+    }
+    reports.iter().map(|it| count(it, field).min(share(it))).sum()
 }
 
 pub(super) fn deployment(
@@ -137,9 +146,12 @@ mod tests {
             let report = Report {
                 cluster: "eu",
                 replicas: Some(3),
-                overridden_replicas: Some(overridden),
+                actual_replicas: Some(overridden),
                 status: Some(&status),
+                generation: 1,
                 observed: true,
+                is_silent: false,
+                state: crate::health::State::Current,
             };
             assert_eq!(["replicas", "readyReplicas"].map(|it| count(&report, it)), want);
         }

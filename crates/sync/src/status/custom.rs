@@ -1,35 +1,153 @@
-//! The status of custom resources. The meaning of their fields is unknown.
+//! The status of custom resources: that of the cluster that is furthest behind, without the claims
+//! that another cluster does not share.
 
+use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
-use super::{Report, Template};
-use crate::{health::of_status, json::number};
+use super::{Report, Template, guard};
+use crate::{
+    health::{
+        State,
+        general::{PHASE_FIELDS, is_bad_sign, is_stale, observed_generation},
+    },
+    json::{condition, list, text},
+};
 
-/// Returns the status of the cluster that is furthest behind, so that `Ready` is true only if it is
-/// true on all clusters. Replaces the cluster's generations by the template's.
-pub(super) fn furthest_behind(template: &Template<'_>, reports: &[Report<'_>]) -> Option<Value> {
-    let statuses = reports.iter().filter_map(|it| it.status);
+/// The reason of a condition that is true on one cluster, and not reported by another.
+const NOT_REPORTED: &str = "NotReportedByCluster";
+
+/// Returns the status of the template. A condition is true only if it is true on all clusters. The
+/// clusters' generations are replaced by the template's, or by the one before if they are stale.
+pub(super) fn furthest_behind(
+    template: &Template<'_>,
+    reports: &[Report<'_>],
+    now: Timestamp,
+) -> Option<Value> {
+    let has_fields = |it: &&Value| it.as_object().is_some_and(|fields| !fields.is_empty());
+    let reported = reports.iter().filter_map(|it| Some((it, it.status.filter(has_fields)?)));
     // `max_by_key` returns the last of equal items. In reverse order this is the first cluster,
     // which stays the same when clusters are added.
-    let worst = statuses.rev().max_by_key(|it| of_status(it).state)?;
-    let is_observed = reports.iter().all(|it| it.observed && it.status.is_some());
-    let generation = template.generation - i64::from(!is_observed);
-    let mut status = worst.clone();
-    let translate = |it: &mut Value| {
-        if number(it, "/observedGeneration").is_some() {
-            it["observedGeneration"] = json!(generation);
+    let (worst, status) = reported.rev().max_by_key(|(it, _)| (!it.is_silent, it.state))?;
+    let mut status = status.clone();
+    let mute =
+        reports.iter().find(|it| it.is_silent || it.status.is_none_or(|it| !has_fields(&it)));
+    let is_current = mute.is_none() && reports.iter().all(|it| it.observed && !it.is_stale());
+    let has_generation = observed_generation(&status).is_some();
+    translate(&mut status, template.generation - i64::from(!is_current));
+    // Without a generation, nothing else shows that a cluster lacks the last change.
+    let absent = mute.or(reports.iter().find(|it| !it.observed && !has_generation));
+    let fields = status.as_object_mut()?;
+    if absent.is_some() && (worst.is_silent || worst.state == State::Current) {
+        let is_verdict = |name: &str| PHASE_FIELDS.contains(&name) || name == "ready";
+        fields.retain(|name, it| !is_verdict(name) || it.is_object() || it.is_array());
+    }
+    let parts = fields.values_mut().filter_map(Value::as_array_mut).flatten();
+    for it in parts.flat_map(conditions) {
+        let is_fresh = is_current && !is_stale(it, worst.generation);
+        translate(it, template.generation - i64::from(!is_fresh));
+        if let Some(absent) = absent {
+            doubt(it, absent.cluster);
         }
-    };
-    translate(&mut status);
-    let conditions = status.get_mut("conditions").and_then(Value::as_array_mut);
-    conditions.into_iter().flatten().for_each(translate);
-    Some(status).filter(|it| it.as_object().is_some_and(|fields| !fields.is_empty()))
+    }
+    add_troubles(&mut status, reports);
+    for it in conditions(&mut status) {
+        let is_stale = combine(it, reports);
+        translate(it, template.generation - i64::from(!is_current || is_stale));
+        let is_marked = observed_generation(it).is_some();
+        if let Some(absent) = absent.filter(|_| mute.is_some() || !is_marked) {
+            doubt(it, absent.cluster);
+        }
+    }
+    if !has_generation && condition(&status, "Ready").is_none() {
+        show_silence(template, reports, &mut status, now);
+    }
+    Some(status)
+}
+
+/// Names the silent clusters in a status that has no other sign for which Helm waits.
+fn show_silence(
+    template: &Template<'_>,
+    reports: &[Report<'_>],
+    status: &mut Value,
+    now: Timestamp,
+) {
+    let silent: Vec<&str> = reports.iter().filter(|it| it.is_silent).map(|it| it.cluster).collect();
+    let Some(fields) = status.as_object_mut().filter(|_| !silent.is_empty()) else { return };
+    if let Some(Value::Array(all)) = fields.get_mut("conditions") {
+        all.retain(|it| it["type"] != "Reconciling");
+    }
+    guard::wait_for(&silent, fields);
+    // Most schemas of conditions require the time.
+    let before = condition(template.status, "Reconciling").filter(|it| it["status"] == "True");
+    let since = before.and_then(|it| it.get("lastTransitionTime").cloned());
+    if let Some(added) = conditions(status).last() {
+        added["lastTransitionTime"] = since.unwrap_or_else(|| json!(format!("{now:.0}")));
+    }
+}
+
+fn conditions(status: &mut Value) -> impl Iterator<Item = &mut Value> {
+    let all = status.get_mut("conditions").and_then(Value::as_array_mut);
+    all.into_iter().flatten().filter(|it| it.is_object())
+}
+
+/// Replaces the `observedGeneration` of a status or a condition, if it has one.
+fn translate(it: &mut Value, generation: i64) {
+    if observed_generation(it).is_some() {
+        let is_text = it["observedGeneration"].is_string();
+        it["observedGeneration"] =
+            if is_text { json!(generation.to_string()) } else { json!(generation) };
+    }
+}
+
+/// Makes a good condition unknown, since a cluster does not report it.
+fn doubt(it: &mut Value, cluster: &str) {
+    if it["status"] == "True" && !is_bad_sign(text(it, "/type")) {
+        it["status"] = json!("Unknown");
+        it["reason"] = json!(NOT_REPORTED);
+        it["message"] = json!(format!("cluster {cluster} does not report it"));
+    }
+}
+
+/// Replaces a good condition by that of a cluster where it is not true. Returns whether it is stale
+/// on any cluster.
+fn combine(it: &mut Value, reports: &[Report<'_>]) -> bool {
+    let kind = text(it, "/type").to_owned();
+    let mut is_any_stale = false;
+    for report in reports {
+        let own = report.status.and_then(|status| condition(status, &kind));
+        let is_own_stale = own.is_some_and(|own| is_stale(own, report.generation));
+        is_any_stale |= is_own_stale;
+        match own {
+            _ if it["status"] != "True" || is_bad_sign(&kind) => {}
+            Some(own) if own["status"] != "True" => it.clone_from(own),
+            Some(_) if !is_own_stale || observed_generation(it).is_some() => {}
+            _ => doubt(it, report.cluster),
+        }
+    }
+    is_any_stale
+}
+
+/// Adds the conditions of other clusters for which kstatus, and so Helm, waits.
+fn add_troubles(status: &mut Value, reports: &[Report<'_>]) {
+    for (kind, is_bad) in [("Stalled", true), ("Reconciling", true), ("Ready", false)] {
+        let is_trouble = |it: &&Value| (it["status"] == "True") == is_bad;
+        let mut others = reports.iter().filter_map(|it| condition(it.status?, kind));
+        let own = condition(status, kind).filter(is_trouble);
+        let (None, Some(trouble)) = (own, others.find(is_trouble)) else { continue };
+        let mut all = list(status, "/conditions").to_vec();
+        match all.iter_mut().find(|it| it["type"] == kind) {
+            Some(it) => it.clone_from(trouble),
+            None => all.push(trouble.clone()),
+        }
+        status["conditions"] = all.into();
+    }
 }
 
 /// Limits a status to `most` bytes of JSON. A longer one keeps only its scalar fields and its
-/// conditions. If these are still too long, the result is empty.
+/// conditions, then only the type and status of each. If that is too long, the result is empty.
 pub fn compact(status: Value, most: usize) -> Value {
-    if status.to_string().len() <= most {
+    let fits = |it: &Value| it.to_string().len() <= most;
+    if fits(&status) {
         return status;
     }
     let Value::Object(fields) = status else { return json!({}) };
@@ -38,6 +156,11 @@ pub fn compact(status: Value, most: usize) -> Value {
     };
     let kept: Map<String, Value> =
         fields.into_iter().filter(|(name, it)| is_plain(name, it)).collect();
-    let kept = Value::Object(kept);
-    if kept.to_string().len() <= most { kept } else { json!({}) }
+    let mut kept = Value::Object(kept);
+    if !fits(&kept) {
+        for it in conditions(&mut kept).filter_map(Value::as_object_mut) {
+            it.retain(|name, _| matches!(name.as_str(), "type" | "status" | "observedGeneration"));
+        }
+    }
+    if fits(&kept) { kept } else { json!({}) }
 }

@@ -54,7 +54,8 @@ const BUILT_IN: [&str; 22] = [
     "storagemigration.k8s.io",
 ];
 
-pub(super) fn is_built_in(group: &str) -> bool {
+/// Whether a group is one of Kubernetes itself. Other groups have custom resources.
+pub fn is_built_in(group: &str) -> bool {
     BUILT_IN.contains(&group)
 }
 

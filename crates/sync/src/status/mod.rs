@@ -1,15 +1,17 @@
 //! The status of a template, from the status on its clusters.
 //!
-//! Divided templates get the sums of all counts. A duplicated template gets its own `replicas`, and
-//! the other counts of the cluster that is furthest behind. observedGeneration advances when all
-//! chosen clusters have reported the generation.
+//! A wait that ends on the hub would end on each cluster. Divided templates get the sums of all
+//! counts, and a duplicated template gets each count of the cluster that is furthest behind.
+//! observedGeneration advances when all chosen clusters have reported the generation.
 //!
-//! Reading order: [`aggregate`] and its table of rules, `unscheduled` for a template without a
-//! cluster, `lost` for a dead cluster, `custom` for kinds without a rule.
+//! Reading order: [`aggregate`] and its table of rules, `guard` for the troubles that counts hide,
+//! `unscheduled` for a template without a cluster, `lost` for a dead cluster, `custom` for kinds
+//! without a rule.
 
 mod conditions;
 mod counts;
 mod custom;
+mod guard;
 mod kinds;
 mod lost;
 mod others;
@@ -20,14 +22,17 @@ use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 pub use self::{
-    conditions::add_pod_failure,
+    conditions::{add_pod_failure, listed},
     custom::compact,
-    kinds::{is_aggregated, is_reported},
+    kinds::{is_aggregated, is_built_in, is_reported},
     lost::of_dead_cluster,
     unscheduled::{Unscheduled, unscheduled},
 };
 pub use crate::end::{has_ended, is_finished, takes_end_back};
-use crate::json::number;
+use crate::{
+    health::{State, is_stale},
+    json::number,
+};
 
 /// The object on the hub that gets the status.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +44,7 @@ pub struct Template<'a> {
     pub replicas: Option<u32>,
     /// The replicas are divided among the clusters.
     pub divided: bool,
+    pub spec: &'a Value,
     /// The present status. The new one keeps its generation and the times of unchanged conditions.
     pub status: &'a Value,
 }
@@ -49,12 +55,30 @@ pub struct Report<'a> {
     pub cluster: &'a str,
     /// The replicas that the hub assigned to the cluster.
     pub replicas: Option<u32>,
-    /// The replicas that an override sets instead.
-    pub overridden_replicas: Option<u32>,
+    /// The replicas that an override or the cluster itself sets instead.
+    pub actual_replicas: Option<u32>,
     pub status: Option<&'a Value>,
+    /// The generation of the cluster's object.
+    pub generation: i64,
     /// The status belongs to the template's current generation, which was applied on the cluster
     /// and observed by its controller.
     pub observed: bool,
+    /// The cluster does not answer, so the status may be old.
+    pub is_silent: bool,
+    /// The health of the cluster's object, by its own spec.
+    pub state: State,
+}
+
+impl Report<'_> {
+    /// Whether the status is about an earlier generation of the cluster's object.
+    fn is_stale(&self) -> bool {
+        self.status.is_some_and(|it| is_stale(it, self.generation))
+    }
+
+    /// Whether the cluster is dead, or has left the fleet.
+    fn is_lost(&self) -> bool {
+        self.state == State::Unknown && !self.is_silent
+    }
 }
 
 /// Returns the complete new status. `None` keeps the old one: the kind has no status, no cluster is
@@ -63,8 +87,8 @@ pub fn aggregate(template: &Template<'_>, reports: &[Report<'_>], now: Timestamp
     if reports.is_empty() {
         return None;
     }
-    if !kinds::is_built_in(template.group) {
-        return custom::furthest_behind(template, reports);
+    if !is_built_in(template.group) {
+        return custom::furthest_behind(template, reports, now);
     }
     let rule = kinds::rule(template.group, template.kind)?;
     let mut status = Map::new();
@@ -74,7 +98,9 @@ pub fn aggregate(template: &Template<'_>, reports: &[Report<'_>], now: Timestamp
     } else {
         number(template.status, "/observedGeneration")
     };
-    Some(finish(template, status, observed, now))
+    let is_held = template.group == "apps" && guard::holds_back(template, reports, &mut status);
+    let newest = template.generation - i64::from(is_held);
+    Some(finish(template, status, observed.map(|it| it.min(newest)), now))
 }
 
 /// Adds the observed generation, if the kind has one, and the times of conditions.
@@ -96,5 +122,7 @@ fn finish(
     Value::Object(status)
 }
 
+#[cfg(test)]
+mod properties;
 #[cfg(test)]
 mod tests;

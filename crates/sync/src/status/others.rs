@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::counts::{lowest, sum};
-use super::{Report, Template, conditions};
+use super::{Report, Template, conditions, guard};
 use crate::json::{condition, list, text};
 
 fn texts<'a>(reports: &'a [Report<'_>], pointer: &'a str) -> impl Iterator<Item = &'a str> {
@@ -28,8 +28,6 @@ pub(super) fn job(
     for field in ["active", "failed", "ready"] {
         status.insert(field.to_owned(), json!(sum(reports, field)));
     }
-    let started = texts(reports, "/startTime").filter(|it| !it.is_empty()).min();
-    insert_time(status, "startTime", started);
     let with = |kind: &str| -> Vec<&str> {
         let holds = |it: &&Report<'_>| {
             let found = it.status.and_then(|status| condition(status, kind));
@@ -38,13 +36,21 @@ pub(super) fn job(
         reports.iter().filter(holds).map(|it| it.cluster).collect()
     };
     let (failed, complete) = (with("Failed"), with("Complete"));
+    // Helm accepts a Job that has started. An empty time is the least, and is left out.
+    let has_ended = !failed.is_empty() || complete.len() == reports.len();
+    let started = texts(reports, "/startTime").filter(|it| !(has_ended && it.is_empty())).min();
+    insert_time(status, "startTime", started);
     if !failed.is_empty() {
-        let message = format!("failed on {}", failed.join(", "));
+        let message = format!("failed on {}", conditions::listed(&failed));
         conditions::push(status, "Failed", true, "JobFailed", &message);
     } else if !reports.is_empty() && complete.len() == reports.len() {
         insert_time(status, "completionTime", texts(reports, "/completionTime").max());
-        let message = format!("complete on {}", complete.join(", "));
+        let message = format!("complete on {}", conditions::listed(&complete));
         conditions::push(status, "Complete", true, "Completed", &message);
+    } else {
+        let absent = reports.iter().filter(|it| it.is_silent || it.is_lost());
+        let open = absent.filter(|it| !it.status.is_some_and(|it| super::has_ended("Job", it)));
+        guard::wait_for(&open.map(|it| it.cluster).collect::<Vec<_>>(), status);
     }
 }
 
@@ -60,9 +66,10 @@ pub(super) fn cron_job(_: &Template<'_>, reports: &[Report<'_>], status: &mut Ma
     }
 }
 
-/// Lists the addresses of all clusters.
+/// Lists the addresses of all clusters, from the moment at which each has one. A cluster without
+/// an address does not withdraw a list that is shown already, since DNS records may follow it.
 pub(super) fn load_balancer(
-    _: &Template<'_>,
+    template: &Template<'_>,
     reports: &[Report<'_>],
     status: &mut Map<String, Value>,
 ) {
@@ -74,7 +81,10 @@ pub(super) fn load_balancer(
             all.push(address.clone());
         }
     }
-    let balancer = if all.is_empty() { json!({}) } else { json!({"ingress": all}) };
+    let has_address = |status: &Value| !list(status, "/loadBalancer/ingress").is_empty();
+    let is_complete = reports.iter().all(|it| it.is_lost() || it.status.is_some_and(has_address));
+    let is_shown = !all.is_empty() && (is_complete || has_address(template.status));
+    let balancer = if is_shown { json!({"ingress": all}) } else { json!({}) };
     status.insert("loadBalancer".to_owned(), balancer);
 }
 

@@ -38,6 +38,9 @@ pub(super) fn pod(
             Some(copy) if it["type"] == "Ready" && it["status"] == "True" => json!({
                 "type": "Ready", "status": "False", "reason": "PodFailed",
                 "message": format!("the copy on {} has failed", copy.cluster)}),
+            None if it["type"] == "Ready" && reports.iter().any(|it| it.is_silent) => json!({
+                "type": "Ready", "status": "Unknown", "reason": "ClusterSilent",
+                "message": "a cluster does not answer"}),
             _ => select(it, &CONDITION_FIELDS).into(),
         });
         status.insert("conditions".to_owned(), conditions.collect());

@@ -9,7 +9,15 @@ fn now() -> Timestamp {
 
 fn template<'a>(kind: &'a str, divided: bool, replicas: u32, status: &'a Value) -> Template<'a> {
     let group = if kind == "Job" { "batch" } else { "apps" };
-    Template { group, kind, generation: 4, replicas: Some(replicas), divided, status }
+    Template {
+        group,
+        kind,
+        generation: 4,
+        replicas: Some(replicas),
+        divided,
+        spec: &Value::Null,
+        status,
+    }
 }
 
 fn healthy(replicas: u32) -> Value {
@@ -21,9 +29,12 @@ fn report<'a>(cluster: &'a str, replicas: u32, status: Option<&'a Value>) -> Rep
     Report {
         cluster,
         replicas: Some(replicas),
-        overridden_replicas: None,
+        actual_replicas: None,
         status,
+        generation: 1,
         observed: status.is_some(),
+        is_silent: false,
+        state: if status.is_some() { State::Current } else { State::InProgress },
     }
 }
 
@@ -55,7 +66,7 @@ fn duplicated_replicas_are_those_of_the_cluster_furthest_behind() {
     let none = json!({});
     let reports = [report("a", 3, Some(&all)), report("b", 3, Some(&some))];
     let got = aggregate(&template("Deployment", false, 3, &none), &reports, now()).unwrap();
-    assert_eq!(got["replicas"], 3);
+    assert_eq!(got["replicas"], 1);
     assert_eq!(got["readyReplicas"], 1);
     assert_eq!(got["updatedReplicas"], 1);
     insta::assert_snapshot!(message(&got, "Progressing"), @"rolled out on 1 of 2 clusters: a 3/3, b 1/3");
@@ -341,7 +352,7 @@ fn a_custom_resource_is_ready_when_it_is_ready_everywhere() {
     assert_eq!(shown(&[a, b]).as_deref(), Some("False 4 4"));
     assert_eq!(shown(&[a]).as_deref(), Some("True 4 4"));
     // One cluster has not reported, so the change is not observed on all clusters.
-    assert_eq!(shown(&[a, report("c", 1, None)]).as_deref(), Some("True 3 3"));
+    assert_eq!(shown(&[a, report("c", 1, None)]).as_deref(), Some("Unknown 3 3"));
     assert_eq!(shown(&[report("c", 1, None)]), None);
 }
 

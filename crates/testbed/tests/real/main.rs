@@ -1,7 +1,8 @@
 //! Tests on real clusters with real containers. They need root, and `cargo xtask cluster fetch`.
 //!
 //! `main_job` is kogge's main use from end to end, and `machine` tests the testbed itself. The long
-//! scenarios of `judge` are compiled only for `cargo xtask judge real`.
+//! scenarios of `judge` are compiled only for `cargo xtask judge real`, and `operators` for
+//! `cargo xtask judge operators`.
 
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
@@ -10,3 +11,5 @@ mod fleet;
 mod judge;
 mod machine;
 mod main_job;
+#[cfg(feature = "judge")]
+mod operators;

@@ -34,8 +34,7 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
     });
 }
 
-/// The objects with which `kogge up` deploys its sample. The policy of `cart` exists long before
-/// its Deployment, so that `everywhere` does not claim that first.
+/// The objects with which `kogge up` deploys its sample.
 const SOURCES: &str = "
 apiVersion: policy.karmada.io/v1alpha1
 kind: ClusterPropagationPolicy
@@ -57,12 +56,10 @@ spec:
   interval: 1m
   path: ./manifests
   prune: true
-  sourceRef: {kind: GitRepository, name: my-project}
----
-apiVersion: v1
-kind: Namespace
-metadata: {name: shop}
----
+  sourceRef: {kind: GitRepository, name: my-project}";
+
+/// It comes after its Deployment, and takes that from `everywhere`.
+const CART_POLICY: &str = "
 apiVersion: policy.karmada.io/v1alpha1
 kind: PropagationPolicy
 metadata: {name: cart, namespace: shop}
@@ -180,10 +177,16 @@ fn restore(fleet: &Fleet) -> Result<()> {
 
 fn deploy_cart(fleet: &Fleet) -> Result<()> {
     fleet.hub(
-        "kubectl -n shop create deployment cart --image=nginx:1.29
+        "kubectl create namespace shop
+        kubectl -n shop create deployment cart --image=nginx:1.29
         kubectl -n shop expose deployment cart --port=80 --type=LoadBalancer",
     )?;
+    fleet.apply(CART_POLICY)?;
     fleet.wait_page("us-1", "shop", "cart", "Welcome to nginx!")?;
+    fleet.on(
+        "eu-1",
+        "kubectl -n shop wait deployments,pods -l app=cart --for=delete --timeout=2m",
+    )?;
     let on_eu = fleet.on("eu-1", "kubectl -n shop get deployments,pods -o name")?;
     ensure!(on_eu.is_empty(), "eu-1 has {on_eu}");
     Ok(())

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 
 use jiff::Timestamp;
-use kogge_backup::Report;
+use kogge_backup::{ObjectRef, Report};
 use serde::{Deserialize, Serialize};
 
 use crate::limits::Progress;
@@ -33,7 +33,18 @@ pub struct Checkpoint {
     has_advanced: bool,
     /// The number of objects that RBAC denied.
     pub(super) denied: usize,
+    /// A policy that the hub has refused. No object of a later wave is written without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) refused_policy: Option<RefusedPolicy>,
     pub(super) report: Report,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RefusedPolicy {
+    pub at: ObjectRef,
+    /// Whether the next round repeats it.
+    pub is_deferred: bool,
 }
 
 /// The condition under which a refused object gets another round.
@@ -58,6 +69,7 @@ impl Checkpoint {
             is_stalled: false,
             has_advanced: true,
             denied: 0,
+            refused_policy: None,
             report,
         }
     }
@@ -94,6 +106,7 @@ impl Checkpoint {
     pub(super) fn next_round(&mut self) -> bool {
         self.pending = std::mem::take(&mut self.deferred);
         self.is_stalled = !std::mem::take(&mut self.has_advanced);
+        self.refused_policy.take_if(|it| it.is_deferred);
         self.round += 1;
         !self.pending.0.is_empty()
     }

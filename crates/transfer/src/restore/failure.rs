@@ -3,7 +3,7 @@
 use kogge_backup::{Problem, conceal_message};
 use serde_json::Value;
 
-use super::checkpoint::Retry;
+use super::checkpoint::{RefusedPolicy, Retry};
 use crate::api::Refusal;
 
 #[derive(Clone, Debug)]
@@ -23,6 +23,13 @@ impl Failure {
         let message = format!("{action}: {}", conceal_message(&refusal.message, object));
         let problem = Problem::new(&refusal.reason, message);
         Self { problem, retry: retry(refusal), is_denied: refusal.is_denied() }
+    }
+
+    /// The failure of an object that would be placed without a policy of the same restore.
+    pub fn without(policy: &RefusedPolicy) -> Self {
+        let message = format!("it was not restored, since {} has failed", policy.at);
+        let retry = if policy.is_deferred { Retry::UntilLastRound } else { Retry::Never };
+        Self::new(Problem::new("PolicyRefused", message), retry)
     }
 
     pub fn unserved(problem: Problem) -> Self {

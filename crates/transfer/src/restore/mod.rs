@@ -8,6 +8,7 @@ mod checkpoint;
 mod failure;
 mod namespaces;
 mod options;
+mod placement;
 mod plan;
 mod preview;
 mod read_back;

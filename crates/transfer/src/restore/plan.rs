@@ -16,13 +16,13 @@ use serde_json::Value;
 
 use super::options::{Contents, Restoring};
 use crate::{
-    api::{Api, NAMESPACES, discovery::Discovery, pages::Pages},
+    api::{Api, DEFINITIONS, NAMESPACES, discovery::Discovery, pages::Pages},
     error::Error,
 };
 
 pub struct Plan {
     pub rules: RestoreRules,
-    objects: Arc<Objects>,
+    pub objects: Arc<Objects>,
     /// Each resource with its positions.
     pub resources: Vec<(String, Range<usize>)>,
     pub waves: Vec<Range<usize>>,
@@ -59,7 +59,7 @@ impl Plan {
         let classes = storage_classes(api, &rules).await?;
         let rules = rules.with_storage_classes(classes);
         let (mut resources, mut ranges, mut candidates) = (Vec::new(), Vec::new(), Vec::new());
-        for wave in waves(objects.resources().map(str::to_owned)) {
+        for wave in waves(objects.resources().map(str::to_owned), rules.is_into_hub()) {
             let wave_start = candidates.len();
             for id in wave {
                 let (start, entries) = (candidates.len(), objects.entries(&id));
@@ -184,7 +184,10 @@ fn rules(
         }
         None => {}
     }
-    for id in objects.resources().filter(|it| RestoreRules::observes(it)) {
+    let mut observed: Vec<_> =
+        objects.resources().filter(|it| RestoreRules::observes(it)).collect();
+    observed.sort_by_key(|it| *it != DEFINITIONS);
+    for id in observed {
         for entry in objects.entries(id) {
             if let Some(object) = read(objects, entry)? {
                 rules.observe(id, &object);
@@ -218,7 +221,7 @@ async fn storage_classes(api: &Api, rules: &RestoreRules) -> Result<StorageClass
     Ok(StorageClasses::from_config_maps(&found)?)
 }
 
-fn read(objects: &Objects, entry: &Entry) -> Result<Option<Value>, Error> {
+pub fn read(objects: &Objects, entry: &Entry) -> Result<Option<Value>, Error> {
     Ok(serde_json::from_slice(&objects.read(entry)?).ok().filter(Value::is_object))
 }
 

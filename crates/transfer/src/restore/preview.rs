@@ -27,8 +27,10 @@ pub async fn dry_run(
     backup: &Contents,
     options: &Restoring,
 ) -> Result<Report, Error> {
-    report(client, backup, options, |rules, prepared, live| rules.decide(prepared, live).into())
-        .await
+    let judge: Judge = |rules, prepared, live| rules.decide(prepared, live).into();
+    let mut report = report(client, backup, options, judge).await?;
+    report.fail_if_empty();
+    Ok(report)
 }
 
 /// Reports the objects that the target lacks as failed, and those with other content as differing.

@@ -12,6 +12,7 @@ use super::{
     checkpoint::Retry,
     failure::Failure,
     namespaces::{Namespaces, Readiness},
+    placement::{Bindings, Target},
     plan::{Loaded, Plan, Step},
     write::{Write, Written},
 };
@@ -23,7 +24,10 @@ use crate::{
 pub struct Round<'a> {
     pub api: &'a Api,
     pub plan: &'a Plan,
+    pub bindings: &'a Bindings,
     pub discovery: Discovery,
+    /// The failure of each further object, after the hub has refused a policy.
+    pub blocked: Option<Failure>,
     pub namespaces: Namespaces,
     /// Whether an earlier run or round may have written the objects.
     pub is_repeated: bool,
@@ -48,10 +52,11 @@ impl Round<'_> {
         let Some(Loaded { kind, at, step }) = self.plan.load(position, &self.discovery)? else {
             return Ok(None);
         };
-        let (written, warnings) = match step {
-            Step::Settled(outcome) => (Ok(outcome), Vec::new()),
-            Step::Unserved(problem) => (Err(Failure::unserved(problem)), Vec::new()),
-            Step::Ready(resource, prepared) => match self.namespace(position, &at).await? {
+        let (written, warnings) = match (step, &self.blocked) {
+            (Step::Settled(outcome), _) => (Ok(outcome), Vec::new()),
+            (_, Some(failure)) => (Err(failure.clone()), Vec::new()),
+            (Step::Unserved(problem), _) => (Err(Failure::unserved(problem)), Vec::new()),
+            (Step::Ready(resource, prepared), _) => match self.namespace(position, &at).await? {
                 Ok(()) => self.write(&resource, &prepared).await?,
                 Err(failure) => (Err(failure), Vec::new()),
             },
@@ -84,7 +89,12 @@ impl Round<'_> {
             return Ok((Err(failure), Vec::new()));
         }
         let (api, rules, is_repeated) = (self.api, &self.plan.rules, self.is_repeated);
-        let mut write = Write { api, rules, resource, prepared, is_repeated, warnings: Vec::new() };
+        let target = Target { api, discovery: &self.discovery, rules, objects: &self.plan.objects };
+        let warnings = match self.bindings.hand_over(&target, resource, prepared).await? {
+            Ok(warning) => Vec::from_iter(warning),
+            Err(failure) => return Ok((Err(failure), Vec::new())),
+        };
+        let mut write = Write { api, rules, resource, prepared, is_repeated, warnings };
         let start = Instant::now();
         let written = write.run().await?;
         if let (Some(hangs), Err(failure)) = (&self.hangs, &written)

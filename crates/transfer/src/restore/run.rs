@@ -8,9 +8,11 @@ use kogge_client::Client;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    checkpoint::{Checkpoint, Retry},
+    checkpoint::{Checkpoint, RefusedPolicy, Retry},
+    failure::Failure,
     namespaces::Namespaces,
     options::{Contents, Restoring},
+    placement::Bindings,
     plan::{Loaded, Plan, Step},
     read_back::{Live, ReadBack},
     restored::{ResourceList, Restored},
@@ -40,6 +42,7 @@ pub async fn restore(
         let mut run = Run::new(&api, &plan, &options);
         run.rounds(discovery).await?;
         run.check_rights()?;
+        run.report.fail_if_empty();
         run.list_earlier_runs().await?;
         Ok(Restored::new(&options, &run.checkpoint, run.report, run.list))
     })
@@ -76,6 +79,7 @@ impl<'a> Run<'a> {
 
     async fn rounds(&mut self, mut discovery: Discovery) -> Result<(), Error> {
         let (api, plan) = (self.api, self.plan);
+        let bindings = &Bindings::of(&plan.objects, &plan.rules)?;
         self.save().await?;
         loop {
             let is_repeated = self.options.resume.is_some() || self.checkpoint.round > 0;
@@ -83,8 +87,18 @@ impl<'a> Run<'a> {
             // The first and the last round try each object, since a webhook may select only some.
             let hangs =
                 (1..api.limits.rounds).contains(&self.checkpoint.round).then(Hangs::default);
-            let mut round = Round { api, plan, discovery, namespaces, is_repeated, hangs };
+            let mut round = Round {
+                api,
+                plan,
+                bindings,
+                discovery,
+                blocked: None,
+                namespaces,
+                is_repeated,
+                hangs,
+            };
             for wave in plan.waves.iter().filter(|it| !it.is_empty()) {
+                round.blocked = self.checkpoint.refused_policy.as_ref().map(Failure::without);
                 self.wave(&round, wave).await?;
                 if plan.entry(wave.start).0 == DEFINITIONS {
                     round.discovery = Discovery::read(api).await?;
@@ -121,7 +135,18 @@ impl<'a> Run<'a> {
     fn record(&mut self, position: usize, attempt: Option<Attempt>) {
         let failure = attempt.as_ref().and_then(|it| it.written.as_ref().err());
         let retry = failure.map_or(Retry::Never, |it| it.retry);
-        if self.checkpoint.defer(position, retry, self.api.limits.rounds) {
+        let is_deferred = self.checkpoint.defer(position, retry, self.api.limits.rounds);
+        if let Some(Attempt { at, written: Err(_) | Ok(Outcome::Failed(_)), .. }) = &attempt
+            && self.plan.rules.is_policy(&at.resource)
+            && self
+                .checkpoint
+                .refused_policy
+                .as_ref()
+                .is_none_or(|it| it.is_deferred && !is_deferred)
+        {
+            self.checkpoint.refused_policy = Some(RefusedPolicy { at: at.clone(), is_deferred });
+        }
+        if is_deferred {
             return;
         }
         self.checkpoint.denied += usize::from(failure.is_some_and(|it| it.is_denied));

@@ -110,7 +110,7 @@ impl Confirmation {
                     "What will change",
                     "",
                     html! {
-                        (self.preview) footer { (buttons) }
+                        (self.preview) (self.plan.forecast) footer { (buttons) }
                     },
                 ))
             }

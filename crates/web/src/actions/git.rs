@@ -1,7 +1,7 @@
 //! Sync now, suspend and resume, as the `flux` command does them, and approvals.
 
-use kogge_api::rollout::RolloutRequest;
 use kogge_client::object;
+use kogge_plan::Approval;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
@@ -10,9 +10,9 @@ use super::{
     plan::{Plan, Request, Write},
 };
 use crate::{
-    data::Row as _,
+    data::{Row as _, Visit, api},
     problem::{Optional as _, Result},
-    rows::{GitObject, Hold, short_revision},
+    rows::{GitObject, Hold, Tone, short_revision},
     text::{arguments, quote},
     ui::parts,
 };
@@ -22,6 +22,8 @@ const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 
 /// The hub lists this many held objects at most.
 const MAX_HELD: usize = 50;
+
+const MAX_LINES: usize = 1000;
 
 /// A Kustomization also fetches its repository, if the user may request that.
 pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
@@ -71,7 +73,7 @@ pub(super) fn suspend(request: &Request<'_>, suspends: bool) -> Plan {
     }
 }
 
-pub(super) fn approve(request: &Request<'_>) -> Plan {
+pub(super) async fn approve(request: &Request<'_>) -> Plan {
     let Request { visit, key, object, .. } = request;
     let is_chosen = |it: &Hold| ["", it.subject].contains(&visit.param("hold"));
     let Some(hold) = Hold::all_of(object).into_iter().find(is_chosen) else {
@@ -86,7 +88,7 @@ pub(super) fn approve(request: &Request<'_>) -> Plan {
              its old copies are deleted."
         }
         ("removal", _) => {
-            "These clusters leave the fleet. Their workloads keep running without kogge."
+            "These clusters leave the fleet. Their workloads move to other clusters first."
         }
         ("stage", _) => "The clusters of the stage get the newest revision.",
         (_, "Cluster") => {
@@ -94,30 +96,53 @@ pub(super) fn approve(request: &Request<'_>) -> Plan {
         }
         _ => "The hub deletes the objects that have left Git, also from all clusters.",
     };
-    let annotation = format!("kogge.dev/approve-{}", hold.subject);
     // This value and the version keep the approval from applying to a later hold.
-    let (value, mut warnings) = (&approval(&hold, &object["status"]), vec![hold.message]);
+    let approval = hold.approval(object);
+    let Approval { annotation, value, .. } = &approval;
+    let mut warnings = vec![hold.message];
     let changes = object::items(object, "/status/changes").iter().filter_map(Value::as_str);
     warnings.extend(changes.map(str::to_owned));
     let metadata = json!({"resourceVersion": object::resource_version(object),
-        "annotations": {&annotation: value}});
+        "annotations": {annotation: value}});
+    let (mut effects, mut forecast) = (on_clusters(visit, &approval).await, Markup::default());
+    // Other workloads move during an outage, and that must not keep a person from approving.
+    if hold.subject == "failover" {
+        std::mem::swap(&mut effects, &mut forecast);
+    }
     Plan {
         summary: summary.to_owned(),
         warnings,
-        effects: held_objects(&GitObject::of(object)),
+        effects: html! { (held_objects(&GitObject::of(object))) (effects) },
+        forecast,
         writes: vec![Write::merge(key, json!({"metadata": metadata}))],
         command: format!("kubectl annotate {} {annotation}={}", arguments(key), quote(value)),
         ..Plan::default()
     }
 }
 
-/// The value of the annotation that approves a hold.
-fn approval(hold: &Hold, status: &Value) -> String {
-    if hold.subject == "stage" {
-        let status = serde_json::from_value(status.clone()).unwrap_or_default();
-        return RolloutRequest::Approve.value(&status);
+/// The changes on each cluster, as `kogge plan` prints them.
+async fn on_clusters(visit: &Visit, approval: &Approval) -> Markup {
+    let request = json!(kogge_plan::Request::Approval(approval.clone()));
+    let Ok(plan) = api::post(visit.client(), kogge_plan::PATH, &request).await else {
+        return parts::notice(Tone::Warn, "The hub could not list the changes on the clusters.");
+    };
+    let text = kogge_plan::text(&plan);
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
+    html! {
+        div.part { h3 { "On the clusters" } }
+        pre.code.diff tabindex="0" {
+            @for line in lines.iter().take(MAX_LINES) {
+                @match line.trim_start().get(..2) {
+                    Some("- ") => del { (line) },
+                    Some("+ ") => ins { (line) },
+                    _ => span { (line) },
+                }
+            }
+            @if MAX_LINES < lines.len() {
+                span { "and " (lines.len() - MAX_LINES) " more lines" }
+            }
+        }
     }
-    status["history"][0]["metadata"]["approval"].as_str().unwrap_or("true").to_owned()
 }
 
 fn held_objects(kustomization: &GitObject) -> Markup {

@@ -117,7 +117,7 @@ impl Action {
             Self::Sync => git::sync(request).await,
             Self::Suspend => Ok(git::suspend(request, true)),
             Self::Resume => Ok(git::suspend(request, false)),
-            Self::Approve => Ok(git::approve(request)),
+            Self::Approve => Ok(git::approve(request).await),
         }
     }
 }

@@ -51,6 +51,8 @@ pub(super) struct Plan {
     pub warnings: Vec<String>,
     /// The effect on each cluster or object.
     pub effects: Markup,
+    /// Effects that keep changing by themselves. A confirmation holds even if they have changed.
+    pub forecast: Markup,
     pub writes: Vec<Write>,
     pub command: String,
 }

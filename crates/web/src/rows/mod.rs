@@ -10,12 +10,14 @@ mod pod;
 mod status;
 pub mod workload;
 
+pub use kogge_plan::Hold;
+
 pub use self::{
     binding::{Binding, Share, omission, reference},
     cluster::{Cluster, Usage},
     event::Event,
     git::{Commit, GitObject, short_revision},
-    hold::Hold,
+    hold::all_holds,
     node::Node,
     pod::Pod,
     status::{Status, Tone},

@@ -8,7 +8,7 @@ use std::{
 };
 
 use kogge_client::ObjectKey;
-use kogge_sync::{cluster_fields::Scaler, prune::too_many};
+use kogge_sync::prune::too_many;
 use proptest::sample::Index;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -16,8 +16,8 @@ use tokio::time::Instant;
 use super::{client, state};
 use crate::{
     FIELD_MANAGER, MANAGED_LABEL,
-    effects::{EffectResult, FailureKind},
-    link::{Desired, Handling, Mode, Propagation, Work},
+    effects::{ApplyResult, EffectResult, FailureKind},
+    link::{Data, Desired, Handling, Mode, Propagation, Work},
     state::{State, Step},
     tracked_object::{Live, Meta, TrackedObject},
 };
@@ -197,6 +197,7 @@ impl Simulation {
                         key: key(of),
                         asked,
                         propagation: Propagation::default(),
+                        data: Data::Deleted,
                     });
                 }
             }
@@ -323,8 +324,7 @@ impl Simulation {
             let object = Object { uid: 0, version: 0, content, owned: true, taken: false };
             self.put(&work.key, object)
         };
-        let (scaler, overruled) = (Scaler::None, Vec::new());
-        EffectResult::Applied { hash, meta: Meta::of(&shown), scaler, overruled, status: None }
+        EffectResult::Applied(ApplyResult { hash, meta: Meta::of(&shown), ..Default::default() })
     }
 
     fn delete(&mut self, key: &ObjectKey, meta: &Meta) -> EffectResult {

@@ -142,7 +142,9 @@ fn a_released_volume_is_freed_only_for_its_restored_claim() {
         ("", own, "Released", true),
         ("", own, "Bound", false),
         ("", other, "Released", false),
-        ("namespaceMapping: {a: z}", own, "Released", false),
+        ("namespaceMapping: {a: z}", own, "Released", true),
+        ("namespaceMapping: {a: z}", own, "Bound", false),
+        ("namespaceMapping: {a: z}", other, "Released", false),
         ("excludedResources: [pvc]", own, "Released", false),
     ] {
         let mut rules = rules(spec);
@@ -153,7 +155,7 @@ fn a_released_volume_is_freed_only_for_its_restored_claim() {
         if let Action::Update { patch, .. } = rules.decide(&prepared, Some(&live)) {
             json_patch::merge(&mut live, &patch);
         }
-        let is_free = live["spec"]["claimRef"] == yaml(&format!("{{{claim}}}"));
+        let is_free = live["spec"]["claimRef"] == prepared.object["spec"]["claimRef"];
         assert_eq!(is_free, is_freed, "{spec} {claim} {phase}");
     }
 }

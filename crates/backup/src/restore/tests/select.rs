@@ -74,7 +74,26 @@ fn definitions_come_first_and_webhooks_last() {
         &["apiservices.apiregistration.k8s.io"],
         &["mutatingwebhookconfigurations.admissionregistration.k8s.io"],
     ];
-    assert_eq!(waves(want.concat().into_iter().rev().map(String::from)), want);
+    assert_eq!(waves(want.concat().into_iter().rev().map(String::from), false), want);
+}
+
+#[test]
+fn policies_come_first_on_the_hub() {
+    use crate::resources::{CLUSTER_OVERRIDES, CLUSTER_POLICIES, OVERRIDES, POLICIES};
+    let want = [CLUSTER_OVERRIDES, CLUSTER_POLICIES, NAMESPACES, OVERRIDES, POLICIES, DEFINITIONS];
+    assert_eq!(waves(want.into_iter().rev().map(String::from), true).concat(), want);
+}
+
+#[test]
+fn an_operator_creates_its_pods_again() {
+    let owner = object("PodSet", "a/kafka", "metadata: {uid: u}");
+    let owned = "metadata: {ownerReferences: [{uid: u, controller: true}]}";
+    for (spec, want) in [("", Some(Skip::Controlled)), ("includedResources: [pods]", None)] {
+        let (mut rules, sets) = (rules(spec), "podsets.core.example.com");
+        assert!(RestoreRules::observes(sets));
+        rules.observe(sets, &owner);
+        assert_eq!(skipped(&rules, "pods", object("Pod", "a/kafka-0", owned)), want);
+    }
 }
 
 #[test]

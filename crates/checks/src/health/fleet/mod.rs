@@ -1,4 +1,6 @@
 //! Rules for the hub's own objects.
 
 pub mod git;
+pub mod halted;
+pub mod objects;
 pub mod placement;

@@ -61,6 +61,16 @@ pub const NOT_APPLIED: Rule = Rule {
     ..BASE
 };
 
+pub const KEPT_BY_WILDCARD: Rule = Rule {
+    id: "kept-by-wildcard",
+    title: "A policy for * keeps an object from its own policy",
+    targets: &[Target::Hub],
+    needs: &[BINDING],
+    uses: &[CLUSTER_BINDING],
+    check: |_, hub| bindings(hub).filter_map(|(binding, key)| kept(binding, key)).collect(),
+    ..BASE
+};
+
 /// Returns a finding that `kogge why` explains.
 fn explained(key: Key, message: String) -> Finding {
     let why =
@@ -133,6 +143,22 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
             .mend(Mend::Advice)
     });
     unfit.chain(unselected).collect()
+}
+
+/// The condition `Scheduled` has a line `POLICY also selects it, ...; to move it, run: COMMAND`.
+fn kept(binding: &Object, key: Key) -> Option<Finding> {
+    let mut lines = text(&condition(binding, "Scheduled")?["message"]).lines();
+    let (policy, command) = lines.find_map(|it| {
+        let (policy, rest) = it.split_once(" also selects it")?;
+        Some((policy, rest.split_once("; to move it, run: ")?.1))
+    })?;
+    let message = format!(
+        "An earlier release of kogge left it with a policy for *, although {policy} names its kind."
+    );
+    let advice = "Let that policy take over its objects. They then leave the clusters that it does not allow.";
+    let finding =
+        explained(key, message).severity(Severity::Warning).shared_cause(policy).advice(advice);
+    Some(finding.mend(Mend::Run(Command::Line(command.to_owned()))))
 }
 
 /// Returns no command for a policy from Git or a chart, since the hub would revert the change.

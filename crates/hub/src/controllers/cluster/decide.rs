@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use kogge_agent::{
     MANAGED_LABEL, SYSTEM_NAMESPACE,
-    link::{ClusterState, NOT_REACHABLE, Unready},
+    link::{ClusterState, NOT_REACHABLE, Notices, Unready},
 };
 use kogge_api::{
     Condition,
@@ -17,7 +17,7 @@ use kogge_api::{
 use kogge_client::ObjectKey;
 
 use super::credentials::{Access, Missing, Unrecorded, join_command, secret_key};
-use super::{recovery, route, silence};
+use super::{notices, recovery, route, silence};
 
 const HELD: &str = "DeletionsHeld";
 
@@ -45,11 +45,13 @@ pub(super) struct Observed {
     pub state: Option<ClusterState>,
     /// Deletions on the cluster that wait for approval, and the number of all its objects.
     pub held: Option<(usize, usize)>,
+    /// `None` until the agent has reported them.
+    pub notices: Option<Notices>,
     /// The time when its agent last dialled or sent something. `None` if the hub dials.
     pub last_contact: Option<Timestamp>,
     /// The member that relays between hub and agent, if one does.
     pub relay: Option<String>,
-    /// The time when the hub started.
+    /// The time since which the hub accepts reports. While it starts, that is `now`.
     pub hub_started: Timestamp,
     /// The reason why the hub decides nothing yet, while it recovers its state.
     pub recovering: Option<String>,
@@ -208,6 +210,9 @@ fn status(seen: &Observed, cluster: &Cluster) -> ClusterStatus {
     set_condition(&mut status.conditions, ready(seen, cluster), seen.now);
     route::update(&mut status.conditions, seen, cluster);
     recovery::update(&mut status.conditions, seen, cluster);
+    if let Some(all) = &seen.notices {
+        notices::update(&mut status.conditions, &cluster.metadata.name, all, seen.now);
+    }
     let known = status.conditions.iter().any(|it| it.kind == HELD);
     let waiting = seen.held.filter(|_| !is_approved(seen));
     if known || waiting.is_some() {
@@ -224,7 +229,8 @@ fn held(cluster: &str, held: Option<(usize, usize)>) -> Condition {
             True,
             "WaitsForApproval",
             format!(
-                "{count} of {owned} objects would be deleted at once; to approve, run: \
+                "{count} of {owned} objects would be deleted at once; to list them, run: \
+                 kogge approve cluster/{cluster} --dry-run; to approve, run: \
                  kubectl annotate cluster {cluster} {APPROVE_DELETIONS}=true"
             ),
         ),

@@ -8,6 +8,7 @@ mod decide;
 mod duplicates;
 mod endpoint;
 mod link;
+mod notices;
 mod recovery;
 mod renewal;
 mod route;
@@ -16,11 +17,11 @@ mod token;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_client::{Client, DeleteOptions, Error, ObjectKey, Resource, object};
 use kogge_model::locks;
@@ -62,6 +63,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const RESYNC: Duration = Duration::from_mins(5);
 
+/// A hub whose start does not end must not show its clusters as ready for ever.
+const LONGEST_START: SignedDuration = SignedDuration::from_mins(10);
+
 pub(crate) struct ClusterController {
     hub: Shared,
     reports: Reports,
@@ -69,7 +73,9 @@ pub(crate) struct ClusterController {
     duplicates: Mutex<Duplicates>,
     /// The last state of deleted Clusters, until their deletion has been handled.
     deleted: Mutex<BTreeMap<String, Value>>,
-    hub_started: Timestamp,
+    created: Timestamp,
+    /// The time since which the hub accepts the reports of agents.
+    accepts_since: OnceLock<Timestamp>,
 }
 
 struct Running {
@@ -83,15 +89,25 @@ struct Running {
 
 impl ClusterController {
     pub fn new(hub: Shared, reports: Reports) -> Self {
-        let hub_started = (hub.now)();
+        let created = (hub.now)();
         Self {
             hub,
             reports,
-            hub_started,
+            created,
+            accepts_since: OnceLock::new(),
             running: Mutex::default(),
             duplicates: Mutex::default(),
             deleted: Mutex::default(),
         }
+    }
+
+    /// A hub that is starting refuses reports, so that time is no silence of an agent.
+    fn hub_started(&self) -> Timestamp {
+        let now = (self.hub.now)();
+        let is_starting = !self.hub.works.is_all_rendered()
+            && !self.hub.recovery.is_active()
+            && now.duration_since(self.created) < LONGEST_START;
+        if is_starting { now } else { *self.accepts_since.get_or_init(|| now) }
     }
 
     fn observe(&self, key: &ObjectKey) -> Observed {
@@ -116,16 +132,17 @@ impl ClusterController {
             running: running.get(&key.name).map(|it| it.access.clone()),
             state: self.reports.cluster(&key.name),
             held: self.reports.held_deletions(&key.name),
+            notices: self.reports.notices(&key.name),
             last_contact: self.reports.last_contact(&key.name),
             relay: self.reports.relay(&key.name).or_else(|| self.hub.connectors.relay(&key.name)),
-            hub_started: self.hub_started,
+            hub_started: self.hub_started(),
             recovering: self.hub.recovery.get().map(|it| it.message()),
             was_removed: self.hub.departures.of(&key.name, (self.hub.now)()) == Departure::Left,
             reapplied,
         }
     }
 
-    async fn apply(&self, key: &ObjectKey, plan: Plan) -> Result<(), Error> {
+    async fn apply(&self, key: &ObjectKey, version: &str, plan: Plan) -> Result<(), Error> {
         for effect in plan.effects {
             match effect {
                 Effect::StopAgent => {
@@ -164,14 +181,23 @@ impl ClusterController {
                         it.client.reconnect();
                     }
                 }
-                Effect::SetStatus(status) => {
-                    let status = json!(status);
-                    self.hub.patch_status(CLUSTER_API_VERSION, key, &status).await?;
-                }
+                Effect::SetStatus(status) => self.set_status(key, version, json!(status)).await?,
             }
         }
         locks::lock(&self.deleted).remove(&key.name);
         Ok(())
+    }
+
+    /// Writes only over the observed version, since the failover controller has conditions in the
+    /// same list.
+    async fn set_status(&self, key: &ObjectKey, version: &str, status: Value) -> Result<(), Error> {
+        let resource = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
+        let patch = json!({"metadata": {"resourceVersion": version}, "status": status});
+        match self.hub.client.merge(&resource, "", &key.name, Some("status"), &patch).await {
+            // The change that caused the conflict triggers the next run.
+            Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),
+            written => written.map(drop),
+        }
     }
 
     /// Fails if the Secret has changed since it was read, since it may hold other credentials.
@@ -336,7 +362,8 @@ impl Controller for ClusterController {
         let dialling = seen.cluster.as_ref().filter(|it| it.spec.sync_mode == SyncMode::Pull);
         let summary = dialling.and_then(|it| it.status.agent.as_ref());
         self.hub.connectors.watch_agent(&key.name, summary, &self.reports, self.hub.now);
-        self.apply(key, decide(&seen)).await?;
+        let version = seen.cluster.as_ref().map_or("", |it| &it.metadata.resource_version);
+        self.apply(key, version, decide(&seen)).await?;
         self.connect_api(&key.name);
         Ok(Some(time_until_silent(&seen).unwrap_or(RESYNC)))
     }

@@ -28,8 +28,8 @@ pub(super) const APPROVE: &str = "kogge.dev/approve-failover";
 const DEAD_AFTER: &str = "kogge.dev/dead-after";
 
 /// The conditions of a Cluster that this controller sets.
-const DEAD: &str = "Dead";
-const HELD: &str = "FailoverHeld";
+pub(super) const DEAD: &str = "Dead";
+pub(super) const HELD: &str = "FailoverHeld";
 
 /// The cluster controller's reason until the cluster's first answer.
 const CONNECTING: &str = "Connecting";

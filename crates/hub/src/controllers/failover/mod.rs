@@ -1,10 +1,13 @@
 //! Taints failed clusters, moves workloads off them, and reports why others stay.
 //!
 //! The rules are in the planner (`kogge_placement::failover`). [`decide`] converts its input and
-//! output for clusters, and [`moves`] for templates. This file reads and writes around them. A move
-//! is an eviction task in the binding. The placement controller then chooses the new clusters, in
-//! one write. [`taint_policy`] adds the taints of ClusterTaintPolicies.
+//! output for clusters, and [`moves`] for templates. This file and `clusters` read and write around
+//! them. A move is an eviction task in the binding. The placement controller then chooses the new
+//! clusters, in one write. [`taint_policy`] adds the taints of ClusterTaintPolicies. `copy` runs
+//! the controller for a plan.
 
+mod clusters;
+mod copy;
 mod decide;
 mod memory;
 mod moves;
@@ -26,23 +29,18 @@ use kogge_api::{
 };
 use kogge_client::{Error, ObjectKey};
 use kogge_model::locks;
-use kogge_placement::failover::{
-    Change, Fleet, Millis, Moves as Planned, ObservedCluster, Placed, Settings, assess, plan,
-};
+use kogge_placement::failover::{Change, Fleet, Millis, Moves as Planned, Placed, Settings, plan};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use self::{
-    decide::{APPROVE, Effect, observed_cluster, reflect},
     memory::{Memory, Subject, without_usage},
     moves::{BindingState, describe, eviction_task, placed},
-    taint_policy::{POLICY_TAINTS, TaintPolicies},
 };
 use crate::{
     controllers::placement,
     engine::{
         context::Shared,
-        events::Event,
         runner::{Controller, Requeue},
     },
     reports::{
@@ -53,8 +51,8 @@ use crate::{
     state::{
         bindings,
         cache::{Changed, Object},
-        kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key, is_cluster},
-        policies::{self, Policies},
+        kinds::{CLUSTER_GROUP, is_cluster},
+        policies::Policies,
     },
 };
 
@@ -229,44 +227,6 @@ impl FailoverController {
         (tasks != it.binding.spec.graceful_eviction_tasks).then_some(tasks)
     }
 
-    fn observe_clusters(&self, now: Millis, clusters: &[fleet::Cluster]) -> Vec<ObservedCluster> {
-        let rules = TaintPolicies::new(self.hub.cache.values(policies::GROUP, taint_policy::KIND));
-        let targets = self.policies.clusters();
-        let observe = |it: &fleet::Cluster| {
-            let name = &it.metadata.name;
-            let mut seen =
-                observed_cluster(now, self.started, it, self.fleet_health.peer_state(name));
-            if let Ok(at) = targets.binary_search_by(|it| it.name.cmp(name)) {
-                rules.apply(now, (&targets[at], &it.status.conditions), &mut seen);
-            }
-            seen
-        };
-        clusters.iter().map(observe).collect()
-    }
-
-    /// Assesses all clusters and updates their objects. A failed write does not stop the others.
-    async fn assess_clusters(&self, at: Timestamp) -> (Fleet, Result<(), Error>) {
-        let now = at.as_millisecond();
-        let clusters: Vec<fleet::Cluster> =
-            locks::lock(&self.memory).clusters.values().cloned().collect();
-        let members = self.observe_clusters(now, &clusters);
-        let fleet = assess(now, &members, self.fleet_health.is_cut_off(), &self.settings);
-        let mut written = Ok(());
-        for cluster in &clusters {
-            let name = &cluster.metadata.name;
-            let Some(assessment) = fleet.clusters.get(name) else { continue };
-            for effect in reflect(at, cluster, assessment, self.fleet_health.get(name).as_ref()) {
-                written = written.and(self.apply(cluster, effect).await);
-            }
-        }
-        for cluster in
-            clusters.iter().filter(|it| self.reports.held_deletions(&it.metadata.name).is_some())
-        {
-            self.hub.works.repeat_evictions(&cluster.metadata.name);
-        }
-        (fleet, written)
-    }
-
     /// Moves templates off the clusters that they are leaving, as far as allowed now, and publishes
     /// why others stay.
     async fn move_templates(
@@ -314,43 +274,6 @@ impl FailoverController {
             Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),
             other => other
                 .map(|_| self.hub.moves.record(&it.binding.spec.graceful_eviction_tasks, tasks)),
-        }
-    }
-
-    async fn apply(&self, cluster: &fleet::Cluster, effect: Effect) -> Result<(), Error> {
-        let key = cluster_key(&cluster.metadata.name);
-        match effect {
-            Effect::SetTaints(taints, record) => {
-                let taints = if taints.is_empty() { Value::Null } else { json!(taints) };
-                let version = &cluster.metadata.resource_version;
-                let patch = json!({
-                    "metadata": {"resourceVersion": version, "annotations": {POLICY_TAINTS: record}},
-                    "spec": {"taints": taints}});
-                // A conflict needs a retry, since a change of the cluster's usage triggers no run.
-                self.patch(&key, &patch).await
-            }
-            Effect::SetConditions(conditions) => {
-                let status = json!({ "conditions": conditions });
-                self.hub.patch_status(CLUSTER_API_VERSION, &key, &status).await.map(drop)
-            }
-            Effect::RemoveApproval => {
-                let none = json!({"metadata": {"annotations": {APPROVE: null}}});
-                self.patch(&key, &none).await
-            }
-            Effect::RecordEvent { warning, reason, message } => {
-                if let Some(object) = self.hub.cache.value(&key) {
-                    self.hub.events.record(Event::about(&object, warning, reason, message));
-                }
-                Ok(())
-            }
-        }
-    }
-
-    async fn patch(&self, key: &ObjectKey, patch: &Value) -> Result<(), Error> {
-        let resource = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
-        match self.hub.client.merge(&resource, "", &key.name, None, patch).await {
-            Err(error) if error.is_not_found() => Ok(()),
-            other => other.map(|_| ()),
         }
     }
 

@@ -61,12 +61,9 @@ fn task(it: &EvictionTask) -> Task {
     }
 }
 
-/// Whether the template has data that stays on its cluster: it is a volume claim, or its pods mount
-/// one.
+/// Whether the template may have data that stays on its cluster, or its pods mount some.
 fn keeps_data(template: &Value) -> bool {
-    let claims = template.pointer("/spec/volumeClaimTemplates").and_then(Value::as_array);
-    template["kind"] == "PersistentVolumeClaim"
-        || claims.is_some_and(|it| !it.is_empty())
+    kogge_sync::ownership::may_hold_data(template)
         || bindings::dependencies(template).iter().any(|it| it.kind == "PersistentVolumeClaim")
 }
 
@@ -75,7 +72,7 @@ fn is_healthy(binding: &ResourceBinding) -> bool {
     let status = &binding.status;
     let healthy = |name: &str| {
         let mut items = status.aggregated_status.iter().filter(|it| it.cluster_name == name);
-        items.any(|it| it.applied && it.health == "Healthy")
+        items.any(|it| it.applied && (it.health == "Healthy" || it.state == "Current"))
     };
     let clusters = &binding.spec.clusters;
     status.scheduler_observed_generation == binding.metadata.generation

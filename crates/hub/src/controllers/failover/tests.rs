@@ -188,8 +188,9 @@ fn check_placed(template: &Value, data: bool, finished: bool) {
 fn volumes_and_finished_jobs_are_recognized() {
     check_placed(&json!({"kind": "Deployment"}), false, false);
     check_placed(&json!({"kind": "PersistentVolumeClaim"}), true, false);
+    check_placed(&json!({"apiVersion": "example.com/v1", "kind": "Database"}), true, false);
     check_placed(
-        &json!({"kind": "StatefulSet", "spec": {"volumeClaimTemplates": [{}]}}),
+        &json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": {"volumeClaimTemplates": [{}]}}),
         true,
         false,
     );

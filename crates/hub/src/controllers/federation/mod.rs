@@ -150,8 +150,11 @@ impl FederationController {
             Ok(client) => member::objects(&client).await.map_err(|it| it.chain()),
             Err(why) => Err(why),
         };
+        // The agent does not count data that it has left, nor objects with a copy of its label.
+        let owned = self.reports.cluster(name).and_then(|it| it.owned);
         match counted {
             Ok(0) => Remaining::Nothing,
+            Ok(_) if owned == Some(0) && emptied + REPORT_DELAY <= now => Remaining::Nothing,
             Ok(count) => Remaining::Objects(count),
             Err(why) => Remaining::Unknown(why),
         }

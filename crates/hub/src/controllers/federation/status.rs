@@ -200,7 +200,8 @@ fn condition(
         return not(
             "RemovalHeld",
             format!(
-                "too many clusters would leave at once: {names}; to approve, run: kubectl \
+                "too many clusters would leave at once: {names}; to list the effect, run: kogge \
+                 approve federation/{name} --dry-run; to approve, run: kubectl \
                  annotate federation {name} {APPROVE_REMOVAL}=true"
             ),
         );

@@ -239,7 +239,8 @@ fn removal_of_half_of_the_fleet_needs_approval() {
     check_ready(
         &seen,
         "RemovalHeld",
-        "too many clusters would leave at once: c, d; to approve, run: \
+        "too many clusters would leave at once: c, d; to list the effect, run: \
+         kogge approve federation/fed --dry-run; to approve, run: \
          kubectl annotate federation fed kogge.dev/approve-removal=true",
     );
     let annotations = &mut seen.federation.as_mut().unwrap().metadata.annotations;

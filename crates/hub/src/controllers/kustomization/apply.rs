@@ -1,7 +1,7 @@
 //! Applies rendered objects to the hub.
 //!
 //! Reading order: [`Applier::apply`] dry-runs a set and then applies it, [`Applier::put`] applies
-//! one object. The rules are in `marks`, `memory` and `takeover`.
+//! one object. The rules are in `marks`, `memory`, `rivals` and `takeover`.
 
 use std::{borrow::Cow, collections::BTreeSet};
 
@@ -13,16 +13,18 @@ use kogge_sync::order;
 use serde_json::{Value, json};
 
 use super::{
+    KustomizationController,
     changes::{Change, PendingChanges},
     inventory::entry,
     item::Item,
     marks::{self, Treatment, treatment},
     memory::{LastApply, Memory, SyncState, drift, sync_state},
-    removal::{named, remaining_on},
+    removal::remaining_on,
     resolve::refused,
+    rivals::Rivals,
     takeover::{Takeover, take_over},
 };
-use crate::controllers::rules::{IgnoreRules, Owner, preserving};
+use crate::controllers::rules::{IgnoreRules, Owner, ownership::named, preserving};
 use crate::{engine::context::Shared, reports::Reports, state::cache::Object, tenancy::Identity};
 
 /// The field manager of everything that comes from Git.
@@ -39,6 +41,8 @@ const TRIAL: &str = "kogge-dry-run";
 pub(super) enum Refused {
     /// An object in Git has to change.
     Invalid(String),
+    /// Another Kustomization or a HelmRelease has one of the objects.
+    Conflict(String),
     /// A retry may succeed.
     NotYet(String),
     /// An object was deleted and is about to be created again.
@@ -53,11 +57,14 @@ pub(super) struct Done {
     pub keys: Vec<ObjectKey>,
     /// The store's revision of the newest written object.
     pub written: u64,
+    /// The message about an object that another Kustomization took, and renders in another way.
+    pub overlap: Option<String>,
     /// Events: whether it is a warning, reason and message.
     pub events: Vec<(bool, &'static str, String)>,
 }
 
 pub(super) struct Applier<'a> {
+    pub controller: &'a KustomizationController,
     pub hub: &'a Shared,
     pub reports: &'a Reports,
     pub memory: &'a Memory,
@@ -101,6 +108,8 @@ impl Applier<'_> {
         let (mut items, late) = self.resolve(rendered).await?;
         self.check_rights(&items)?;
         items.sort_by(|a, b| order::compare(&a.value, &b.value));
+        items.sort_by_key(|it| order::phase(&it.value));
+        self.check_owners(&items, done).await?;
         for item in &items {
             if let Need::Apply(mode) = self.need(item) {
                 self.await_removal(item, mode)?;
@@ -114,6 +123,23 @@ impl Applier<'_> {
             self.put(&item, done).await?;
         }
         Ok(())
+    }
+
+    async fn check_owners(&self, items: &[Item], done: &mut Done) -> Result<(), Refused> {
+        let (mut written, mut left) = (Vec::new(), Vec::new());
+        for item in items {
+            let is_left =
+                || self.memory.read(self.me, &item.key, |it| it.is_some_and(LastApply::has_rival));
+            match self.need(item) {
+                Need::Apply(_) => written.push(item),
+                Need::LeaveTo(_) => left.push(item),
+                Need::Nothing if is_left() => left.push(item),
+                Need::Nothing | Need::LeaveAlone => {}
+            }
+        }
+        let mut rivals = Rivals::new(self.controller, self.me, items);
+        done.overlap = rivals.check_left(&left).await;
+        rivals.check_writes(&written).await.map_err(Refused::Conflict)
     }
 
     fn need(&self, item: &Item) -> Need {
@@ -137,6 +163,12 @@ impl Applier<'_> {
     }
 
     async fn try_out(&self, item: &Item, mode: Mode, all: &[Item]) -> Result<(), Refused> {
+        // Ciphertext that an earlier release has applied stays, so that an upgrade refuses nothing.
+        let has_it =
+            || self.hub.cache.value(&item.key).is_some_and(|it| it["data"] == item.value["data"]);
+        if let Some(why) = marks::ciphertext(&item.value).filter(|_| !has_it()) {
+            return Err(Refused::Invalid(format!("{}: {why}", item.place)));
+        }
         let namespace = &item.key.namespace;
         let comes = |it: &Item| it.value["kind"] == "Namespace" && it.key.name == *namespace;
         let exists = self.hub.cache.get(&ObjectKey::new("", "Namespace", "", namespace)).is_some();
@@ -236,6 +268,9 @@ impl Applier<'_> {
         for message in marks::invalid(&item.value) {
             done.events.push((true, "UnknownValue", format!("{key}: {message}")));
         }
+        done.events.extend(
+            marks::ciphertext(&item.value).map(|it| (true, "Encrypted", format!("{key}: {it}"))),
+        );
         let (payload, mut taken) = (self.payload(item).await, None);
         if !mode.merge {
             taken = self

@@ -14,7 +14,7 @@ use kogge_sync::inventory::Id;
 
 use super::{
     GROUP, KustomizationController,
-    decide::{ARTIFACT_FAILED, Attempt, UNSUPPORTED},
+    decide::{ARTIFACT_FAILED, Attempt, CONFLICT, UNSUPPORTED},
     has_applied,
     history::needs_commit,
     inventory::entries,
@@ -28,7 +28,7 @@ use crate::engine::sources::{SourceFiles, Unavailable};
 /// must not keep others from pruning.
 const BROKEN_GRACE: SignedDuration = SignedDuration::from_hours(1);
 
-type Rendered = Arc<Vec<RenderedObject>>;
+pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 
 /// Reason and message.
 type Failure = (&'static str, String);
@@ -64,6 +64,12 @@ impl KustomizationController {
             (self.git.clone(), SourceFiles::of(&self.hub.cache, &source_of(it)).ok());
         let source = source.filter(|it| it.artifact.revision == revision)?;
         tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
+    }
+
+    /// The objects that another Kustomization has in Git now. `None` if it cannot be built.
+    pub(super) async fn rendered_by(&self, key: &ObjectKey) -> Option<Rendered> {
+        let it = self.find(&key.namespace, &key.name).filter(|it| self.may_use_source(it))?;
+        self.build(&it, SourceFiles::of(&self.hub.cache, &source_of(&it)).ok()?).await.ok()
     }
 
     async fn build(&self, it: &Kustomization, source: SourceFiles) -> Result<Rendered, Failure> {
@@ -130,7 +136,10 @@ impl KustomizationController {
             && unsupported(&other.spec).blocking.is_empty()
             && self.may_use_source(other);
         let source = SourceFiles::of(&self.hub.cache, &key).ok();
-        let Some(source) = source.filter(|_| applies && key == source_of(it)) else {
+        // A Kustomization that waits for an object does not have it in its inventory yet.
+        let ready = find_condition(&other.status.conditions, "Ready");
+        let waits = ready.is_some_and(|it| it.reason == CONFLICT);
+        let Some(source) = source.filter(|_| applies && (waits || key == source_of(it))) else {
             return Contents::Owned;
         };
         if !source.has_includes && has_current_inventory(other, it, &source.artifact.revision) {

@@ -13,7 +13,13 @@ use super::{
     history::{self, Details},
     spec::unsupported,
 };
-use crate::{controllers::source::REQUESTED_AT, tenancy};
+use crate::{
+    controllers::{
+        rules::placeable::{NEVER_PLACED, PLACEABLE},
+        source::REQUESTED_AT,
+    },
+    tenancy,
+};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest wait after a failure, unless `retryInterval` is set.
@@ -30,6 +36,7 @@ pub(super) const ARTIFACT_FAILED: &str = "ArtifactFailed";
 pub(super) const DEPENDENCY_NOT_READY: &str = "DependencyNotReady";
 pub(super) const INVALID_CEL: &str = "InvalidCELExpression";
 pub(super) const PRUNE_FAILED: &str = "PruneFailed";
+pub(super) const CONFLICT: &str = "ObjectConflict";
 
 /// The result of an attempt.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,6 +56,10 @@ pub(super) struct Attempt {
     pub prunes_later: bool,
     /// Set if the Kustomization has the hub's rights only until its namespace is switched.
     pub warning: Option<String>,
+    /// The message about an object that another Kustomization took, and renders in another way.
+    pub overlap: Option<String>,
+    /// The condition about objects that no cluster can get.
+    pub unplaceable: Option<Condition>,
     pub details: Details,
 }
 
@@ -80,6 +91,21 @@ impl Attempt {
         Self::of(revision, Outcome::Blocked { reason, message })
     }
 
+    /// An object that no cluster can get also explains a wait for its health.
+    pub fn with_unplaceable(mut self, unplaceable: Option<Condition>) -> Self {
+        let is_applied = matches!(
+            self.outcome,
+            Outcome::Applied { .. }
+                | Outcome::Waiting(_)
+                | Outcome::Failed { reason: HEALTH_CHECK_FAILED, .. }
+        );
+        if let Some(it) = unplaceable.as_ref().filter(|it| is_applied && it.reason == NEVER_PLACED)
+        {
+            self.outcome = Outcome::Failed { reason: NEVER_PLACED, message: it.message.clone() };
+        }
+        Self { unplaceable, ..self }
+    }
+
     pub fn of(revision: &str, outcome: Outcome) -> Self {
         let revision = revision.to_owned();
         Self {
@@ -91,6 +117,8 @@ impl Attempt {
             used_approval: false,
             prunes_later: false,
             warning: None,
+            overlap: None,
+            unplaceable: None,
             details: Details::default(),
         }
     }
@@ -102,6 +130,8 @@ pub(super) struct Plan {
     pub status: Option<KustomizationStatus>,
     /// An event: whether it is a warning, its reason and its message.
     pub event: Option<(bool, &'static str, String)>,
+    /// Events about new faults that leave the Kustomization ready: reason and message.
+    pub warnings: Vec<(&'static str, String)>,
 }
 
 pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) -> Plan {
@@ -143,7 +173,35 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     unsupported(&before.spec).report(&mut status.conditions, generation, now);
     tenancy::report(&mut status.conditions, attempt.warning.as_deref(), generation, now);
     history::record(&mut status, before, &attempt.revision, &attempt.details, now);
-    Plan { status: Some(status).filter(|it| *it != before.status), event }
+    let warnings = set_faults(&mut status, attempt, now);
+    Plan { status: Some(status).filter(|it| *it != before.status), event, warnings }
+}
+
+/// Sets the conditions about faults of single objects. Returns the events about new ones.
+fn set_faults(
+    status: &mut KustomizationStatus,
+    attempt: &Attempt,
+    now: Timestamp,
+) -> Vec<(&'static str, String)> {
+    const SOLE_OWNER: &str = "SoleOwner";
+    let overlap =
+        attempt.overlap.as_ref().map(|it| Condition::new(SOLE_OWNER, false, CONFLICT, it));
+    let mut events = Vec::new();
+    for (kind, reason, found) in
+        [(SOLE_OWNER, CONFLICT, overlap), (PLACEABLE, NEVER_PLACED, attempt.unplaceable.clone())]
+    {
+        let Some(found) = found else {
+            status.conditions.retain(|it| it.kind != kind);
+            continue;
+        };
+        let is_new =
+            find_condition(&status.conditions, kind).is_none_or(|it| it.message != found.message);
+        events.extend(
+            (is_new && found.reason != NEVER_PLACED).then(|| (reason, found.message.clone())),
+        );
+        set_condition(&mut status.conditions, found.observed(status.observed_generation), now);
+    }
+    events
 }
 
 fn ready(attempt: &Attempt) -> (ConditionStatus, &'static str, String) {

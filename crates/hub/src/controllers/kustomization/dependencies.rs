@@ -12,7 +12,7 @@ use kogge_client::ObjectKey;
 use serde_json::Value;
 
 use super::{GROUP, decide::DEPENDENCY_NOT_READY, source_of};
-use crate::controllers::rules::MAX_EXPRESSIONS;
+use crate::state::health::MAX_EXPRESSIONS;
 
 /// The longest part of another Kustomization's message that is quoted, in characters.
 const MAX_QUOTED: usize = 300;

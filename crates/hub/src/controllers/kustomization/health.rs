@@ -6,6 +6,8 @@ use kogge_client::ObjectKey;
 use kogge_sync::health::{self, State};
 use serde_json::Value;
 
+use crate::{controllers::rules::Observed, state::health::FleetRules};
+
 /// The longest quoted message of an object, in characters. Without a limit, two Kustomizations that
 /// wait for each other would quote and trigger each other for ever.
 const MAX_QUOTED: usize = 1_000;
@@ -63,6 +65,23 @@ pub(super) fn of(key: &ObjectKey, live: Option<&Value>, now: Timestamp) -> Healt
         (Health::Healthy, Some(why)) => Health::InProgress(format!("{key}: {why}")),
         (found, _) => found,
     }
+}
+
+/// The health of a custom resource, by the fleet's rules on each of its clusters.
+pub(super) fn of_custom(
+    key: &ObjectKey,
+    seen: Option<&Observed>,
+    rules: &FleetRules,
+    now: Timestamp,
+) -> Health {
+    let template = seen.map(|it| &it.template);
+    let Some(seen) = seen.filter(|it| !it.copies.is_empty() || rules.covers(key)) else {
+        return of(key, template, now);
+    };
+    let unjudged = || health::Health::new(State::Current, "");
+    let found = by_rule(key, Some(seen.worst(|it| rules.judge(it, now).unwrap_or_else(unjudged))));
+    // Only the template shows that one cluster reports `Ready`, and another reports nothing.
+    if found == Health::Healthy && !rules.covers(key) { of(key, template, now) } else { found }
 }
 
 /// Converts the result of a rule. `None` stands for a missing object.

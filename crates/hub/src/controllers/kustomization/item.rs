@@ -39,7 +39,7 @@ impl Item {
 /// `data`.
 ///
 /// An object without a namespace goes to `default`, as with `kubectl apply`. Flux refuses it.
-fn normalized(rendered: &Value, namespaced: bool) -> Value {
+pub(super) fn normalized(rendered: &Value, namespaced: bool) -> Value {
     let mut value = rendered.clone();
     if let Some(fields) = value.as_object_mut() {
         fields.remove("status");

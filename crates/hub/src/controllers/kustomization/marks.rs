@@ -54,6 +54,19 @@ pub(super) fn invalid(manifest: &Value) -> Vec<String> {
     MARKS.iter().filter_map(wrong).collect()
 }
 
+/// Returns the fault of a ConfigMap that a generator has made from an encrypted dotenv file.
+pub(super) fn ciphertext(manifest: &Value) -> Option<String> {
+    let is_encrypted = manifest["kind"] == "ConfigMap" && manifest["data"]["sops_mac"].is_string();
+    (is_encrypted && !has(manifest, "decrypt", "disabled")).then(|| {
+        format!(
+            "its values are encrypted with SOPS, and the hub decrypts no file of a \
+             configMapGenerator; use a secretGenerator, or annotate it with {}: disabled to apply \
+             it as it is",
+            key("decrypt")
+        )
+    })
+}
+
 fn has(object: &Value, name: &str, value: &str) -> bool {
     values(object, name).into_iter().flatten().any(|it| it.eq_ignore_ascii_case(value))
 }

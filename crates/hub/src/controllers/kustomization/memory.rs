@@ -1,7 +1,10 @@
 //! Remembers the last apply of each object. An unchanged object needs no request, a changed one is
 //! applied again, and one that another Kustomization took over stays with it.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex,
+};
 
 use kogge_client::{ObjectKey, object};
 use kogge_model::locks;
@@ -34,9 +37,13 @@ pub(super) struct LastApply {
     rival: Option<ObjectKey>,
 }
 
-/// By Kustomization, then by object.
 #[derive(Default)]
-pub(super) struct Memory(Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, LastApply>>>);
+pub(super) struct Memory {
+    /// By Kustomization, then by object.
+    applied: Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, LastApply>>>,
+    /// By object, the Kustomizations that were found to have the same manifest as its owner.
+    sharers: Mutex<BTreeMap<ObjectKey, BTreeSet<ObjectKey>>>,
+}
 
 /// The state of an object on the hub compared with its manifest in Git.
 #[derive(Debug, PartialEq, Eq)]
@@ -64,6 +71,10 @@ impl LastApply {
             fields: ignore::without_fields(fields(live), live, manifest.ignored).to_string().into(),
             rival,
         }
+    }
+
+    pub fn has_rival(&self) -> bool {
+        self.rival.is_some()
     }
 
     pub fn has_manifest(&self, manifest: Manifest<'_>) -> bool {
@@ -113,27 +124,37 @@ impl Memory {
         object: &ObjectKey,
         map: impl FnOnce(Option<&LastApply>) -> T,
     ) -> T {
-        map(locks::lock(&self.0).get(me).and_then(|it| it.get(object)))
+        map(locks::lock(&self.applied).get(me).and_then(|it| it.get(object)))
     }
 
     pub fn record(&self, me: &ObjectKey, object: ObjectKey, known: LastApply) {
-        locks::lock(&self.0).entry(me.clone()).or_default().insert(object, known);
+        locks::lock(&self.applied).entry(me.clone()).or_default().insert(object, known);
     }
 
     pub fn forget(&self, me: &ObjectKey, object: &ObjectKey) {
-        if let Some(it) = locks::lock(&self.0).get_mut(me) {
+        if let Some(it) = locks::lock(&self.applied).get_mut(me) {
             it.remove(object);
         }
     }
 
+    pub fn share(&self, me: &ObjectKey, object: &ObjectKey) {
+        locks::lock(&self.sharers).entry(object.clone()).or_default().insert(me.clone());
+    }
+
+    /// The Kustomizations that have shared an object. They may no longer have it.
+    pub fn sharers(&self, object: &ObjectKey) -> BTreeSet<ObjectKey> {
+        locks::lock(&self.sharers).get(object).cloned().unwrap_or_default()
+    }
+
     /// Whether the Kustomization has applied anything since the hub started.
     pub fn has(&self, me: &ObjectKey) -> bool {
-        locks::lock(&self.0).contains_key(me)
+        locks::lock(&self.applied).contains_key(me)
     }
 
     /// Removes a deleted Kustomization.
     pub fn forget_all(&self, me: &ObjectKey) {
-        locks::lock(&self.0).remove(me);
+        locks::lock(&self.applied).remove(me);
+        locks::lock(&self.sharers).retain(|_, all| !(all.remove(me) && all.is_empty()));
     }
 }
 

@@ -1,7 +1,7 @@
 //! Applies the objects that a path in Git renders to, and keeps them as they are in Git.
 //!
 //! Reading order: this file follows an attempt from source to status. `spec`, `dependencies`,
-//! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `ignore`, `memory`
+//! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
 //! and `takeover` those of an object. `build` reads Git, `apply` writes to the hub, and `waiting`
 //! observes the result. `changes` and `history` record the effect of each revision. `triggers` and
 //! `turns` decide when an attempt starts.
@@ -22,6 +22,7 @@ mod rehearse;
 mod removal;
 mod resolve;
 mod rights;
+mod rivals;
 mod spec;
 mod takeover;
 mod triggers;
@@ -46,14 +47,20 @@ pub(crate) use self::rehearse::Obstacle;
 use self::{
     apply::{Applier, Done, Refused},
     changes::PendingChanges,
-    decide::{ACCESS_DENIED, Attempt, INVALID_CEL, Outcome, PRUNE_FAILED, decide, requeue_after},
+    decide::{
+        ACCESS_DENIED, Attempt, CONFLICT, INVALID_CEL, Outcome, PRUNE_FAILED, decide, requeue_after,
+    },
     history::Details,
     inventory::{entries, grown},
     memory::Memory,
     prune::deletes_objects,
     triggers::Triggers,
 };
-use super::rules::IgnoreRules;
+use super::rules::{
+    IgnoreRules,
+    ownership::{Creations, kustomization_of as owner},
+    placeable::{self, Before},
+};
 use super::source;
 use crate::{
     engine::{
@@ -64,7 +71,7 @@ use crate::{
         sources::SourceFiles,
     },
     reports::Reports,
-    state::cache::Changed,
+    state::{cache::Changed, policies::Policies},
     tenancy::{self, Identity},
 };
 
@@ -79,7 +86,9 @@ const AFTER_RECOVERY: Duration = Duration::from_secs(15);
 pub(crate) struct KustomizationController {
     hub: Shared,
     git: Git,
+    policies: Policies,
     reports: Reports,
+    creations: Creations,
     memory: Memory,
     changes: PendingChanges,
     triggers: Triggers,
@@ -88,11 +97,13 @@ pub(crate) struct KustomizationController {
 }
 
 impl KustomizationController {
-    pub fn new(hub: Shared, git: Git, reports: Reports) -> Self {
+    pub fn new(hub: Shared, git: Git, policies: Policies, reports: Reports) -> Self {
         Self {
             hub,
             git,
+            policies,
             reports,
+            creations: Creations::default(),
             memory: Memory::default(),
             changes: PendingChanges::default(),
             triggers: Triggers::default(),
@@ -151,6 +162,7 @@ impl KustomizationController {
         };
         Ok(Attempt {
             inventory: Some(pruned.keep),
+            overlap: done.overlap,
             used_approval: pruned.used_approval,
             prunes_later: pruned.waits_for.is_some(),
             details: Details { held: pruned.held_ids, ..Details::default() },
@@ -171,6 +183,7 @@ impl KustomizationController {
             BTreeSet::new()
         };
         Applier {
+            controller: self,
             hub: &self.hub,
             reports: &self.reports,
             memory: &self.memory,
@@ -224,6 +237,9 @@ impl KustomizationController {
             let event = Event::about(object, warning, reason, message);
             event.with_revision(&attempt.revision).with("originRevision", &attempt.origin_revision)
         };
+        for (reason, message) in plan.warnings {
+            self.hub.events.record(event(true, reason, message));
+        }
         if let Some(message) = changes::summary(&attempt.details.changes) {
             self.hub.events.record(event(false, "Progressing", message));
         }
@@ -267,16 +283,10 @@ fn failure(revision: &str, refused: Refused) -> Attempt {
     let reason = "ReconciliationFailed";
     match refused {
         Refused::Invalid(message) => Attempt::failed(revision, reason, message),
+        Refused::Conflict(message) => Attempt::failed(revision, CONFLICT, message),
         Refused::NotYet(message) => Attempt::blocked(revision, reason, message),
         Refused::Recreates(message) => Attempt::of(revision, Outcome::Waiting(message)),
     }
-}
-
-/// The Kustomization that an object's labels name.
-fn owner(object: &Value) -> Option<ObjectKey> {
-    let name = object::label(object, OWNER_NAME)?;
-    let namespace = object::label(object, OWNER_NAMESPACE)?;
-    Some(ObjectKey::new(GROUP, "Kustomization", namespace, name))
 }
 
 fn source_of(it: &Kustomization) -> ObjectKey {
@@ -316,6 +326,7 @@ impl Controller for KustomizationController {
             locks::lock(&self.waiting).remove(key);
             self.triggers.await_health(key, &[]);
             self.memory.forget_all(key);
+            self.creations.release(key);
             self.changes.clear(key);
             return Ok(None);
         };
@@ -343,8 +354,12 @@ impl Controller for KustomizationController {
             tracing::warn!(object = %key, %key, error = error.chain(), "could not look up missing rights");
             None
         });
-        let attempt = Attempt { warning, ..attempt };
+        let before = Before { conditions: &it.status.conditions, inventory: entries(&it) };
+        let allow = it.metadata.annotations.get(placeable::ALLOW);
+        let unplaceable = placeable::check(key, owned, &before, allow);
+        let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
         self.report_attempt(key, &it, &owner, (&attempt, &request)).await?;
+        self.creations.release(key);
         if attempt.used_approval {
             self.remove_approval(key).await?;
         }

@@ -153,7 +153,8 @@ fn held(it: &Kustomization, why: Hold, count: usize) -> String {
         _ => format!("{count} of {} objects would be deleted at once", entries(it).len()),
     };
     format!(
-        "{why}; {count} objects stay; to delete them, run: kubectl annotate kustomization -n {} {} \
+        "{why}; {count} objects stay; to list them, run: kogge approve kustomization/{1} -n {0} \
+         --dry-run; to delete them, run: kubectl annotate kustomization -n {0} {1} \
          {APPROVE_DELETIONS}=true",
         it.metadata.namespace, it.metadata.name
     )

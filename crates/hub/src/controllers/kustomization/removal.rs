@@ -20,6 +20,7 @@ use super::{
     prune::{self, Elsewhere, Fate, Pruned, deletes_objects, fate, left_git},
 };
 use crate::{
+    controllers::rules::ownership::named,
     engine::runner::Requeue,
     reports::{ObjectReport, Reports},
     tenancy::Identity,
@@ -257,9 +258,4 @@ pub(super) fn remaining_on(reports: &Reports, key: &ObjectKey) -> String {
     let clusters = reports.object(key).into_iter().filter(|(_, it)| runs(it)).map(|it| it.0);
     let reached = clusters.filter(|it| reports.ready(it).is_some_and(|ready| ready.is_ok()));
     reached.collect::<Vec<_>>().join(", ")
-}
-
-/// `Kustomization infra/app`
-pub(super) fn named(key: &ObjectKey) -> String {
-    format!("{} {}/{}", key.kind, key.namespace, key.name)
 }

@@ -15,7 +15,10 @@ use super::{
     dependencies::{self, Unmet},
     health::{self, Health},
 };
-use crate::controllers::rules::{HealthRules, Observed};
+use crate::{
+    controllers::rules::{HealthRules, Observed},
+    state::health::is_custom,
+};
 
 /// Health can also change with time alone, such as that of a pod that cannot be scheduled.
 const RECHECK: Duration = Duration::from_secs(10);
@@ -112,7 +115,12 @@ impl KustomizationController {
         }
         self.triggers.await_health(me, &keys);
         let (hub, reports, started) = (self.hub.clone(), self.reports.clone(), Instant::now());
+        let fleet = hub.health_rules.get(&hub.cache);
         let of = move |key: &ObjectKey| {
+            if !rules.covers(key) && is_custom(key) {
+                let seen = Observed::of(&hub, &reports, key);
+                return health::of_custom(key, seen.as_ref(), &fleet, (hub.now)());
+            }
             if !rules.covers(key) {
                 return health::of(key, hub.cache.value(key).as_ref(), (hub.now)());
             }

@@ -31,7 +31,8 @@ pub(super) const REBALANCED: &str = "kogge.dev/rebalanced";
 pub(super) const PLACEMENT_RULES: &str = "kogge.dev/placement-rules";
 
 /// Every annotation that a decision writes or removes.
-const OWN_ANNOTATIONS: [&str; 9] = [
+const OWN_ANNOTATIONS: [&str; 10] = [
+    bindings::YIELDS,
     overrides::FROZEN,
     quotas::HELD,
     POLICY_NAME,

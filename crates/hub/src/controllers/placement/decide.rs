@@ -10,13 +10,15 @@ use super::{
     binding::{
         annotations, group, has_annotations, has_placement, last_policy, previous, spec, tasks,
     },
-    explain::{awaited_overrides, explain, name_of, unsupported},
+    explain::{
+        awaited_overrides, explain, how_to_take_over, is_kept_by_wildcard, name_of, unsupported,
+    },
     place::{fingerprint, is_lazy, place, state_in_force},
     quota, rebalance, suspended, unselected,
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{bindings, peers::Peers, quotas::usage::Room, unplaced},
+    state::{bindings, peers::Peers, policies::names_kind_of, quotas::usage::Room, unplaced},
 };
 
 /// One template with its policy, its binding and the clusters, at one instant.
@@ -41,6 +43,11 @@ impl Observed {
         let is_grouped = |it: &Value| it["spec"]["placement"]["workloadAffinity"].is_object();
         self.policy.as_ref().is_some_and(|it| it.spec.placement.workload_affinity.is_some())
             || self.binding.as_ref().is_some_and(is_grouped)
+    }
+
+    /// The policy that names the template's kind, while a policy for `*` keeps the template.
+    fn kept_from(&self, template: &Value, policy: &Policy) -> Option<&Policy> {
+        self.passed_over.as_ref().filter(|it| is_kept_by_wildcard(template, policy, it))
     }
 }
 
@@ -121,6 +128,12 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
             message,
         });
     }
+    if let Some(other) = seen.kept_from(template, policy) {
+        let (holder, advice) = (name_of(policy), how_to_take_over(template, policy, other));
+        let message =
+            format!("it stays with {holder}, although {} names its kind; {advice}", name_of(other));
+        effects.push(Effect::RecordEvent { warning: true, reason: "KeptByWildcard", message });
+    }
     effects.extend(moved(seen.binding.as_ref(), &decided.targets));
     Plan { effects, decision: Some(decision) }
 }
@@ -168,6 +181,9 @@ fn write(
     let spec = json!(spec(template, &applied, &targets, binding));
     let mut annotations = annotations(policy, in_use, placed_template);
     annotations.extend(rebalance::annotations(binding, &applied.spec.placement, is_placed));
+    if !names_kind_of(policy, template) && seen.kept_from(template, policy).is_none() {
+        annotations.insert(bindings::YIELDS, "true".to_owned());
+    }
     match binding {
         None => Some(Effect::CreateBinding { annotations, spec }),
         Some(it) if it["spec"] == spec && has_annotations(it, &annotations) => None,

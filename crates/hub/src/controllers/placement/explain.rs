@@ -4,7 +4,13 @@ use kogge_placement::{Policy, Reason};
 use serde_json::Value;
 
 use super::{decide::Observed, rebalance};
-use crate::{reports::placement_status::PlacementStatus, state::overrides::INACTIVE};
+use crate::{
+    reports::placement_status::PlacementStatus,
+    state::{
+        overrides::INACTIVE,
+        policies::{TAKE_OVER, names_kind_of},
+    },
+};
 
 pub(crate) fn name_of(policy: &Policy) -> String {
     match &policy.namespace {
@@ -46,11 +52,8 @@ pub(super) fn explain(
     lines
         .extend(rebalance::explain(seen.binding.as_ref(), placement, scheduled).map(str::to_owned));
     lines.extend(seen.passed_over.iter().map(|it| {
-        format!(
-            "{} also selects it, but does not take it over; for that a policy must name the \
-             object, and have preemption: Always and a higher priority",
-            name_of(it)
-        )
+        let advice = how_to_take_over(template, policy, it);
+        format!("{} also selects it, but does not take it over; {advice}", name_of(it))
     }));
     let unsupported = unsupported(template, policy);
     lines.extend(unsupported.iter().map(|it| format!("{it} has no effect yet")));
@@ -60,6 +63,28 @@ pub(super) fn explain(
         message: lines.join("\n"),
         unsupported,
     }
+}
+
+/// Whether `holder` selects a template by `*`, and keeps it from a policy that names its kind. That
+/// happens only if an earlier release placed it.
+pub(super) fn is_kept_by_wildcard(template: &Value, holder: &Policy, other: &Policy) -> bool {
+    !names_kind_of(holder, template) && names_kind_of(other, template)
+}
+
+/// The step after which `other` gets a template from its `holder`.
+pub(crate) fn how_to_take_over(template: &Value, holder: &Policy, other: &Policy) -> String {
+    if is_kept_by_wildcard(template, holder, other) {
+        let policy = match &other.namespace {
+            Some(namespace) => format!("propagationpolicy {} -n {namespace}", other.name),
+            None => format!("clusterpropagationpolicy {}", other.name),
+        };
+        return format!(
+            "an earlier release of kogge placed the object; to move it, run: kubectl annotate \
+             {policy} {TAKE_OVER}=true"
+        );
+    }
+    "for that a policy must name the object, and have preemption: Always and a higher priority"
+        .to_owned()
 }
 
 /// Returns a sentence about the missing `dependentOverrides` of a policy, if it has any.

@@ -2,19 +2,22 @@
 //!
 //! An administrator creates such a binding just before its template. Placement treats it as its own
 //! last decision, so the template keeps its policy and its division of replicas. The first decision
-//! replaces the annotation, and the binding is read-only from then on.
+//! replaces the annotation, and the binding is read-only from then on. A restore creates such
+//! bindings too, but without clusters: nothing runs before the present policy has decided.
+
+use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_backup::names::{EARLIER_CLUSTERS, HANDED_OVER};
 use kogge_client::object::{annotation, text};
 use serde_json::{Value, json};
 
 use super::{
     BINDING_VERSION,
+    binding::previous,
     replay::{self, InvalidCase},
 };
 use crate::state::bindings::{self, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE};
-
-const HANDED_OVER: &str = "kogge.dev/handed-over";
 
 /// The time that a binding waits for its template: twice the time limit of a request.
 const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
@@ -61,6 +64,13 @@ pub fn handed_over(binding: &Value) -> Option<Value> {
 
 pub(crate) fn is_handed_over(binding: &Value) -> bool {
     annotation(binding, HANDED_OVER).is_some()
+}
+
+/// The clusters that a restored template had at the time of its backup, with their replicas.
+pub(super) fn earlier_clusters(binding: Option<&Value>) -> Option<BTreeMap<String, u32>> {
+    let clusters: Value = serde_json::from_str(annotation(binding?, EARLIER_CLUSTERS)?).ok()?;
+    let earlier = json!({"spec": {"clusters": clusters}});
+    previous(binding).is_empty().then(|| previous(Some(&earlier)))
 }
 
 /// Whether a binding stays although its template does not exist.

@@ -33,7 +33,7 @@ use self::decide::{Effect, Plan, decide};
 pub(crate) use self::{
     available_replicas::requirements,
     decide::Observed,
-    explain::name_of,
+    explain::{how_to_take_over, name_of},
     place::{RUNS_EVERYWHERE, could_leave, fingerprint},
     preview::preview,
 };

@@ -14,7 +14,7 @@ use super::{
         PLACED_TEMPLATE, group, has_placement, last_placement, last_policy, previous, tasks,
     },
     decide::Observed,
-    labels, rebalance,
+    handover, labels, rebalance,
 };
 use crate::state::{
     bindings::{self, claim},
@@ -174,7 +174,10 @@ fn plan(
         Mode::Steady
     };
     let earlier = rebalance::earlier_rules(binding, placement);
-    let (mut planned, mut previous) = (policies::template(template, &labels), previous(binding));
+    let restored = handover::earlier_clusters(binding);
+    let is_restored = restored.is_some();
+    let mut previous = restored.unwrap_or_else(|| previous(binding));
+    let mut planned = policies::template(template, &labels);
     let is_one_replica = counts_as_replica(template, placement, mode, previous.len());
     if is_one_replica {
         planned.replicas = Some(1);
@@ -193,6 +196,10 @@ fn plan(
     });
     for it in decided.targets.iter_mut().filter(|_| is_one_replica) {
         it.replicas = None;
+    }
+    // Running copies stay if no cluster fits, but a restored template has none.
+    if is_restored && decided.reason != Reason::Success {
+        decided.targets.clear();
     }
     decided
 }

@@ -84,6 +84,7 @@ impl ReleaseController {
             access: self.hub.tenants.access(&subject.key.namespace),
             client: subject.client.for_request(Some(&request)),
             judge: self.judge(health),
+            guard: self.guard(subject),
         };
         let hub = self.hub.clone();
         self.runs.start(&subject.key, &subject.it, done, move |rendering| async move {

@@ -4,12 +4,14 @@
 //! one records its result.
 //!
 //! Reading order: this file, `triggers`, `inputs` with `chart`, `act`, `runs` with `slots`,
-//! `unplaced`, `objects`, `status`.
+//! `rivals`, `unplaced`, `objects`, `hooks`, `status`.
 
 mod act;
 mod chart;
+mod hooks;
 mod inputs;
 mod objects;
+mod rivals;
 mod runs;
 mod slots;
 mod status;
@@ -25,14 +27,14 @@ use std::{
 use kogge_api::flux::{DriftMode, HelmRelease};
 use kogge_client::{Client, Error, ObjectKey, Resource};
 use kogge_model::locks;
-use kogge_release::{Finished, GROUP, Observed, Obstacle, Plan, Storage, Target, Wait};
+use kogge_release::{Action, Finished, GROUP, Observed, Obstacle, Plan, Storage, Target, Wait};
 use serde_json::Value;
 
 use self::{
     inputs::Inputs,
     runs::{Progress, Runs},
 };
-use super::charts::Charts;
+use super::{charts::Charts, rules::ownership::Creations};
 use crate::{
     engine::{
         context::Shared,
@@ -40,7 +42,7 @@ use crate::{
         runner::{Controller, Handle, Requeue},
     },
     reports::Reports,
-    state::cache::Changed,
+    state::{cache::Changed, policies::Policies},
 };
 
 const API_VERSION: &str = "helm.toolkit.fluxcd.io/v2";
@@ -55,7 +57,9 @@ pub(crate) struct ReleaseController {
     hub: Shared,
     git: Git,
     charts: Charts,
+    policies: Policies,
     reports: Reports,
+    creations: Arc<Creations>,
     runs: Runs,
     waits: Mutex<BTreeMap<ObjectKey, Wait>>,
 }
@@ -93,11 +97,12 @@ impl ReleaseController {
         hub: Shared,
         git: Git,
         charts: Charts,
-        reports: Reports,
+        (policies, reports): (Policies, Reports),
         queue: Arc<OnceLock<Handle>>,
     ) -> Self {
         let runs = Runs::new(queue, hub.written.server().metrics());
-        Self { hub, git, charts, reports, runs, waits: Mutex::default() }
+        let (creations, waits) = Default::default();
+        Self { hub, git, charts, policies, reports, creations, runs, waits }
     }
 
     fn subject(&self, key: &ObjectKey) -> Option<Subject> {
@@ -123,6 +128,11 @@ impl ReleaseController {
             let drift = self.drift(subject, stored, &inputs.ignored, false).await;
             let drift = drift.map_err(|why| state_error(&why))?;
             plan = self.decide(subject, Some(&inputs), &storage, &drift);
+        }
+        self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
+        if let Some(stored) = storage.latest.as_ref().filter(|_| plan.is_settled()) {
+            let missed = self.missed_hooks(subject, stored).await?;
+            self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
         }
         self.apply(subject, plan, Some(inputs), &storage).await
     }
@@ -170,8 +180,19 @@ impl ReleaseController {
         let latest = storage.latest.as_ref().filter(|it| has_history && it.status != "uninstalled");
         if let Some(stored) = latest {
             plan.status.inventory = Some(self.inventory(&subject.it, stored).await);
+            if done.result.is_ok() {
+                self.record_hooks(subject, done.action, stored).await?;
+            }
+        }
+        if done.action == Action::TakeOver {
+            // The release was installed before, so its objects are not new.
+            let inventory = status::entries(&plan.status).to_vec();
+            self.check_placeable(subject, &mut plan.status, &inventory);
+        } else {
+            self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
         }
         self.write(subject, &plan).await?;
+        self.creations.release(&subject.key);
         self.runs.remove(&subject.key);
         Ok(Some(Duration::ZERO))
     }
@@ -205,6 +226,7 @@ impl Controller for ReleaseController {
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let Some(mut subject) = self.subject(key) else {
             self.runs.remove(key);
+            self.creations.release(key);
             locks::lock(&self.waits).remove(key);
             return Ok(None);
         };

@@ -96,6 +96,9 @@ impl ReleaseController {
         let mut lines = Vec::new();
         for it in self.resolve(stored).await {
             let (resource, it) = it.map_err(|it| it.chain())?;
+            if self.is_taken(&subject.key, &it) {
+                continue;
+            }
             let failed = |error| explain(&it, &error);
             let found = correction(&subject.client, &resource, &it, &ignored.paths(&it)).await;
             let Some((manifest, exists)) = found.map_err(failed)? else { continue };

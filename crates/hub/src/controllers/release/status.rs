@@ -1,13 +1,23 @@
 //! Writes the status, the events and the finalizer of a HelmRelease.
 
-use kogge_api::flux::HelmReleaseStatus;
+use kogge_api::{
+    Condition, find_condition,
+    flux::{HelmReleaseStatus, InventoryEntry},
+    set_condition,
+};
 use kogge_client::Error;
 use kogge_model::locks;
 use kogge_release::Plan;
 use serde_json::json;
 
-use super::{API_VERSION, KIND, ReleaseController, Subject};
-use crate::{controllers::source::Unsupported, engine::events::Event};
+use super::{API_VERSION, KIND, ReleaseController, Subject, hooks::HOOKS_MISSED};
+use crate::{
+    controllers::{
+        rules::placeable::{self, Before, NEVER_PLACED, PLACEABLE},
+        source::Unsupported,
+    },
+    engine::events::Event,
+};
 
 /// Keeps a HelmRelease until its release is uninstalled, as in Flux.
 const FINALIZER: &str = "finalizers.fluxcd.io";
@@ -21,6 +31,7 @@ impl ReleaseController {
             generation,
             now,
         );
+        lower_ready(&mut status, &subject.it.status, now);
         self.write_status(subject, &status).await?;
         let mut waits = locks::lock(&self.waits);
         waits.remove(&subject.key);
@@ -36,6 +47,42 @@ impl ReleaseController {
             self.hub.events.record(event);
         }
         Ok(())
+    }
+
+    /// Reports the objects that no cluster can get. `inventory` has those that are not new.
+    pub(super) fn check_placeable(
+        &self,
+        subject: &Subject,
+        status: &mut HelmReleaseStatus,
+        inventory: &[InventoryEntry],
+    ) {
+        let before = Before { conditions: &subject.it.status.conditions, inventory };
+        let allow = subject.it.metadata.annotations.get(placeable::ALLOW);
+        let found = placeable::check(&subject.key, entries(status), &before, allow);
+        self.set_finding(subject, status, PLACEABLE, found);
+    }
+
+    /// Sets or removes a condition about a fault of the release on the clusters. A new one is an
+    /// event too. The state machine does not read it, so it starts no remediation.
+    pub(super) fn set_finding(
+        &self,
+        subject: &Subject,
+        status: &mut HelmReleaseStatus,
+        kind: &'static str,
+        found: Option<Condition>,
+    ) {
+        let Some(found) = found else { return status.conditions.retain(|it| it.kind != kind) };
+        if find_condition(&status.conditions, kind).is_none_or(|it| it.message != found.message) {
+            let reason = if kind == PLACEABLE { NEVER_PLACED } else { HOOKS_MISSED };
+            self.hub.events.record(Event::about(
+                &subject.object,
+                true,
+                reason,
+                found.message.clone(),
+            ));
+        }
+        let found = found.observed(subject.it.metadata.generation);
+        set_condition(&mut status.conditions, found, (self.hub.now)());
     }
 
     pub(super) async fn write_status(
@@ -76,4 +123,22 @@ impl ReleaseController {
         let resource = self.hub.resource(API_VERSION, KIND).await?;
         self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch).await.map(drop)
     }
+}
+
+pub(super) fn entries(status: &HelmReleaseStatus) -> &[InventoryEntry] {
+    status.inventory.as_ref().map_or(&[], |it| &it.entries)
+}
+
+/// Makes a release not ready that Helm has completed, but that is incomplete on a cluster.
+fn lower_ready(status: &mut HelmReleaseStatus, before: &HelmReleaseStatus, now: jiff::Timestamp) {
+    let is_fault = |it: &&Condition| [NEVER_PLACED, HOOKS_MISSED].contains(&it.reason.as_str());
+    let fault = status.conditions.iter().filter(is_fault).find(|it| it.kind != "Ready").cloned();
+    let ready = status.conditions.iter_mut().find(|it| it.kind == "Ready" && it.is_true());
+    let (Some(ready), Some(fault)) = (ready, fault) else { return };
+    let (kind, observed_generation) = (ready.kind.clone(), ready.observed_generation);
+    // The time of the transition stays while the fault lasts.
+    if let Some(old) = find_condition(&before.conditions, "Ready") {
+        ready.clone_from(old);
+    }
+    set_condition(&mut status.conditions, Condition { kind, observed_generation, ..fault }, now);
 }

@@ -7,10 +7,13 @@ use kogge_api::{
 use kogge_client::{ObjectKey, object};
 use kogge_release::{GROUP, origin};
 
-use super::{KIND, chart, inputs::dependencies, key_of};
+use super::{KIND, chart, hooks::RAN_ON, inputs::dependencies, key_of};
 use crate::{
-    controllers::source,
-    state::cache::{Cache, Changed, Object},
+    controllers::{rules::ownership::release_of, source},
+    state::{
+        bindings,
+        cache::{Cache, Changed, Object},
+    },
     tenancy,
 };
 
@@ -22,6 +25,7 @@ pub(super) fn affected_keys(cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
     let key = &change.key;
     let all = || cache.all(GROUP, KIND).into_iter().map(|it| it.1).collect();
     let mut keys = drifted(cache, change);
+    keys.extend(with_new_clusters(cache, change));
     if tenancy::is_trust_list(key) {
         keys.extend(find(all(), "", |_| true));
     } else if key.group == source::GROUP {
@@ -53,6 +57,15 @@ fn awaits_values(it: &HelmRelease, change: &Changed) -> bool {
     let ready = find_condition(&it.status.conditions, "Ready");
     it.spec.values_from.iter().any(|it| it.kind == key.kind && it.name == key.name)
         && (ready.is_none_or(|it| !it.is_true()) || change.object.as_ref().is_some_and(is_watched))
+}
+
+/// The HelmRelease of a changed binding's template, if it has install hooks.
+fn with_new_clusters(cache: &Cache, change: &Changed) -> Option<ObjectKey> {
+    if !bindings::is_binding(&change.key) || change.is_status_only() {
+        return None;
+    }
+    let template = cache.get(change.templates().first()?).filter(|it| mentions(it, GROUP))?;
+    release_of(&template.value()).filter(|it| cache.get(it).is_some_and(|it| mentions(&it, RAN_ON)))
 }
 
 /// The HelmRelease of a changed object, if it detects drift.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, format_duration, parse_duration,
+    Condition, find_condition, format_duration, parse_duration,
     rollout::{Phase, Progress, RolloutRequest, RolloutStatus, StageStatus},
     set_condition,
 };
@@ -25,6 +25,9 @@ const FAILURE_GRACE: Duration = Duration::from_secs(30);
 const MAX_RELAPSES: u32 = 3;
 
 const MAX_LISTED_CHANGES: usize = 20;
+
+/// Present if a gate could not judge an object of the newest revision.
+const UNJUDGED: &str = "Unjudged";
 
 pub(super) struct Observed<'a> {
     pub rollout: &'a Rollout,
@@ -86,7 +89,11 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
         clusters,
     });
     let mut status = RolloutStatus { stages: stages.collect(), ..before.clone() };
-    if let Some((phase, message)) = step(seen, &mut status) {
+    if let Some((phase, mut message)) = step(seen, &mut status) {
+        record_unjudged(seen, &mut status);
+        if let Some(it) = find_condition(&status.conditions, UNJUDGED) {
+            message = format!("{message}; {}", it.message);
+        }
         let reason = format!("{phase:?}");
         let condition = |kind, holds: bool| Condition::new(kind, holds, &reason, &message);
         status.phase = phase;
@@ -104,6 +111,34 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
     status
 }
 
+fn record_unjudged(seen: &Observed<'_>, status: &mut RolloutStatus) {
+    // The gates are about the revision that the rollout had before this step.
+    if status.revision != seen.rollout.status.revision {
+        status.conditions.retain(|it| it.kind != UNJUDGED);
+    } else if let Some(gate) = seen.gates.iter().find(|it| it.rating == Rating::Unjudged) {
+        let condition = Condition::new(UNJUDGED, true, "NoHealthRule", &gate.reason);
+        set_condition(&mut status.conditions, condition, seen.now);
+    }
+}
+
+/// Whether a rollout has just stopped. Agents report a fault of pods only after some time, which may
+/// be longer than the timeout of a stage.
+pub(super) fn awaits_cause(status: &RolloutStatus, now: Timestamp) -> bool {
+    let stopped =
+        find_condition(&status.conditions, "Stalled").and_then(|it| it.last_transition_time);
+    stopped.is_some_and(|it| now.duration_since(it).unsigned_abs() < FAILURE_GRACE)
+}
+
+/// Adds the cause to the message of a timeout, once a gate has it.
+fn late_cause(seen: &Observed<'_>) -> Option<Step> {
+    let message = &find_condition(&seen.rollout.status.conditions, "Stalled")?.message;
+    let extended = |gate: &Gate| {
+        let mut causes = gate.reason.match_indices(": ").map(|it| gate.reason.split_at(it.0));
+        causes.find(|it| message.ends_with(it.0)).map(|(_, cause)| format!("{message}{cause}"))
+    };
+    Some((Phase::Stopped, seen.gates.iter().find_map(extended)?))
+}
+
 /// `None` keeps the phase.
 fn step(seen: &Observed<'_>, status: &mut RolloutStatus) -> Option<Step> {
     let asks = |it: RolloutRequest| it.refusal(status).is_none() && is_requested(seen, status, it);
@@ -112,7 +147,8 @@ fn step(seen: &Observed<'_>, status: &mut RolloutStatus) -> Option<Step> {
     // An undo also counts if the objects have changed since the request.
     let undone = undo.then(|| restore(status));
     if seen.change.is_none() && !retry {
-        return undone.or_else(|| (!is_stopped).then(|| advance(seen, status)));
+        let next = || if is_stopped { late_cause(seen) } else { Some(advance(seen, status)) };
+        return undone.or_else(next);
     }
     status.revision += 1;
     status.progress = None;
@@ -181,7 +217,7 @@ fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) ->
     let age = |it| Duration::try_from(now.duration_since(it)).unwrap_or_default();
     let healthy = match rating {
         Rating::Empty => return None,
-        Rating::Healthy => true,
+        Rating::Healthy | Rating::Unjudged => true,
         Rating::Unhealthy | Rating::Failed => false,
         // Time without reports is no soak.
         Rating::Skipped | Rating::Silent => progress.healthy && soak <= age(progress.since),
@@ -200,7 +236,7 @@ fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) ->
         _ if healthy && elapsed < soak => {
             (Phase::Soaking, format!("is healthy, and soaks for {}", stage.soak))
         }
-        Rating::Healthy => {
+        Rating::Healthy | Rating::Unjudged => {
             // An approval may take days, and rare relapses in that time must not add up.
             progress.relapses = 0;
             return None;

@@ -5,13 +5,21 @@ use kogge_agent::link::{Outcome, Work};
 use kogge_api::work::APPLICATION_FAILURE;
 use kogge_client::ObjectKey;
 use kogge_placement::Cluster;
-use kogge_sync::health::{self, State};
+use kogge_sync::{
+    health::{self, State},
+    status::is_built_in,
+};
 use serde_json::Value;
 
 use super::RolloutController;
 use crate::{
+    controllers::rules::on_cluster,
     reports::ObjectReport,
-    state::{bindings, rollouts::Rollout},
+    state::{
+        bindings,
+        health::{FleetRules, UNJUDGED},
+        rollouts::Rollout,
+    },
 };
 
 /// The longest reason, in characters. A cluster's refusal may list every field.
@@ -26,6 +34,8 @@ pub(super) enum Rating {
     /// The cluster is dead or suspended. Other clusters of the stage decide.
     Skipped,
     Healthy,
+    /// No rule can judge the object. The stage passes, and its rollout names the object.
+    Unjudged,
     /// The workload serves, and replaces or adds pods.
     Changing,
     /// The hub has no current report.
@@ -102,9 +112,10 @@ impl RolloutController {
         if let Some(why) = &copy.quota_refusal {
             return rated(Rating::Unknown, why);
         }
+        let rules = self.hub.health_rules.get(&self.hub.cache);
         let rate_object = |key: &ObjectKey| {
             let report = self.reports.object_on(key, name).unwrap_or_default();
-            Some(rate(&*works.get(name, key)?, report, (self.hub.now)()).about(key, name))
+            Some(rate(&*works.get(name, key)?, &report, &rules, (self.hub.now)()).about(key, name))
         };
         // A deleted template has no work. Its absence has to soak as well.
         let own = rate_object(key).unwrap_or_else(|| Gate::new(Rating::Healthy, ""));
@@ -117,32 +128,26 @@ impl RolloutController {
 }
 
 /// Rates one object on one cluster.
-pub(super) fn rate(work: &Work, report: ObjectReport, now: Timestamp) -> Gate {
+pub(super) fn rate(work: &Work, report: &ObjectReport, rules: &FleetRules, now: Timestamp) -> Gate {
     if work.handling.suspended {
         return Gate::new(Rating::Skipped, "its policy suspends changes there");
     }
-    match report.outcome.filter(|_| report.hash == work.hash) {
+    match report.outcome.as_ref().filter(|_| report.hash == work.hash) {
         None => return Gate::unreported(),
         Some(Outcome::Conflict(why) | Outcome::Failed(why)) => {
-            return Gate::new(Rating::Failed, &why);
+            return Gate::new(Rating::Failed, why);
         }
         Some(Outcome::Applied) => {}
     }
-    let mut live: Value = serde_json::from_slice(&work.manifest).unwrap_or_default();
-    let Some(status) = report.status else {
+    if report.status.is_none() && is_built_in(&work.key.group) {
         // For most kinds a cluster reports only that they exist.
         let is_workload = work.key.group == "apps";
         return if is_workload { Gate::unreported() } else { Gate::new(Rating::Healthy, "") };
-    };
-    let sets_replicas = live["spec"]["replicas"].is_u64() && work.handling.initial.is_empty();
-    if work.key.group == "apps" && (report.scaled || !sets_replicas) {
-        live["spec"]["replicas"] =
-            health::own_replicas(&work.key.kind, &status).unwrap_or(0).into();
     }
-    // The status may be older than the applied object.
-    live["metadata"]["generation"] = report.generation.max(report.applied_generation).into();
-    live["status"] = status;
-    let found = health::health(&live, now);
+    let sent: Value = serde_json::from_slice(&work.manifest).unwrap_or_default();
+    let has_number = sent["spec"]["replicas"].is_u64() && work.handling.initial.is_empty();
+    let live = on_cluster(sent, report, report.scaled || !has_number);
+    let Some(found) = rules.judge(&live, now) else { return Gate::new(Rating::Unjudged, UNJUDGED) };
     let rating = match found.state {
         State::Current | State::Pending => Rating::Healthy,
         State::InProgress if health::is_serving(&live) => Rating::Changing,

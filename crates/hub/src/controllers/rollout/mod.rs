@@ -19,7 +19,7 @@ use kogge_client::{DeleteOptions, Error, ObjectKey, object};
 use kogge_model::locks;
 use serde_json::json;
 
-use self::decide::{Change, Observed, decide};
+use self::decide::{Change, Observed, awaits_cause, decide};
 use crate::{
     engine::{
         context::Shared,
@@ -52,6 +52,22 @@ impl RolloutController {
         Self { hub, policies, reports, outdated: Mutex::default() }
     }
 
+    fn is_checked(&self, status: &RolloutStatus) -> bool {
+        !status.phase.is_final() || awaits_cause(status, (self.hub.now)())
+    }
+
+    /// The status that a rollout would get with the annotation of a request. Writes nothing.
+    pub fn status_with(
+        &self,
+        key: &ObjectKey,
+        annotation: &str,
+        value: &str,
+    ) -> Option<RolloutStatus> {
+        let mut rollout = Rollout::clone(&*self.hub.rollouts.get(key)?);
+        rollout.metadata.annotations.insert(annotation.to_owned(), value.to_owned());
+        Some(decide(&self.observe(&rollout, None)))
+    }
+
     /// `present` has the hub's objects as they are now, if they may have changed.
     fn observe<'a>(&self, rollout: &'a Rollout, present: Option<&Revision>) -> Observed<'a> {
         let mut clusters = vec![Vec::new(); rollout.spec.stages.len()];
@@ -61,7 +77,7 @@ impl RolloutController {
                 clusters[stage].push(cluster);
             }
         }
-        let is_checked = !rollout.status.phase.is_final();
+        let is_checked = self.is_checked(&rollout.status);
         let stable = rollout.revision(rollout.status.stable_revision);
         let exists = |key: &ObjectKey| self.hub.cache.get(key).is_some();
         let is_whole =
@@ -175,6 +191,6 @@ impl Controller for RolloutController {
                 locks::lock(&self.outdated).insert(key.clone());
             })?;
         }
-        Ok((!status.phase.is_final()).then_some(CHECK_INTERVAL))
+        Ok(self.is_checked(&status).then_some(CHECK_INTERVAL))
     }
 }

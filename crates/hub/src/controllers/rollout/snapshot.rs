@@ -25,6 +25,7 @@ impl RolloutController {
             let Some(stored) = cache.value(key) else { continue };
             let binding = cache.get(&bindings::key_for(key));
             let mut version = Version::of(self.hub.written.of(&stored));
+            kogge_client::object::uid(&stored).clone_into(&mut version.uid);
             version.is_dependency = dependencies.contains(key);
             version.has_binding = binding.is_some();
             version.is_new = match newest.and_then(|it| it.objects.get(key)) {

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     reports::ObjectReport,
-    state::rollouts::Rollout,
+    state::{health::FleetRules, rollouts::Rollout},
     works::render::{Variant, render},
 };
 
@@ -206,7 +206,7 @@ fn reports_about_an_older_version_do_not_pass_the_gate() {
             status,
             ..ObjectReport::default()
         };
-        rate(&work, report, Timestamp::UNIX_EPOCH).rating
+        rate(&work, &report, &FleetRules::default(), Timestamp::UNIX_EPOCH).rating
     };
     assert_eq!(rating(&work.hash, 1, Some(&ready)), Healthy);
     assert_eq!(rating(&work.hash, 2, Some(&ready)), Unhealthy);
@@ -224,7 +224,7 @@ fn rate_single(replicas: u32, fault: Option<Fault>) -> Gate {
         "conditions": [{"type": "Available", "status": "True"}]});
     let (hash, outcome, status) = (work.hash.clone(), Some(Outcome::Applied), Some(status));
     let report = ObjectReport { hash, outcome, generation: 1, status, fault, ..Default::default() };
-    rate(&work, report, Timestamp::UNIX_EPOCH)
+    rate(&work, &report, &FleetRules::default(), Timestamp::UNIX_EPOCH)
 }
 
 #[test]

@@ -1,27 +1,28 @@
-//! The health of objects by the CEL expressions of `healthCheckExprs`.
+//! The health of objects on all their clusters, by `healthCheckExprs` or by the fleet's rules.
 //!
-//! The template of a custom resource shows the status of one cluster only, chosen by the rules of
-//! kstatus. Expressions may read other fields, so each cluster's status is checked by itself.
-
-use std::collections::BTreeMap;
+//! The template of a custom resource shows the status of one cluster only. Rules may read any
+//! field, so each cluster's status is checked by itself.
 
 use kogge_api::{flux::HealthCheckExpr, work::ResourceBinding};
-use kogge_cel::{Checks, Outcome};
-use kogge_client::ObjectKey;
+use kogge_client::{ObjectKey, object};
 use kogge_sync::{
-    health::{Health, State},
+    health::{Health, State, all_conditions, is_stale},
     status::is_aggregated,
 };
 use serde_json::Value;
 
-use crate::{engine::context::Context, reports::Reports, state::bindings};
+use super::on_cluster;
+use crate::{
+    engine::context::Context,
+    reports::Reports,
+    state::{
+        bindings,
+        health::{KindChecks, MAX_EXPRESSIONS, evaluate},
+    },
+};
 
-/// The longest list of rules. Each expression has a cost limit, and this bounds their sum.
-pub(crate) const MAX_EXPRESSIONS: usize = 100;
-
-/// The checks by group and kind. An empty kind stands for the group's other kinds.
 #[derive(Debug, Default)]
-pub(crate) struct HealthRules(BTreeMap<(String, String), Checks>);
+pub(crate) struct HealthRules(KindChecks);
 
 /// An object on the hub and on its clusters.
 pub(crate) struct Observed {
@@ -36,76 +37,63 @@ impl HealthRules {
         if MAX_EXPRESSIONS < rules.len() {
             return Err(format!("spec.healthCheckExprs has more than {MAX_EXPRESSIONS} entries"));
         }
-        let mut all = BTreeMap::new();
+        let mut all = KindChecks::default();
         for (at, it) in rules.iter().enumerate() {
-            let field = format!("spec.healthCheckExprs[{at}]");
-            let checks =
-                Checks::compile(&it.current, it.in_progress.as_deref(), it.failed.as_deref());
-            let checks = checks.map_err(|error| format!("{field}: {error}"))?;
-            let group = it.api_version.split_once('/').map_or("", |it| it.0);
-            if all.insert((group.to_owned(), it.kind.clone()), checks).is_some() {
-                return Err(format!("{field} has the group and kind of an earlier entry"));
-            }
+            let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
+            all.add(&format!("spec.healthCheckExprs[{at}]"), (&it.api_version, &it.kind), sources)?;
         }
         Ok(Self(all))
     }
 
     pub fn covers(&self, key: &ObjectKey) -> bool {
-        self.checks(key).is_some()
+        self.0.get(key).is_some()
     }
 
-    /// `None` if no rule covers the kind. An object has failed if it has on any cluster, and is
-    /// current if it is on all.
+    /// `None` if no rule covers the kind.
     pub fn assess(&self, seen: &Observed) -> Option<Health> {
-        let checks = self.checks(&ObjectKey::of(&seen.template))?;
-        if seen.copies.is_empty() {
-            return Some(evaluate(checks, &seen.template));
+        let checks = self.0.get(&ObjectKey::of(&seen.template))?;
+        // Helm's template may be newer than the one that the copies belong to.
+        if !seen.copies.is_empty() && is_behind(&seen.template) {
+            let mut reasons =
+                seen.copies.iter().filter_map(|it| Some((&it.0, it.1.as_ref().err()?)));
+            let why = reasons.next().map(|(cluster, why)| format!("on {cluster}: {why}"));
+            return Some(Health::new(State::InProgress, why.as_deref().unwrap_or(NOT_OBSERVED)));
         }
-        let is_behind = is_behind(&seen.template);
-        let on_cluster = |(cluster, copy): &(String, Result<Value, String>)| {
-            let found = match copy {
-                Err(why) => Health::new(State::InProgress, why),
-                Ok(_) if is_behind => return Health::new(State::InProgress, NOT_OBSERVED),
-                Ok(copy) => evaluate(checks, copy),
-            };
-            Health::new(found.state, format!("on {cluster}: {}", found.message))
-        };
-        // `max_by_key` returns the last of equal items, which is the first cluster in reverse order.
-        let all = seen.copies.iter().rev().map(on_cluster);
-        all.max_by_key(|it| (it.state, it.message != NOT_OBSERVED))
-    }
-
-    fn checks(&self, key: &ObjectKey) -> Option<&Checks> {
-        let find = |kind: &str| self.0.get(&(key.group.clone(), kind.to_owned()));
-        find(&key.kind).or_else(|| find(""))
+        Some(seen.worst(|it| evaluate(checks, it)))
     }
 }
 
 const NOT_OBSERVED: &str = "the last change is not observed on all clusters yet";
 
-/// An expression that fails, for example on a missing field, may succeed with a later status.
-fn evaluate(checks: &Checks, object: &Value) -> Health {
-    match checks.assess(object) {
-        Ok(Outcome::Current) => Health::new(State::Current, ""),
-        Ok(Outcome::InProgress) => Health::new(State::InProgress, "in progress by its CEL rule"),
-        Ok(Outcome::Failed) => Health::new(State::Failed, "failed by its CEL rule"),
-        Err(error) => Health::new(State::InProgress, error.to_string()),
-    }
-}
-
-/// Whether the status is about an earlier generation. Right after a change of a template, the
-/// reports of its clusters still look current.
+/// Whether the whole status is about an earlier generation. Single conditions may stay so for ever.
 fn is_behind(template: &Value) -> bool {
-    let (generation, status) = (&template["metadata"]["generation"], &template["status"]);
-    let conditions = status["conditions"].as_array().into_iter().flatten();
-    let mut observed = conditions.chain([status]).map(|it| &it["observedGeneration"]);
-    observed.any(|it| it.is_number() && it != generation)
+    let generation = object::number(template, "/metadata/generation").unwrap_or(0);
+    let status = &template["status"];
+    let marked = all_conditions(status).chain([status]);
+    let mut marked = marked.filter(|it| !it["observedGeneration"].is_null()).peekable();
+    marked.peek().is_some() && marked.all(|it| is_stale(it, generation))
 }
 
 impl Observed {
+    /// An object has failed if it has on any cluster, and is current if it is on all.
+    pub fn worst(&self, judge: impl Fn(&Value) -> Health) -> Health {
+        let on_cluster = |(cluster, copy): &(String, Result<Value, String>)| {
+            let found = match copy {
+                Err(why) => Health::new(State::InProgress, why),
+                Ok(copy) => judge(copy),
+            };
+            Health::new(found.state, format!("on {cluster}: {}", found.message))
+        };
+        // `max_by_key` returns the last of equal items, which is the first cluster in reverse order.
+        let all = self.copies.iter().rev().map(on_cluster);
+        all.max_by_key(|it| it.state).unwrap_or_else(|| judge(&self.template))
+    }
+
     /// `None` if the hub has no such object.
     pub fn of(hub: &Context, reports: &Reports, key: &ObjectKey) -> Option<Self> {
         let template = hub.cache.value(key)?;
+        let is_outdated = hub.rendered.is_outdated(key, &template);
+        let staging = hub.works.staging(key);
         // The status of a built-in kind, such as a Deployment, covers all its clusters.
         let binding = hub.cache.value(&bindings::key_for(key));
         let binding = binding.filter(|_| !is_aggregated(&key.group, &key.kind));
@@ -118,17 +106,19 @@ impl Observed {
                 return Err(item.applied_message.clone());
             }
             let report = reports.object_on(key, cluster).ok_or("no report yet")?;
-            let mut copy = template.clone();
-            copy["metadata"]["generation"] =
-                report.generation.max(report.applied_generation).into();
-            copy["status"] = report.status.unwrap_or_default();
+            // The binding may be older than the template.
+            if is_outdated || hub.works.hash(cluster, key).is_some_and(|it| it != report.hash) {
+                return Err("an older version runs there".to_owned());
+            }
+            if let Some(why) = staging.as_ref().and_then(|it| it.copies.get(cluster)?.waits.clone())
+            {
+                return Err(why);
+            }
+            let mut sent = template.clone();
             if let Some(spec) = overridden_spec(hub, key, cluster) {
-                copy["spec"] = spec;
+                sent["spec"] = spec;
             }
-            if let Some(fields) = copy.as_object_mut() {
-                fields.retain(|_, it| !it.is_null());
-            }
-            Ok(copy)
+            Ok(on_cluster(sent, &report, false))
         };
         let clusters = binding.iter().flat_map(|it| &it.spec.clusters);
         let copies = clusters.map(|it| (it.name.clone(), copy(&it.name))).collect();

@@ -4,8 +4,11 @@
 //! repeat it, or omit the field if another manager applies it.
 
 use kogge_api::flux::IgnoreRule;
-use kogge_sync::fields::{Entry, entries};
-use serde_json::{Map, Value, json};
+use kogge_sync::{
+    fields::{Entry, entries},
+    pointer::{field_keys, remove, set, tokens},
+};
+use serde_json::{Value, json};
 
 use super::Target;
 use crate::state::cache::without_status;
@@ -124,78 +127,6 @@ fn content(live: &Value) -> Value {
         metadata.retain(|name, _| name != "uid" && !name.ends_with("Timestamp"));
     }
     content
-}
-
-fn tokens(pointer: &str) -> Vec<String> {
-    pointer.split('/').skip(1).map(|it| it.replace("~1", "/").replace("~0", "~")).collect()
-}
-
-fn child<'a>(parent: &'a Value, token: &str) -> Option<&'a Value> {
-    if parent.is_array() { parent.get(token.parse::<usize>().ok()?) } else { parent.get(token) }
-}
-
-fn remove(object: &mut Value, tokens: &[String]) {
-    let index = |token: &String| token.parse::<usize>().ok();
-    match (object, tokens) {
-        (object, []) => *object = json!({}),
-        (Value::Object(fields), [name]) => drop(fields.remove(name)),
-        (Value::Object(fields), [name, rest @ ..]) => {
-            if let Some(child) = fields.get_mut(name) {
-                remove(child, rest);
-            }
-        }
-        (Value::Array(items), [at, rest @ ..]) => match index(at).filter(|it| *it < items.len()) {
-            Some(at) if rest.is_empty() => drop(items.remove(at)),
-            Some(at) => remove(&mut items[at], rest),
-            None => {}
-        },
-        _ => {}
-    }
-}
-
-/// Sets a value. Missing parents are created if they are maps in `live`. A missing item of a list
-/// is not, since it would lack its key.
-fn set(object: &mut Value, tokens: &[String], value: Value, live: &Value) {
-    let Some((token, rest)) = tokens.split_first() else { return *object = value };
-    let Some(live) = child(live, token) else { return };
-    let next = match object {
-        Value::Array(items) => token.parse().ok().and_then(|at: usize| items.get_mut(at)),
-        Value::Object(fields) => {
-            if fields.get(token).is_none_or(Value::is_null) && (rest.is_empty() || live.is_object())
-            {
-                fields.insert(token.clone(), Map::new().into());
-            }
-            fields.get_mut(token)
-        }
-        _ => None,
-    };
-    if let Some(next) = next {
-        set(next, rest, value, live);
-    }
-}
-
-/// The keys that lead to a path of `object` in a `FieldsV1`. `None` if the set has no such node.
-fn field_keys(fields: &Value, object: &Value, tokens: &[String]) -> Option<Vec<String>> {
-    let (mut fields, mut object, mut keys) = (fields, object, Vec::new());
-    for token in tokens {
-        let next = child(object, token)?;
-        let key = if object.is_array() {
-            fields.as_object()?.keys().find(|key| is_key_of(key, next))?.clone()
-        } else {
-            format!("f:{token}")
-        };
-        (fields, object) = (fields.get(&key)?, next);
-        keys.push(key);
-    }
-    Some(keys)
-}
-
-fn is_key_of(key: &str, item: &Value) -> bool {
-    let read = |prefix| serde_json::from_str::<Value>(key.strip_prefix(prefix)?).ok();
-    match read("k:") {
-        Some(Value::Object(pairs)) => pairs.iter().all(|(name, value)| item[name] == *value),
-        _ => read("v:").as_ref() == Some(item),
-    }
 }
 
 #[cfg(test)]

@@ -1,12 +1,16 @@
 //! Rules that users write into Flux's objects: [`HealthRules`] for `healthCheckExprs`,
 //! [`IgnoreRules`] for fields that may drift, and [`Target`] for the objects that a rule selects.
 
+mod copy;
 mod health;
 pub(crate) mod ignore;
+pub(crate) mod ownership;
+pub(crate) mod placeable;
 mod target;
 
 pub(crate) use self::{
-    health::{HealthRules, MAX_EXPRESSIONS, Observed},
+    copy::on_cluster,
+    health::{HealthRules, Observed},
     ignore::{IgnoreRules, Owner, preserving, without},
     target::Target,
 };

@@ -91,7 +91,8 @@ impl OciFetch {
             "latest".to_owned()
         };
         let manifest = self.registry.manifest(&name).map_err(|it| failure(PULL_FAILED, &it))?;
-        let revision = if digest.is_empty() { format!("{name}@{}", manifest.digest) } else { name };
+        let has_digest = !digest.is_empty() || name.contains('@');
+        let revision = if has_digest { name } else { format!("{name}@{}", manifest.digest) };
         Ok((revision, manifest))
     }
 

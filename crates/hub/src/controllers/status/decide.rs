@@ -11,21 +11,25 @@ use kogge_api::{
 use kogge_client::{ObjectKey, object};
 use kogge_sync::{
     fault::Fault,
-    health::{SCHEDULED, own_replicas},
+    health::{SCHEDULED, State},
     status::{
-        Report, Template, Unscheduled, add_pod_failure, aggregate, has_ended, of_dead_cluster,
-        takes_end_back, unscheduled,
+        Report, Template, Unscheduled, add_pod_failure, aggregate, has_ended, is_built_in,
+        of_dead_cluster, takes_end_back, unscheduled,
     },
 };
 use serde_json::{Value, json};
 
 use super::{
     report::{self, Refusal, is_applied},
-    target::{Contact, Target},
+    target::{Contact, Judged, Target},
 };
 use crate::{
     reports::{failover_status::FailoverStatus, placement_status::PlacementStatus},
-    state::{bindings, quotas::QUOTA_EXCEEDED},
+    state::{
+        bindings,
+        health::{FleetRules, is_custom},
+        quotas::QUOTA_EXCEEDED,
+    },
 };
 
 /// Present while a failed cluster affects the template.
@@ -34,6 +38,9 @@ const FAILOVER: &str = "Failover";
 /// Present while the policy or the template uses something that has no effect.
 const UNSUPPORTED: &str = "Unsupported";
 
+/// The lines of a decision that a binding shows. There is one for each cluster that is left out.
+const MAX_DECISION_LINES: usize = 1_000;
+
 /// One template with its binding and the reports of its clusters, at one instant.
 #[derive(Clone, Debug)]
 pub(super) struct Observed {
@@ -41,6 +48,7 @@ pub(super) struct Observed {
     pub template: Value,
     /// The template as its author wrote it.
     pub written: Value,
+    pub rules: FleetRules,
     pub binding: Option<ResourceBinding>,
     /// Whether a policy selects it. Then a missing binding is about to be created.
     pub is_selected: bool,
@@ -51,6 +59,8 @@ pub(super) struct Observed {
     pub decision: Option<PlacementStatus>,
     /// The state of its failover, while a failed cluster affects it.
     pub failover: Option<FailoverStatus>,
+    /// The agents' notices about the template, with their clusters.
+    pub notices: Vec<(String, kogge_agent::link::Notice)>,
 }
 
 /// The statuses that changed and have to be written.
@@ -63,9 +73,16 @@ pub(super) struct Plan {
 }
 
 pub(super) fn decide(seen: &Observed) -> Plan {
-    let template = template_status(seen).filter(|it| Some(it) != seen.template.get("status"));
+    let divided = seen.binding.as_ref().is_some_and(|it| bindings::is_divided(&it.spec));
+    let judge = |it: &Target| {
+        let live = it.live(&seen.written, divided);
+        Judged { health: seen.rules.judge(&live, seen.now), live }
+    };
+    let judged: Vec<Judged> = seen.targets.iter().map(judge).collect();
+    let template = template_status(seen, &judged);
+    let template = template.filter(|it| Some(it) != seen.template.get("status"));
     let Some(binding) = &seen.binding else { return Plan { template, ..Plan::default() } };
-    let status = binding_status(seen, binding);
+    let status = binding_status(seen, binding, &judged);
     Plan {
         template,
         refusals: report::refusals(&seen.targets, &binding.status),
@@ -73,7 +90,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     }
 }
 
-fn template_status(seen: &Observed) -> Option<Value> {
+fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {
     let key = ObjectKey::of(&seen.template);
     let spec = seen.binding.as_ref().map(|it| &it.spec);
     let template = Template {
@@ -82,6 +99,7 @@ fn template_status(seen: &Observed) -> Option<Value> {
         generation: object::number(&seen.template, "/metadata/generation").unwrap_or(0),
         replicas: spec.map_or_else(|| bindings::replicas(&seen.template), |it| it.replicas),
         divided: spec.is_some_and(bindings::is_divided),
+        spec: &seen.template["spec"],
         status: seen.template.get("status").unwrap_or(&Value::Null),
     };
     if seen.targets.is_empty() {
@@ -94,15 +112,29 @@ fn template_status(seen: &Observed) -> Option<Value> {
     let dead: Vec<Option<Value>> = seen.targets.iter().map(dead).collect();
     // The clusters then run less than this generation asks for.
     let is_held = seen.decision.as_ref().is_some_and(|it| it.reason == QUOTA_EXCEEDED);
-    let reports = seen.targets.iter().zip(&dead).map(|(it, dead)| Report {
+    let reports = seen.targets.iter().zip(judged).zip(&dead).map(|((it, judged), dead)| Report {
         cluster: &it.cluster,
         replicas: it.replicas,
-        overridden_replicas: it.overridden_replicas(),
+        actual_replicas: bindings::replicas(&judged.live)
+            .filter(|_| key.group == "apps" && it.report.status.is_some()),
         status: dead.as_ref().or(it.report.status.as_ref()),
+        generation: it.report.generation.max(it.report.applied_generation),
         observed: !is_held && is_observed(it),
+        is_silent: match it.contact {
+            Contact::Silent(_) => true,
+            // The status of a built-in kind shows that nothing serves there.
+            Contact::Dead(_) => !is_built_in(&key.group),
+            Contact::Ready | Contact::Left => it.is_stored,
+        },
+        state: match it.contact {
+            Contact::Ready => judged.health.as_ref().map_or(State::Current, |it| it.state),
+            _ => State::Unknown,
+        },
     });
     let reports: Vec<Report<'_>> = reports.collect();
-    let mut status = aggregate(&template, &reports, seen.now)?;
+    let Some(mut status) = aggregate(&template, &reports, seen.now) else {
+        return without_reported_status(seen).filter(|_| is_custom(&key));
+    };
     if !has_ended(&key.kind, &status) {
         add_pod_failure(&template, &lasting_faults(&seen.targets), &mut status, seen.now);
     }
@@ -128,34 +160,34 @@ fn on_no_cluster(seen: &Observed, template: &Template<'_>) -> Option<Value> {
             (known.reason.as_str(), known.message.as_str())
         }
     };
-    // A custom resource may have a status that was written on the hub. Only reported ones are
-    // removed.
-    let reported = || {
-        let mut items = seen.binding.iter().flat_map(|it| &it.status.aggregated_status);
-        items.any(|it| it.status.is_some())
-    };
     if !kogge_sync::status::is_aggregated(template.group, template.kind) {
-        return reported().then(|| json!({}));
+        return without_reported_status(seen);
     }
     // Only workloads get a status which shows that they run nowhere.
     let has_status = template.status.as_object().is_some_and(|it| !it.is_empty());
     if !has_status && !matches!(template.group, "apps" | "batch") {
         return None;
     }
-    let message = short(message);
+    // `kogge why` has the reasons of more clusters.
+    let message = first_lines(message, 5, "; ");
     unscheduled(template, &Unscheduled { reason, message: &message }, seen.now)
 }
 
-/// The first lines of a decision. `kogge why` has the reason of every cluster.
-fn short(message: &str) -> String {
-    const LINES: usize = 5;
+/// A custom resource may have a status that was written on the hub. Only a reported one is removed.
+fn without_reported_status(seen: &Observed) -> Option<Value> {
+    let mut items = seen.binding.iter().flat_map(|it| &it.status.aggregated_status);
+    items.any(|it| it.status.is_some()).then(|| json!({}))
+}
+
+/// The first lines of a decision.
+fn first_lines(message: &str, most: usize, separator: &str) -> String {
     let all = message.lines().count();
-    let mut lines: Vec<&str> = message.lines().take(LINES).collect();
-    let more = format!("and {} more clusters", all.saturating_sub(LINES));
-    if LINES < all {
+    let mut lines: Vec<&str> = message.lines().take(most).collect();
+    let more = format!("and {} more clusters", all.saturating_sub(most));
+    if most < all {
         lines.push(&more);
     }
-    lines.join("; ")
+    lines.join(separator)
 }
 
 /// Whether the cluster has applied the newest work and its status refers to that.
@@ -172,15 +204,11 @@ fn is_observed(target: &Target) -> bool {
         && seen_by_controller
 }
 
-fn binding_status(seen: &Observed, binding: &ResourceBinding) -> BindingStatus {
+fn binding_status(seen: &Observed, binding: &ResourceBinding, judged: &[Judged]) -> BindingStatus {
     let mut status = binding.status.clone();
     if let Some(decision) = &seen.decision {
-        let condition = Condition::new(
-            SCHEDULED,
-            decision.scheduled,
-            &decision.reason,
-            decision.message.as_str(),
-        );
+        let message = first_lines(&decision.message, MAX_DECISION_LINES, "\n");
+        let condition = Condition::new(SCHEDULED, decision.scheduled, &decision.reason, message);
         set_condition(&mut status.conditions, condition, seen.now);
         status.conditions.retain(|it| it.kind != UNSUPPORTED || !decision.unsupported.is_empty());
         if !decision.unsupported.is_empty() {
@@ -197,10 +225,9 @@ fn binding_status(seen: &Observed, binding: &ResourceBinding) -> BindingStatus {
         }
         None => status.conditions.retain(|it| it.kind != FAILOVER),
     }
-    let expected = Expected::of(&seen.written, bindings::is_divided(&binding.spec));
+    crate::reports::notices::update_binding(&mut status.conditions, &seen.notices, seen.now);
     let key = ObjectKey::of(&seen.template);
-    let items = seen.targets.iter().map(|it| report::item(&key, it, &expected.live(it), seen.now));
-    status.aggregated_status = items.collect();
+    status.aggregated_status = report::items(&key, &seen.targets, judged);
     if let Some(kept) = &seen.kept {
         status.kept_objects.clone_from(kept);
     }
@@ -222,50 +249,6 @@ fn record_decision(
     let group = binding.metadata.annotations.get(bindings::AFFINITY_NAME);
     status.scheduler_observed_affinity_name = group.cloned().unwrap_or_default();
     status.scheduler_observing_affinity_name = group.cloned().unwrap_or_default();
-}
-
-/// The expected object on a cluster, with the fields that its author wrote. Clusters set their own
-/// defaults, so the hub's do not count.
-struct Expected<'a> {
-    template: &'a Value,
-    divided: bool,
-}
-
-impl<'a> Expected<'a> {
-    /// `template` is as its author wrote it.
-    fn of(template: &'a Value, divided: bool) -> Self {
-        Self { template, divided }
-    }
-
-    /// The cluster's object, with the fields that the hub has.
-    fn live(&self, target: &Target) -> Value {
-        let spec = target.overridden_spec.as_ref().unwrap_or(&self.template["spec"]);
-        // An overridden spec has the cluster's replicas already.
-        let divided = self.divided && target.overridden_spec.is_none();
-        let mut live = json!({
-            "apiVersion": self.template["apiVersion"], "kind": self.template["kind"],
-            "metadata": {"generation": target.report.generation}, "spec": spec,
-        });
-        let status = target.report.status.as_ref();
-        let has_number = divided || spec.get("replicas").is_some();
-        let is_scaled = target.is_autoscaled || target.report.scaled;
-        let replicas = if is_scaled || !has_number {
-            // The number that the cluster has set itself, for example with an autoscaler.
-            let kind = object::text(self.template, "/kind");
-            status.and_then(|it| own_replicas(kind, it)).map(Value::from)
-        } else if divided {
-            target.replicas.map(Value::from)
-        } else {
-            None
-        };
-        if let (Some(replicas), Some(spec)) = (replicas, live["spec"].as_object_mut()) {
-            spec.insert("replicas".to_owned(), replicas);
-        }
-        if let Some(status) = status {
-            live["status"] = status.clone();
-        }
-        live
-    }
 }
 
 #[cfg(test)]

@@ -27,6 +27,7 @@ use self::{
     arrival::Arrivals,
     decide::{Observed, Plan, decide},
     pace::Pace,
+    target::UNRENDERED,
 };
 use crate::{
     engine::{
@@ -38,6 +39,7 @@ use crate::{
     state::{
         bindings,
         cache::{Changed, Object},
+        health,
         kinds::is_cluster,
         policies::Policies,
     },
@@ -45,6 +47,9 @@ use crate::{
 
 /// A hub that has just started waits this long for the first reports of its clusters.
 const FIRST_REPORTS: Duration = Duration::from_secs(5);
+
+/// The time between two looks at a template whose change is not rendered yet.
+const RENDER_WAIT: Duration = Duration::from_secs(2);
 
 const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
 
@@ -93,6 +98,10 @@ impl StatusController {
                 Err(error) if matches!(error.fault, Fault::Invalid(_)) => {
                     tracing::warn!(object = %key, %key, error = error.chain(), "could not write the status of a \
                                                                  template");
+                    // The status from before may be greener.
+                    if health::is_custom(key) {
+                        self.hub.patch_status(api_version, key, &Value::Null).await.ok();
+                    }
                 }
                 written => written?,
             }
@@ -141,6 +150,9 @@ impl Controller for StatusController {
         if bindings::is_binding(key) {
             return change.templates().to_vec();
         }
+        if *key == health::config_map() {
+            return self.hub.cache.templates().into_iter().filter(health::is_custom).collect();
+        }
         if is_cluster(key) {
             return if affects_statuses(change) {
                 self.templates_on(&key.name)
@@ -180,7 +192,9 @@ impl Controller for StatusController {
             locks::lock(&self.pace).record_write(key, Instant::now());
         }
         self.write(key, &seen.template, plan).await?;
-        Ok(arriving)
+        // Works that stay the same cause no report.
+        let is_outdated = seen.targets.iter().any(|it| it.wanted.as_deref() == Some(UNRENDERED));
+        Ok(arriving.or(is_outdated.then_some(RENDER_WAIT)))
     }
 }
 

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{
     StatusController,
     decide::Observed,
-    target::{Contact, Target},
+    target::{Contact, Target, UNRENDERED},
 };
 use crate::{
     reports::ObjectReport,
@@ -30,6 +30,7 @@ impl StatusController {
         let binding = self.hub.cache.value(&bindings::key_for(template));
         let binding: Option<ResourceBinding> =
             binding.and_then(|it| serde_json::from_value(it).ok());
+        let is_outdated = self.hub.rendered.is_outdated(template, &object);
         let mut reports = self.reports.object(template);
         let stored = binding.iter().flat_map(|it| &it.status.aggregated_status);
         let mut stored: BTreeMap<&str, Option<Value>> =
@@ -42,6 +43,7 @@ impl StatusController {
             Target {
                 refused: refused.remove(&it.name).unwrap_or_default(),
                 is_suspended: suspension.is_some_and(|all| all.holds(&it.name)),
+                wanted: if is_outdated { Some(UNRENDERED.to_owned()) } else { target.wanted },
                 ..target
             }
         });
@@ -60,8 +62,10 @@ impl StatusController {
             kept: self.hub.works.kept(template),
             decision: self.placement_statuses.get(template),
             failover: self.failover_statuses.get(template),
+            notices: self.reports.notices_about(template),
             is_selected: binding.is_none() && self.policies.select(&object).is_some(),
             written,
+            rules: self.hub.health_rules.get(&self.hub.cache),
             template: object,
             binding,
         })

@@ -1,6 +1,5 @@
 //! The state of a template on each cluster, as its binding shows it. Pure.
 
-use jiff::Timestamp;
 use kogge_agent::link::Outcome;
 use kogge_api::{
     Condition,
@@ -10,16 +9,26 @@ use kogge_api::{
 use kogge_client::ObjectKey;
 use kogge_sync::{
     health::{self, Health, State},
-    status::{compact, is_aggregated},
+    status::{compact, is_aggregated, listed},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::target::{Contact, Target};
-use crate::works::overridden::OVERRIDE_FAILED;
+use super::target::{Contact, Judged, Target};
+use crate::{
+    state::health::{UNJUDGED, is_custom},
+    works::overridden::OVERRIDE_FAILED,
+};
 
-/// The longest status of one cluster in a binding, in bytes: a binding lists a hundred clusters,
-/// and the store takes objects of about a megabyte.
+/// The longest status of one cluster in a binding, in bytes.
 const MAX_STATUS_BYTES: usize = 4_096;
+
+/// The bytes that the clusters of a binding share for their statuses, and for their messages. The
+/// other fields take about 150 bytes for each cluster, and a request may have 3 MiB.
+const ALL_STATUS_BYTES: usize = 1 << 20;
+const ALL_MESSAGE_BYTES: usize = 256 << 10;
+
+/// The end of a text that is cut.
+const CUT: &str = " ...";
 
 const SUSPENDED: &str = "its policy suspends changes there";
 
@@ -33,22 +42,38 @@ pub(super) struct Refusal {
     pub message: String,
 }
 
-/// Returns the entry of one cluster. `live` is the cluster's object, with the fields that the hub
-/// has.
-pub(super) fn item(
+/// Returns the entry of each cluster. In a large fleet they are cut to fit into one request.
+pub(super) fn items(
     key: &ObjectKey,
-    target: &Target,
-    live: &Value,
-    now: Timestamp,
-) -> AggregatedStatusItem {
-    let (mut health, rating) = assess(key, target, live, now);
+    targets: &[Target],
+    judged: &[Judged],
+) -> Vec<AggregatedStatusItem> {
+    let mut items: Vec<_> = targets.iter().zip(judged).map(|it| item(key, it.0, it.1)).collect();
+    let with_message = items.iter().filter(|it| !it.applied_message.is_empty()).count();
+    let status_bytes = MAX_STATUS_BYTES.min(ALL_STATUS_BYTES / items.len().max(1));
+    for it in &mut items {
+        it.status = it.status.take().map(|status| compact(status, status_bytes));
+        let message = &it.applied_message;
+        let end = message.floor_char_boundary(ALL_MESSAGE_BYTES / with_message.max(1));
+        if end < message.len() {
+            it.applied_message = format!("{}{CUT}", &message[..end]);
+        }
+    }
+    items
+}
+
+fn item(key: &ObjectKey, target: &Target, judged: &Judged) -> AggregatedStatusItem {
+    let (mut health, rating) = assess(key, target, judged);
     let is_withheld = target.contact == Contact::Ready && target.report.outcome.is_none();
     if let Some(why) = &target.rollout_wait
         && (health.state == State::Current || is_withheld)
     {
         health = Health::new(State::Pending, why);
     }
-    let status = target.report.status.clone();
+    // Staging takes a status, or `Healthy`, as the proof that a cluster has a copy.
+    let is_awaited = is_custom(key) && judged.health.is_some();
+    let has_copy = is_awaited && target.report.outcome == Some(Outcome::Applied);
+    let status = target.report.status.clone().or(has_copy.then(|| json!({})));
     AggregatedStatusItem {
         cluster_name: target.cluster.clone(),
         status: status.map(|it| shortened(key, it)),
@@ -77,12 +102,7 @@ fn is_newest(target: &Target) -> bool {
 
 /// Returns the template's health on a cluster, and Karmada's rating: `Healthy`, `Unhealthy` or
 /// `Unknown`.
-fn assess(
-    key: &ObjectKey,
-    target: &Target,
-    live: &Value,
-    now: Timestamp,
-) -> (Health, &'static str) {
+fn assess(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'static str) {
     match &target.contact {
         Contact::Silent(message) | Contact::Dead(message) => {
             return (Health::new(State::Unknown, message), "Unknown");
@@ -104,7 +124,7 @@ fn assess(
         }
         Some(Outcome::Applied) => match refusal(target) {
             Some((_, message)) => (Health::new(State::Failed, message), "Unhealthy"),
-            None => applied(key, target, live, now),
+            None => applied(key, target, judged),
         },
         _ if target.is_suspended => (Health::new(State::Pending, SUSPENDED), "Unknown"),
         _ => (Health::new(State::InProgress, "no report yet"), "Unknown"),
@@ -112,24 +132,26 @@ fn assess(
 }
 
 /// Returns the health of the version that was applied last.
-fn applied(
-    key: &ObjectKey,
-    target: &Target,
-    live: &Value,
-    now: Timestamp,
-) -> (Health, &'static str) {
-    let has_status = target.report.status.is_some();
-    if !has_status && !is_aggregated(&key.group, &key.kind) {
+fn applied(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'static str) {
+    let (has_status, live) = (target.report.status.is_some(), &judged.live);
+    if !has_status && !is_aggregated(&key.group, &key.kind) && !is_custom(key) {
         // For most kinds a cluster reports only that they exist.
         return unless_outdated(target, (Health::new(State::Current, ""), "Healthy"));
     }
-    let health = health::health(live, now);
+    let Some(health) = &judged.health else {
+        // Many custom kinds are only settings, and never get a status.
+        let rating = if has_status { "Unknown" } else { "Healthy" };
+        return unless_outdated(target, (Health::new(State::Current, UNJUDGED), rating));
+    };
+    let health = Health::new(health.state, truncated(&health.message));
     let is_job = key.group == "batch";
     let rating = match health.state {
         State::Current => "Healthy",
         // A Job that runs or is suspended is healthy, so that it is not moved.
         State::InProgress | State::Pending if is_job => "Healthy",
         State::InProgress if !has_status || health::is_serving(live) => "Unknown",
+        // The hub cannot tell whether it serves meanwhile.
+        State::InProgress | State::Pending if is_custom(key) => "Unknown",
         State::Unknown => "Unknown",
         _ => "Unhealthy",
     };
@@ -158,7 +180,7 @@ fn unless_outdated(
 
 fn truncated(message: &str) -> String {
     match message.char_indices().nth(MAX_MESSAGE_CHARS) {
-        Some((end, _)) => format!("{} ...", &message[..end]),
+        Some((end, _)) => format!("{}{CUT}", &message[..end]),
         None => message.to_owned(),
     }
 }
@@ -175,7 +197,7 @@ fn shortened(key: &ObjectKey, mut status: Value) -> Value {
             fields.insert("conditions".to_owned(), conditions.into());
         }
     }
-    compact(status, MAX_STATUS_BYTES)
+    status
 }
 
 /// Returns whether every cluster has the newest version, or which clusters refuse it and why.
@@ -193,8 +215,7 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
     }
     let names: Vec<&str> = missing.iter().map(|it| it.cluster.as_str()).collect();
     let done = all - missing.len();
-    let mut message =
-        format!("applied on {done} of {all} clusters, not yet on {}", names.join(", "));
+    let mut message = format!("applied on {done} of {all} clusters, not yet on {}", listed(&names));
     let refused = missing.iter().filter_map(|it| Some((&it.cluster, refusal(it)?.1)));
     for (cluster, why) in refused.take(MAX_REFUSALS) {
         message.push_str(&format!("; {cluster}: {why}"));
@@ -222,8 +243,10 @@ fn refusal(target: &Target) -> Option<(&'static str, String)> {
 /// Returns the refusals that the stored status does not have yet.
 pub(super) fn refusals(targets: &[Target], before: &BindingStatus) -> Vec<Refusal> {
     let is_known = |cluster: &str, message: &str| {
-        let mut items = before.aggregated_status.iter();
-        items.any(|it| it.cluster_name == cluster && it.applied_message == message)
+        let item = before.aggregated_status.iter().find(|it| it.cluster_name == cluster);
+        item.map(|it| it.applied_message.as_str()).is_some_and(|known| {
+            known == message || known.strip_suffix(CUT).is_some_and(|it| message.starts_with(it))
+        })
     };
     let refused = targets.iter().filter_map(|it| Some((&it.cluster, refusal(it)?)));
     refused

@@ -1,9 +1,13 @@
 //! The state of a template on one cluster.
 
 use kogge_agent::link::Outcome;
-use serde_json::Value;
+use kogge_sync::health::Health;
+use serde_json::{Value, json};
 
-use crate::reports::ObjectReport;
+use crate::{controllers::rules::on_cluster, reports::ObjectReport};
+
+/// The wanted hash while the works are those of an earlier generation. No report has it.
+pub(super) const UNRENDERED: &str = "unrendered";
 
 #[derive(Clone, Debug)]
 pub(super) struct Target {
@@ -31,11 +35,27 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// The replicas after overrides, unless the cluster sets the number itself.
-    pub fn overridden_replicas(&self) -> Option<u32> {
-        let replicas = self.overridden_spec.as_ref()?["replicas"].as_u64()?.try_into().ok();
-        replicas.filter(|_| replicas != self.replicas && !self.is_autoscaled && !self.report.scaled)
+    /// Returns the cluster's object, with the fields that the hub has. `written` is the template as
+    /// its author wrote it: clusters set their own defaults, so the hub's do not count.
+    pub fn live(&self, written: &Value, divided: bool) -> Value {
+        let mut spec = self.overridden_spec.as_ref().unwrap_or(&written["spec"]).clone();
+        // An overridden spec has the cluster's replicas already.
+        let share = self.replicas.filter(|_| divided && self.overridden_spec.is_none());
+        if let (Some(share), Some(spec)) = (share, spec.as_object_mut()) {
+            spec.insert("replicas".to_owned(), share.into());
+        }
+        let is_scaled = self.is_autoscaled || self.report.scaled || spec.get("replicas").is_none();
+        let sent = json!({"apiVersion": written["apiVersion"], "kind": written["kind"],
+            "metadata": written["metadata"], "spec": spec});
+        on_cluster(sent, &self.report, is_scaled)
     }
+}
+
+/// The object on one cluster, and its health by its own status.
+pub(super) struct Judged {
+    pub live: Value,
+    /// `None` if no rule can judge it.
+    pub health: Option<Health>,
 }
 
 /// How current the reports of a cluster are.

@@ -3,6 +3,7 @@
 mod admitted;
 mod deletions;
 mod frozen;
+mod ignored;
 mod render;
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
@@ -209,6 +210,9 @@ impl Controller for WorksController {
             let scaled_workloads = templates.iter().flat_map(|it| autoscalers.targets(it));
             return templates.iter().chain(scaled_workloads).cloned().collect();
         }
+        if ignored::have_changed(change) {
+            return self.hub.cache.templates();
+        }
         if !bindings::may_be_template(&change.key) {
             return Vec::new();
         }
@@ -226,6 +230,12 @@ impl Controller for WorksController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
         let mut template = self.hub.cache.value(key);
+        // A namespace deletes its policies and bindings in any order. That must move nothing.
+        let namespace = namespace_of(key).and_then(|it| self.hub.cache.get(&it));
+        let is_doomed = template.is_some() && namespace.is_some_and(|it| it.is_deleting());
+        if is_doomed && self.hub.works.has_claims(key) {
+            return Ok(None);
+        }
         let (mut binding, status) = self.binding(key).map(|it| (it.spec, it.status)).unzip();
         let placed = template.as_ref().zip(binding.as_mut());
         if let Some(wait) = self.freezer.check((&self.hub, &self.policies), key, placed).await? {
@@ -263,6 +273,7 @@ impl Controller for WorksController {
         if self.hub.works.set_overridden(key, overridden) || is_restaged {
             self.reports.notify_placement(key);
         }
+        self.hub.rendered.record(key, template.as_ref());
         if services::is_import(key) {
             self.reports.notify_service(key);
         }

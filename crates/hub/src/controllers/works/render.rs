@@ -1,11 +1,16 @@
 //! Renders a template for its clusters, from the hub's present objects or from the revisions of its
 //! staged rollout.
 
+use std::collections::BTreeMap;
+
 use kogge_api::work::BindingSpec;
-use kogge_client::{ObjectKey, object::items};
+use kogge_client::{
+    ObjectKey,
+    object::{self, items},
+};
 use serde_json::Value;
 
-use super::{WorksController, admitted, namespace_of};
+use super::{WorksController, admitted, ignored, namespace_of};
 use crate::{
     state::{
         bindings::{self, claim},
@@ -28,10 +33,12 @@ impl WorksController {
         binding: &BindingSpec,
         dependencies: &[ObjectKey],
     ) -> Rendered {
-        let found = dependencies.iter().filter_map(|it| self.hub.cache.value(it));
+        let found: Vec<_> = dependencies.iter().filter_map(|it| self.hub.cache.value(it)).collect();
+        let uid = |it: &Value| (ObjectKey::of(it), object::uid(it).to_owned());
         let content = Content {
             template: self.hub.written.of(template),
-            dependencies: found.map(|it| self.hub.written.of(&it)).collect(),
+            dependencies: found.iter().map(|it| self.hub.written.of(it)).collect(),
+            uids: found.iter().chain([template]).map(uid).collect(),
             overrides: &self.policies.overrides(),
         };
         self.render(&content, binding, self.takes_over(template))
@@ -109,6 +116,13 @@ impl WorksController {
                 .and_modify(|all| all.retain(|it| it.key != key));
         }
         let overridden = overridden::apply(&input, &mut wanted);
+        let objects = content.dependencies.iter().chain([&content.template]);
+        let ignored: BTreeMap<_, _> =
+            objects.map(|it| (ObjectKey::of(it), ignored::paths(&self.hub.cache, it))).collect();
+        wanted.update_handling(|key, handling| {
+            handling.uid = content.uids.get(key).cloned().unwrap_or_default();
+            handling.ignored = ignored.get(key).cloned().unwrap_or_default();
+        });
         (wanted, overridden)
     }
 

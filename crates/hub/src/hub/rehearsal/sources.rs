@@ -28,7 +28,8 @@ impl Rehearsal {
         let (hub, directory) = (&self.hub.context, tempfile::tempdir()?);
         let git = Git::new(directory.path().to_owned());
         let sources = SourceController::new(hub.clone(), git.clone());
-        let controller = KustomizationController::new(hub.clone(), git, self.hub.reports.clone());
+        let (policies, reports) = (self.hub.dispatch.policies.clone(), self.hub.reports.clone());
+        let controller = KustomizationController::new(hub.clone(), git, policies, reports);
         let is_active =
             |key: &ObjectKey| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true);
         let mut failed = BTreeMap::new();

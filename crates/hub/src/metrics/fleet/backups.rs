@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_api::velero::{BACKUP, LOCATION, RESTORE, SCHEDULE};
-use kogge_backup::{Backup, BackupPhase, names};
+use kogge_backup::{Backup, names};
 use kogge_client::{ObjectKey, object};
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ const NEXT: Family =
     ("kogge_backup_next_timestamp_seconds", "The time at which a Schedule's next backup is due.");
 const FAILED: Family = (
     "kogge_backup_last_failed",
-    "Whether the last backup has failed in whole or in part, or its Schedule is invalid.",
+    "Whether the last backup has failed in whole or in part, has no object, or its Schedule is invalid.",
 );
 const SUCCESS: Family =
     ("kogge_backup_last_success_timestamp_seconds", "The end of the last completed backup.");
@@ -79,7 +79,7 @@ impl Run {
         ];
         let [schedule, cluster] =
             [backup.schedule(), source.cluster()].map(|it| it.unwrap_or_default().to_owned());
-        let completed = (status.phase == BackupPhase::Completed).then_some(values);
+        let completed = backup.is_good().then_some(values);
         Self { line: (schedule, cluster), started, completed }
     }
 }

@@ -36,6 +36,15 @@ impl Object {
     pub fn value(&self) -> Value {
         kogge_apiserver::depth::read(&self.bytes)
     }
+
+    /// Whether the object's JSON contains a text. That is much quicker than parsing it.
+    pub fn mentions(&self, text: &str) -> bool {
+        str::from_utf8(&self.bytes).is_ok_and(|it| it.contains(text))
+    }
+
+    pub fn is_deleting(&self) -> bool {
+        self.mentions("\"deletionTimestamp\"") && kogge_client::object::is_deleting(&self.value())
+    }
 }
 
 /// A change of an object, with its previous state: the new one may lack references that the change

@@ -20,6 +20,7 @@ use serde_json::Value;
 use self::revision::Revision;
 use crate::state::{bindings, cache::Cache, policies};
 
+#[derive(Clone)]
 pub(crate) struct Rollout {
     pub key: ObjectKey,
     pub metadata: ObjectMeta,

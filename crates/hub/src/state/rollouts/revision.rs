@@ -23,6 +23,9 @@ pub(crate) struct Version {
     /// Canonical JSON without `spec.replicas`, since scaling starts no rollout.
     content: String,
     replicas: Option<u64>,
+    /// Empty for policies, and in revisions of older releases.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub uid: String,
     /// A workload of the revision refers to it.
     pub is_dependency: bool,
     pub has_binding: bool,
@@ -55,6 +58,12 @@ impl Version {
         object
     }
 
+    /// An object that was deleted and created again differs, even with the same content.
+    fn differs_from(&self, other: &Self) -> bool {
+        let is_replaced = !self.uid.is_empty() && !other.uid.is_empty() && self.uid != other.uid;
+        self.content != other.content || is_replaced
+    }
+
     pub fn has_replicas(&self) -> bool {
         self.replicas.is_some()
     }
@@ -75,7 +84,7 @@ impl Revision {
         let keys = || self.objects.keys().chain(older.objects.keys());
         let is_untouched = |key| match (older.objects.get(key), self.objects.get(key)) {
             (Some(before), Some(now)) => {
-                before.content == now.content
+                !before.differs_from(now)
                     && older.overrides.candidates(key) == self.overrides.candidates(key)
             }
             (None, Some(now)) => !now.is_new,
@@ -93,7 +102,7 @@ impl Revision {
         let mut changes = Vec::new();
         for (now, before) in [(&self.objects, &older.objects), (&self.policies, &older.policies)] {
             changes.extend(now.iter().filter_map(|(key, it)| match before.get(key) {
-                Some(old) => (old.content != it.content).then_some((key, "changed")),
+                Some(old) => old.differs_from(it).then_some((key, "changed")),
                 None => Some((key, "added")),
             }));
             let removed = before.keys().filter(|it| !now.contains_key(it));

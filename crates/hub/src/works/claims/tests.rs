@@ -99,7 +99,7 @@ fn data_of_an_evicted_copy_stays() {
             keys.into_iter().map(|it| it.kind.clone()).collect::<Vec<_>>().join(" ")
         };
         let stays = kinds(wanted.claims["eu"].iter().map(|it| &it.key).collect());
-        (stays, kinds(wanted.evicted["eu"].iter().collect()))
+        (stays, kinds(wanted.evicted["eu"].keys().collect()))
     };
     let split = |stays: &str, goes: &str| (stays.to_owned(), goes.to_owned());
     let all = "Namespace PersistentVolumeClaim";

@@ -17,6 +17,8 @@ pub use kogge_plan::Manifest;
 pub struct Found {
     pub manifests: Vec<Manifest>,
     pub unreadable: Vec<String>,
+    /// Whether one of the unreadable files mentions the API group of policies.
+    pub lacks_policy: bool,
     read: BTreeSet<String>,
 }
 
@@ -45,7 +47,10 @@ pub fn read_path(path: &Path, recursive: bool, found: &mut Found) {
             }
         })
     } else {
-        let manifests = content(path).and_then(|bytes| objects(&bytes, path));
+        let manifests = content(path).and_then(|bytes| {
+            let has_policy = || String::from_utf8_lossy(&bytes).contains("policy.karmada.io");
+            objects(&bytes, path).inspect_err(|_| found.lacks_policy |= has_policy())
+        });
         manifests.map(|all| all.into_iter().for_each(|it| found.add(it)))
     };
     if let Err(reason) = read {

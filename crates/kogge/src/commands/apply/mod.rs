@@ -14,11 +14,15 @@ use kogge_client::Apply;
 use self::rounds::Rounds;
 use crate::kubeconfig::Target;
 
+const WITHOUT_POLICY: &str =
+    "The other objects were left out, since the hub would place them without that policy.";
+
 /// Create or update objects from YAML or JSON files
 ///
-/// Works like `kubectl apply --server-side`. Nothing is ever deleted. CustomResourceDefinitions
-/// and Namespaces are applied first, whatever the order of the files. If a file or an object is
-/// refused, the others are still applied; the command then lists the failures and exits with 1.
+/// Works like `kubectl apply --server-side`. Nothing is ever deleted. Policies, Namespaces and
+/// CustomResourceDefinitions are applied first, whatever the order of the files. If a policy is
+/// refused, no other object is applied. After any other failure the others are still applied. The
+/// command lists the failures and exits with 1.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// File or directory to apply; - for standard input. Can be repeated
@@ -48,15 +52,17 @@ impl Args {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let found = files::read(&args.files, args.recursive);
-    let refused = if found.manifests.is_empty() {
-        Vec::new()
-    } else {
-        Rounds::new(args, out).apply(found.manifests).await?
-    };
+    if found.lacks_policy {
+        bail!("{}\n{WITHOUT_POLICY}", summary(&[], &found.unreadable));
+    }
+    let mut rounds = Rounds::new(args, out);
+    let refused =
+        if found.manifests.is_empty() { Vec::new() } else { rounds.apply(found.manifests).await? };
     if refused.is_empty() && found.unreadable.is_empty() {
         return Ok(());
     }
-    bail!("{}", summary(&refused, &found.unreadable))
+    let note = if rounds.lacks_policy { format!("\n{WITHOUT_POLICY}") } else { String::new() };
+    bail!("{}{note}", summary(&refused, &found.unreadable))
 }
 
 /// Formats the error of a run with failures.

@@ -1,11 +1,11 @@
-//! Applies objects in rounds: first the CustomResourceDefinitions, then the others, ordered by
-//! kind. Further rounds retry refused objects, which may depend on objects that were applied after
+//! Applies objects in rounds: the policies, the CustomResourceDefinitions, then the others, ordered
+//! by kind. Further rounds retry refused objects, which may depend on objects that were applied after
 //! them.
 
 use std::{io::Write, time::Duration};
 
 use anyhow::Context as _;
-use kogge_client::{Client, Error, Fault, ObjectKey, object};
+use kogge_client::{Apply, Client, Error, Fault, ObjectKey, object};
 use kogge_sync::order;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -25,6 +25,8 @@ pub struct Rounds<'a> {
     args: &'a Args,
     out: &'a mut dyn Write,
     new: New,
+    /// Whether a refused policy has ended the run.
+    pub lacks_policy: bool,
 }
 
 /// An object that the server refused, and its error.
@@ -36,7 +38,7 @@ struct Refused {
 
 impl<'a> Rounds<'a> {
     pub fn new(args: &'a Args, out: &'a mut dyn Write) -> Self {
-        Self { args, out, new: New::default() }
+        Self { args, out, new: New::default(), lacks_policy: false }
     }
 
     /// Applies all objects, and returns a line for each refused one. Fails only if the server
@@ -44,11 +46,19 @@ impl<'a> Rounds<'a> {
     pub async fn apply(&mut self, manifests: Vec<Manifest>) -> anyhow::Result<Vec<String>> {
         self.new = New::of(&manifests);
         let mut tried = manifests.len();
+        let has_policy = manifests.iter().any(|it| self.new.is_policy(&it.value));
+        let is_first =
+            |it: &Manifest| has_policy && order::phase(&it.value) < order::AFTER_POLICIES;
+        let (first, manifests): (Vec<_>, Vec<_>) = manifests.into_iter().partition(is_first);
+        let mut refused = self.policies(first).await?;
+        if self.lacks_policy {
+            return Ok(refused.iter().map(Refused::line).collect());
+        }
         let (definitions, mut objects): (Vec<_>, Vec<_>) =
             manifests.into_iter().partition(|it| is_definition(&it.value));
         // The sort is stable, so objects of one stage stay in the order of the files.
         objects.sort_by_key(|it| stage(&it.value));
-        let mut refused = self.round(definitions).await?;
+        refused.extend(self.round(definitions).await?);
         if !self.args.dry_run {
             let mut needed: Vec<Kind> = objects.iter().map(|it| kind_of(&it.value)).collect();
             let is_late = |it: &Refused, kind: &Kind| defined_by(&it.manifest.value) == *kind;
@@ -65,6 +75,33 @@ impl<'a> Rounds<'a> {
         Ok(refused.iter().map(Refused::line).collect())
     }
 
+    /// Applies the policies and the Namespaces, and stops at a refused policy. A dry run finds
+    /// that before any write, unless the policy's namespace is new.
+    async fn policies(&mut self, mut first: Vec<Manifest>) -> anyhow::Result<Vec<Refused>> {
+        let mut refused = Vec::new();
+        if first.is_empty() {
+            return Ok(refused);
+        }
+        first.sort_by_key(|it| order::phase(&it.value));
+        let client = self.args.target.client().await?;
+        for manifest in first.iter().filter(|it| self.new.is_policy(&it.value)).cloned() {
+            if let (key, Err(error)) = self.apply_one(&client, manifest.value.clone(), true).await
+                && !error.is_unreachable()
+                && self.new.missing(&key, &error).is_none()
+            {
+                refused.push(Refused { manifest, key, error });
+            }
+        }
+        self.lacks_policy = !refused.is_empty();
+        for phase in first.chunk_by(|a, b| order::phase(&a.value) == order::phase(&b.value)) {
+            if !self.lacks_policy {
+                refused.extend(self.round(phase.to_vec()).await?);
+                self.lacks_policy = refused.iter().any(|it| self.new.is_policy(&it.manifest.value));
+            }
+        }
+        Ok(refused)
+    }
+
     /// Applies each object once.
     async fn round(&mut self, manifests: Vec<Manifest>) -> anyhow::Result<Vec<Refused>> {
         let mut refused = Vec::new();
@@ -74,7 +111,8 @@ impl<'a> Rounds<'a> {
         // A new client, since each client caches the kinds that the server serves.
         let client = self.args.target.client().await?;
         for manifest in manifests {
-            let (key, applied) = self.apply_one(&client, manifest.value.clone()).await;
+            let (key, applied) =
+                self.apply_one(&client, manifest.value.clone(), self.args.dry_run).await;
             let Err(error) = applied else {
                 let dry = if self.args.dry_run { " (dry run)" } else { "" };
                 writeln!(self.out, "{key} applied{dry}")?;
@@ -97,6 +135,7 @@ impl<'a> Rounds<'a> {
         &self,
         client: &Client,
         mut object: Value,
+        dry_run: bool,
     ) -> (ObjectKey, Result<(), Error>) {
         let text = |path: &str| object::text(&object, path).to_owned();
         let resource = match client.resource(&text("/apiVersion"), &text("/kind")).await {
@@ -112,7 +151,8 @@ impl<'a> Rounds<'a> {
             let (target, fault) = (key.to_string(), Fault::Invalid(reason.to_owned()));
             return (key, Err(Error { verb: "apply", target, fault }));
         }
-        let applied = client.apply(&resource, &object, self.args.apply_options()).await;
+        let applied =
+            client.apply(&resource, &object, Apply { dry_run, ..self.args.apply_options() }).await;
         (key, applied.map(drop))
     }
 
@@ -160,6 +200,12 @@ impl New {
             kinds: all().filter(|it| is_definition(it)).map(defined_by).collect(),
             namespaces: all().filter(is_namespace).map(name).collect(),
         }
+    }
+
+    /// Files that define the kind of a policy are for another server than a hub.
+    fn is_policy(&self, object: &Value) -> bool {
+        let kind = kind_of(object);
+        order::is_policy(&kind.0, &kind.1) && !self.kinds.contains(&kind)
     }
 
     /// Returns the missing kind or namespace, if the files define it. A dry run cannot create it,

@@ -19,7 +19,8 @@ use crate::{clock, kubeconfig::Target};
 /// Back up the hub and all clusters, or a part of them
 ///
 /// Each source gets a backup of its own: NAME for the hub, and NAME.CLUSTER for a cluster. The
-/// command waits for all of them. The exit status is 1 unless all are completed.
+/// command waits for all of them. The exit status is 1 unless all are completed, and
+/// one of them has an object.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Name of the backup [default: the source and the time, such as fleet-20260131120000]
@@ -65,6 +66,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     args.output.write(&parts, &result(&parts), out)?;
     let incomplete = parts.iter().filter(|it| it.status.phase != BackupPhase::Completed).count();
     ensure!(incomplete == 0, "{incomplete} of {} backups did not complete", parts.len());
+    ensure!(parts.iter().any(Backup::is_good), "backup {name} has no object; check its filters");
     Ok(())
 }
 
@@ -99,7 +101,8 @@ fn result(parts: &[Backup]) -> String {
     if !notes.is_empty() {
         text += &format!("\n{notes}");
     }
-    if parts.iter().all(|it| it.status.phase == BackupPhase::Completed) {
+    let is_complete = parts.iter().all(|it| it.status.phase == BackupPhase::Completed);
+    if is_complete && parts.iter().any(Backup::is_good) {
         text += &format!("\nTo test it: kogge backup drill {}\n", parts[0].name());
     }
     text
@@ -109,6 +112,8 @@ fn result(parts: &[Backup]) -> String {
 fn note(backup: &Backup) -> Option<String> {
     let (name, warnings) = (backup.name(), backup.status.warnings);
     let warned = || format!("{}; see: kogge backup describe {name}", counted(warnings, "warning"));
-    let note = BackupSummary::of(backup).problem.or_else(|| (0 < warnings).then(warned))?;
+    let problem = BackupSummary::of(backup).problem;
+    let warned = (0 < warnings && (problem.is_none() || backup.is_empty())).then(warned);
+    let note = problem.into_iter().chain(warned).reduce(|a, b| format!("{a}; {b}"))?;
     Some(format!("{name}: {}\n", printable(&note)))
 }

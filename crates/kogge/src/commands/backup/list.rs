@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use anyhow::{bail, ensure};
 use jiff::Timestamp;
 use kogge_backup::{
     Backup, BackupSummary, Protection, ProtectionState, Schedule, newest_first, protection,
@@ -36,6 +37,10 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let mut backups = newest_first(catalog.all().await?);
     if let Some(cluster) = &args.cluster {
         backups.retain(|it| it.source().cluster() == Some(cluster));
+        // A cluster that has left the fleet may still have backups.
+        if backups.is_empty() {
+            check_cluster(&catalog, cluster).await?;
+        }
     }
     let text = match &catalog {
         Catalog::Store(location) if backups.is_empty() => {
@@ -55,6 +60,18 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         _ => table(&backups, now),
     };
     args.output.write(&backups, &text, out)
+}
+
+/// Fails for a cluster without backups, unless the fleet may have it.
+async fn check_cluster(catalog: &Catalog, name: &String) -> anyhow::Result<()> {
+    match catalog {
+        Catalog::Store(location) => bail!("{location} has no backup of a cluster {name}"),
+        Catalog::Hub(hub) => {
+            let is_unknown = cluster_names(&hub.client).await.is_ok_and(|it| !it.contains(name));
+            ensure!(!is_unknown, "the fleet has no cluster {name}; see: kubectl get clusters");
+            Ok(())
+        }
+    }
 }
 
 pub fn table(backups: &[Backup], now: Timestamp) -> String {

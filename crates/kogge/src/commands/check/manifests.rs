@@ -5,7 +5,10 @@ use std::path::{Path, PathBuf};
 use anyhow::ensure;
 use clap::{ArgGroup, builder::NonEmptyStringValueParser};
 use jiff::Timestamp;
+use kogge_api::{Row, velero};
+use kogge_apiserver::schema::{Schema, prune::prune};
 use kogge_checks::{Location, Object, Snapshot};
+use kogge_client::ObjectKey;
 use kogge_git::KUSTOMIZATIONS;
 use kogge_plan::Manifest;
 
@@ -43,13 +46,15 @@ impl Flags {
             ensure!(found, "{} has no kustomization.yaml; use -f", directory.display());
         }
         let paths = [&self.files[..], &self.kustomize[..]].concat();
-        let found = input::read(&paths, self.recursive, self.from.as_deref())?;
+        let mut found = input::read(&paths, self.recursive, self.from.as_deref())?;
         let is_shallow = !self.recursive && self.files.iter().any(|it| it.is_dir());
         let hint = if is_shallow { "; to read subdirectories, add -R" } else { "" };
         ensure!(
             !found.manifests.is_empty() || !found.unreadable.is_empty(),
             "the input has no objects{hint}"
         );
+        let rows = kogge_api::rows();
+        found.unreadable.extend(found.manifests.iter().filter_map(|it| unknown_fields(it, &rows)));
         let objects = found.manifests.into_iter().map(|Manifest { mut value, place }| {
             kogge_checks::trim(&mut value);
             Object { value, location: Some(self.location(&place)) }
@@ -70,6 +75,20 @@ impl Flags {
         let file = kustomization(directory).unwrap_or_else(|| directory.join("kustomization.yaml"));
         Location { file: file.display().to_string(), line: 0 }
     }
+}
+
+/// Names the fields that the hub would refuse in one of its own kinds. Objects of Flux and Velero
+/// may be meant for clusters with a newer release.
+fn unknown_fields(manifest: &Manifest, rows: &[Row]) -> Option<String> {
+    let (object, key) = (&manifest.value, ObjectKey::of(&manifest.value));
+    let is_own = |it: &&Row| !it.group.ends_with("fluxcd.io") && it.group != velero::GROUP;
+    let is_kind = |it: &&Row| {
+        it.kind == key.kind && object["apiVersion"] == format!("{}/{}", it.group, it.version)
+    };
+    let row = rows.iter().filter(is_own).find(is_kind).filter(|_| object["sops"].is_null())?;
+    // A wrong type may be a variable, which a Kustomization substitutes.
+    let unknown = prune(Schema::of_kind(&row.schema).root(), &mut object.clone()).ok()?;
+    (!unknown.is_empty()).then(|| format!("{}: {key}: {}", manifest.place, unknown.join(", ")))
 }
 
 fn kustomization(directory: &Path) -> Option<PathBuf> {

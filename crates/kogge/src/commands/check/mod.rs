@@ -12,13 +12,13 @@ mod who_can;
 use std::{fs, io::Write, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, anyhow, ensure};
-use kogge_checks::{Exceptions, Group, Report, Rule, Snapshot, output, security};
+use kogge_checks::{Cluster, Exceptions, Group, Report, Rule, Snapshot, output, security};
 use kogge_client::Client;
 use kogge_model::names;
 use kogge_survey::Request;
 
 pub use self::verdict::Failed;
-use crate::{clock, kubeconfig::Target};
+use crate::{clock, kubeconfig::Target, selection};
 
 /// The number of problems in the text, without `--all`.
 const SHOWN: usize = 20;
@@ -172,6 +172,13 @@ async fn read_fleet(args: &Args, rules: &[&Rule]) -> anyhow::Result<(Client, Sna
         ..Request::for_rules(rules)
     };
     let snapshot = kogge_survey::read(&hub, &request, clock::now()).await?;
+    let mut objects = snapshot.clusters.iter().chain(&snapshot.hub).flat_map(Cluster::objects);
+    if let Some(namespace) = &args.namespace
+        && !objects.any(|it| it.namespace() == namespace)
+    {
+        selection::check_namespace(&hub, namespace).await?;
+    }
+    drop(objects);
     Ok((hub, snapshot))
 }
 

@@ -33,7 +33,7 @@ impl Flags {
         snapshot: &mut Snapshot,
         timeout: Duration,
     ) -> anyhow::Result<()> {
-        let tables = self.tables.read()?;
+        let tables = self.tables.read(self.to)?;
         let input = match hub {
             Some(hub) => {
                 kogge_survey::versions::read(hub, snapshot, tables, self.to, timeout).await

@@ -7,7 +7,7 @@ use kogge_checks::rbac::{self, Request};
 use kogge_client::Client;
 
 use super::question::Flags;
-use crate::{kinds, kubeconfig::Target};
+use crate::{kinds, kubeconfig::Target, selection};
 
 const VERBS: &str = "get list watch create update patch delete deletecollection bind escalate \
                      impersonate approve sign attest use post put head *";
@@ -55,6 +55,12 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         let namespace = if args.all_namespaces { "" } else { args.flags.namespace(&access) };
         resource_request(args, &hub, namespace).await?
     };
+    // Rights in a namespace that does not exist yet are a valid question.
+    if !request.namespace.is_empty()
+        && let Err(error) = selection::check_namespace(&hub, &request.namespace).await
+    {
+        eprintln!("warning: {error}");
+    }
     let snapshot = args.flags.read((&access, &hub), rbac::KINDS, rbac::KINDS).await?;
     args.flags.print(&rbac::who_can(&snapshot, &request), out)
 }

@@ -18,7 +18,7 @@ use kogge_model::terminal::printable;
 use kogge_model::{Selector, names};
 
 use self::fetch::{Listing, Query};
-use crate::kubeconfig::Target;
+use crate::{kubeconfig::Target, selection};
 
 /// The number of clusters that are read at a time. Each may need a connection to the hub.
 const CONCURRENCY: usize = 128;
@@ -78,6 +78,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             _ => String::new(),
         };
         ensure!(query.name.is_empty(), "{}/{} was not found{place}", query.kind, query.name);
+        if !place.is_empty() {
+            selection::check_namespace(&hub, query.namespace).await?;
+        }
         if query.as_table {
             eprintln!("No resources found{place}.");
         }

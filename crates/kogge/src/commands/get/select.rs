@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::ensure;
 use kogge_client::Client;
 
-use crate::kubeconfig::cluster_names;
+use crate::{kubeconfig::cluster_names, selection};
 
 /// Parses a cluster's name that may contain `*`.
 pub(super) fn pattern(text: &str) -> Result<String, String> {
@@ -16,6 +16,7 @@ pub(super) fn pattern(text: &str) -> Result<String, String> {
 /// need no right to list Clusters.
 pub(super) async fn clusters(hub: &Client, patterns: &[String]) -> anyhow::Result<Vec<String>> {
     if !patterns.is_empty() && !patterns.iter().any(|it| it.contains('*')) {
+        selection::check_clusters(hub, patterns).await?;
         return Ok(patterns.iter().cloned().collect::<BTreeSet<_>>().into_iter().collect());
     }
     let mut names = cluster_names(hub).await?;

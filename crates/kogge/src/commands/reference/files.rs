@@ -20,6 +20,7 @@ const HUB: &[[&str; 2]] = &[
     ["hub/gossip/port", "the gossip port"],
     ["hub/gossip/table", "the last known members"],
     ["hub/recovering.json", "the state of a [recovery](operations/recovery.md)"],
+    ["hub/departures.json", "the names of removed clusters, whose agents may not return"],
     ["hub/events/", "the [archive of Events](operations/events.md)"],
     ["hub/git/", "fetched repositories and artifacts. The hub can fetch them again"],
     ["hub/charts/", "fetched indexes and charts. The hub can fetch them again"],

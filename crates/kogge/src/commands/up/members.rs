@@ -42,7 +42,7 @@ pub struct Member {
 
 impl Member {
     /// Starts member `number`, counted from one, with its state of earlier runs.
-    pub async fn start(dir: &Path, number: u16) -> anyhow::Result<Self> {
+    pub async fn start(dir: &Path, number: u16, port: Port) -> anyhow::Result<Self> {
         let name = format!("member{number}");
         let member_dir = dir.join("members").join(&name);
         let store = open_store(&member_dir.join("store")).await?;
@@ -63,7 +63,7 @@ impl Member {
             name: &name,
             pki: &member_dir.join("pki"),
             address: ADDRESS,
-            port: Port::Preferred(hub::PORT + number),
+            port,
             names: &[],
         };
         let extensions = Extensions { tokens: vec![Arc::new(known)], ..Extensions::default() };

@@ -3,7 +3,7 @@
 mod argocd;
 mod charts;
 mod complaints;
-mod followed;
+pub(crate) mod followed;
 mod health;
 mod notify;
 mod releases;

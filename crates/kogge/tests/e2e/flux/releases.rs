@@ -147,6 +147,10 @@ fn published_charts_are_installed_upgraded_and_deleted() {
             let chart = CHART.replace("chart: shop", &format!("chart: {name}"));
             it.release(name, &format!("{chart}, releaseName: {name}, {spec}"));
         }
+        if step == "install" {
+            it.ready("prometheus-adapter", "NeverPlaced: no cluster can get apiservice");
+            it.run("annotate hr prometheus-adapter kogge.dev/allow-unplaced=true");
+        }
         for name in names {
             it.ready(name, &format!("Helm {step} succeeded"));
         }

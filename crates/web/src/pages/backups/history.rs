@@ -23,7 +23,7 @@ pub fn backups(visit: &Visit, all: Vec<Backup>) -> Markup {
     let page = Paged::of(&visit.params, "backups", &all, 20);
     let rows = html! { @for it in page.items { (backup(it, visit.now)) } };
     let headings = BackupSummary::COLUMNS.into_iter().chain(["Verified", "Drilled"]);
-    let tested = page.items.iter().find(|it| it.status.phase == BackupPhase::Completed);
+    let tested = page.items.iter().find(|it| it.is_good());
     let commands = tested.iter().flat_map(|it| {
         let verbs = [&["backup", "verify"][..], &["backup", "drill"], &["restore", "--dry-run"]];
         verbs.map(|verb| shell::join([&["kogge"], verb, &[it.name()]].concat()))
@@ -35,8 +35,8 @@ fn backup(backup: &Backup, now: Timestamp) -> Markup {
     let it = BackupSummary::of(backup);
     let cells = it.cells(now);
     let tone = match it.phase {
-        BackupPhase::Completed => Tone::Good,
-        BackupPhase::PartiallyFailed => Tone::Warn,
+        _ if it.good => Tone::Good,
+        BackupPhase::Completed | BackupPhase::PartiallyFailed => Tone::Warn,
         BackupPhase::Failed | BackupPhase::FailedValidation => Tone::Bad,
         _ => Tone::Busy,
     };

@@ -12,7 +12,7 @@ use crate::{
     data::{Query, Visit},
     kinds,
     problem::{Optional as _, Result},
-    rows::{Cluster, Event, GitObject, Hold, Status, Tone, Usage, Workload},
+    rows::{Cluster, Event, GitObject, Hold, Status, Tone, Usage, Workload, all_holds},
     text::{count, shorten},
     ui::{
         Page, Section,
@@ -34,7 +34,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let (clusters, workloads, holds, events) = tokio::join!(
         Cluster::all(visit),
         Workload::all(visit, ""),
-        Hold::all(visit),
+        all_holds(visit),
         Event::newest(visit, |it| it.labels(kinds::ON_HUB)),
     );
     let Some(clusters) = clusters.optional()? else { return workloads::page(visit).await };

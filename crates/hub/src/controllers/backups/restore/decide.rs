@@ -90,7 +90,7 @@ fn find_backup(seen: &Observed) -> Result<&Backup, String> {
         _ => it.parent().is_none(),
     };
     let scheduled = seen.backups.iter().filter(|it| it.schedule() == Some(label.as_str()));
-    let completed = scheduled.filter(|it| it.status.phase == BackupPhase::Completed);
+    let completed = scheduled.filter(|it| it.is_good());
     completed.filter(is_suitable).max_by_key(|it| it.status.start_timestamp).ok_or_else(|| {
         let of = cluster.map(|it| format!(" for cluster {it}")).unwrap_or_default();
         format!("spec.scheduleName: the Schedule {schedule:?} has no completed backup{of}")

@@ -15,6 +15,7 @@ fn cluster(ready: Result<(), Unready>) -> Observed {
         running: Some(access()),
         state: Some(ClusterState { ready: Some(ready), ..ClusterState::default() }),
         held: None,
+        notices: None,
         last_contact: None,
         relay: None,
         hub_started: Timestamp::UNIX_EPOCH,

@@ -57,12 +57,14 @@ fn seen(template: Value, targets: Vec<Target>) -> Observed {
     Observed {
         now: "2026-01-01T00:00:30Z".parse().unwrap(),
         written: template.clone(),
+        rules: FleetRules::default(),
         template,
         binding: Some(ResourceBinding { spec, ..ResourceBinding::default() }),
         is_selected: true,
         targets,
         decision: None,
         failover: None,
+        notices: Vec::new(),
         kept: None,
     }
 }
@@ -84,9 +86,8 @@ fn check_items(seen: &Observed, want: &str) {
 fn check_replicas(set: bool, divided: bool, replicas: Option<u32>, have: u32, want: &str) {
     let target = Target { replicas, ..target("eu", Outcome::Applied, Some(pods(have))) };
     let template = deployment(set);
-    let live = Expected::of(&template, divided).live(&target);
-    let it = report::item(&ObjectKey::of(&template), &target, &live, Timestamp::UNIX_EPOCH);
-    assert_eq!(format!("{} {}", it.state, it.applied_message).trim(), want);
+    let it = kogge_sync::health::health(&target.live(&template, divided), Timestamp::UNIX_EPOCH);
+    assert_eq!(format!("{:?} {}", it.state, it.message).trim(), want);
 }
 
 #[test]
@@ -113,8 +114,7 @@ fn replicas_from_an_autoscaler_on_the_cluster_are_expected() {
         let mut target = target("eu", Outcome::Applied, Some(pods(3)));
         target.report.scaled = true;
         let template = deployment(true);
-        let live = Expected::of(&template, divided).live(&target);
-        assert_eq!(live["spec"]["replicas"], 3);
+        assert_eq!(target.live(&template, divided)["spec"]["replicas"], 3);
     }
 }
 
@@ -373,7 +373,7 @@ fn lasting_fault_adds_one_condition_to_the_template_and_changes_nothing_else() {
     let mut seen = seen(deployment(true), ["eu", "us"].map(|it| faulty(it, pods(1), true)).into());
     seen.template["status"] = decide(&seen).template.unwrap();
     let health = kogge_sync::health::health(&seen.template, seen.now);
-    assert_eq!(health.state, kogge_sync::health::State::Current);
+    assert_eq!(health.state, State::Current);
     seen.now = "2026-01-01T00:09:00Z".parse().unwrap();
     assert_eq!(decide(&seen).template, None, "it is written once");
     let mut status = seen.template["status"].take();
@@ -412,3 +412,5 @@ fn job_that_has_ended_never_runs_again_by_its_status() {
     let status = decide(&seen(replaced, vec![on("eu", json!({"active": 1}))])).template;
     assert_eq!(status.unwrap()["active"], 1, "the end was that of a deleted Job");
 }
+
+mod green;

@@ -101,7 +101,9 @@ impl Drilled {
 fn is_refused(restored: &Report) -> bool {
     let mut warnings = restored.causes(Section::Warnings).iter();
     let is_patch = |it: &str| it.starts_with("could not restore its");
-    0 < restored.errors() || warnings.any(|it| it.reason == "Invalid" && is_patch(&it.message))
+    // The error about an empty backup refuses no object.
+    (0 < restored.errors() && 0 < restored.counts.total())
+        || warnings.any(|it| it.reason == "Invalid" && is_patch(&it.message))
 }
 
 fn skipped(report: &Report) -> String {

@@ -106,6 +106,12 @@ impl Settings {
 pub async fn write(hub: &Hub, objects: &Objects, old: Option<&Value>) -> anyhow::Result<String> {
     let (name, spec) = (object::name(&objects.location), &objects.location["spec"]);
     let directory = create_directory(hub, spec)?;
+    // A hub without clusters lacks the namespace. Any other refusal shows in the next write.
+    let namespaces = Resource::namespaces();
+    if hub.client.get(&namespaces, "", NAMESPACE).await.is_err_and(|it| it.is_not_found()) {
+        let new = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}});
+        let _ = hub.client.create(&namespaces, &new).await;
+    }
     let mut created = Vec::new();
     if let Err(error) = write_and_test(hub, objects, old, &mut created).await {
         if old.is_some() {

@@ -72,7 +72,7 @@ fn one_command_takes_the_first_backup(fleet: &Fleet) {
     assert_eq!(fleet.json("backup list --from=vault").as_array().unwrap().len(), 3);
     fleet.ok("backup describe first.member1 --details", &["cluster member1", "shop/till"]);
     fleet.fails("restore denied", &["is Failed"]);
-    fleet.ok("backup create empty --cluster=member1 --include-namespaces=shpo", &["1 warning"]);
+    fleet.fails("backup create empty --cluster=member1 --include-namespaces=shpo", &["1 warning"]);
     fleet.ok("backup describe empty", &["Warnings", "shpo"]);
     check(fleet.command("backup drill empty"), 4, &["no object that the drill restores"]);
 }

@@ -1,0 +1,109 @@
+//! Returns a template to its policy and its clusters, in a restore from a hub into a hub.
+//!
+//! The template follows a new ResourceBinding with the policy and the placement of the saved one.
+//! The earlier clusters are only an annotation: the hub prefers them if the policy still allows them.
+
+use serde_json::{Map, Value, json};
+
+use super::{Prepared, RestoreRules};
+use crate::{
+    ObjectRef, Problem,
+    json::{annotation, items, name, namespace, text},
+    names::{EARLIER_CLUSTERS, HANDED_OVER},
+    resources::{CLUSTER_OVERRIDES, CLUSTER_POLICIES, DECISIONS, OVERRIDES, POLICIES},
+};
+
+const POLICY_NAME: &str = "propagationpolicy.karmada.io/name";
+const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespace";
+const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
+
+/// The annotations of a binding that the next decision reads.
+const KEPT: [&str; 3] = [POLICY_NAME, CLUSTER_POLICY_NAME, "kogge.dev/affinity-name"];
+
+/// The placement of one template at the time of its backup.
+#[derive(Debug, Clone, PartialEq)]
+pub struct EarlierPlacement {
+    /// The binding to create before the template.
+    pub binding: Value,
+    /// The place of its policy in the backup.
+    pub saved_policy: ObjectRef,
+    /// The place of its policy in the target.
+    pub policy: ObjectRef,
+    /// Whether the template gets another namespace.
+    is_mapped: bool,
+}
+
+impl RestoreRules {
+    /// Whether the target is a hub, and the resource one of its policies.
+    pub fn is_policy(&self, resource: &str) -> bool {
+        self.is_into_hub
+            && [CLUSTER_OVERRIDES, CLUSTER_POLICIES, OVERRIDES, POLICIES].contains(&resource)
+    }
+
+    /// The resources whose objects [`Self::earlier_placement`] reads.
+    pub fn binding_resources(&self) -> &'static [&'static str] {
+        if self.is_from_hub && self.is_into_hub { &DECISIONS } else { &[] }
+    }
+
+    /// Reads the saved binding of a template. `None` if it names no policy.
+    pub fn earlier_placement(
+        &self,
+        saved: &Value,
+        template: &Prepared,
+    ) -> Option<EarlierPlacement> {
+        let (old, new) = (namespace(saved), template.at.namespace.as_str());
+        let saved_policy = match annotation(saved, POLICY_NAME) {
+            Some(name) => ObjectRef::new(POLICIES, old, name),
+            None => ObjectRef::new(CLUSTER_POLICIES, "", annotation(saved, CLUSTER_POLICY_NAME)?),
+        };
+        let kept = KEPT.iter().filter_map(|it| Some(((*it).into(), annotation(saved, it)?.into())));
+        let mut annotations = Value::Object(kept.collect::<Map<_, _>>());
+        annotations[HANDED_OVER] = "true".into();
+        annotations[EARLIER_CLUSTERS] = json!(items(&saved["spec"]["clusters"])).to_string().into();
+        let mut policy = saved_policy.clone();
+        if policy.resource == POLICIES {
+            annotations[POLICY_NAMESPACE] = new.into();
+            new.clone_into(&mut policy.namespace);
+        }
+        let object = &template.object;
+        let binding = json!({"apiVersion": saved["apiVersion"], "kind": saved["kind"],
+            "metadata": {"name": name(saved), "namespace": new, "annotations": annotations},
+            "spec": {"placement": saved["spec"]["placement"], "resource": {
+                "apiVersion": object["apiVersion"], "kind": object["kind"],
+                "namespace": new, "name": name(object)}}});
+        Some(EarlierPlacement { binding, saved_policy, policy, is_mapped: old != new })
+    }
+}
+
+impl EarlierPlacement {
+    /// Checks the target's state of the policy, since a broader one would place the template in its
+    /// stead. `is_saved` is true if the backup has the policy. Returns a warning, or the reason not
+    /// to restore the template.
+    pub fn check(&self, live: Option<&Value>, is_saved: bool) -> Result<Option<Problem>, Problem> {
+        let (policy, template) = (&self.policy, &self.binding["spec"]["resource"]);
+        let Some(live) = live else {
+            let missing = format!("the hub lacks {policy}, which had placed it");
+            if is_saved && policy.resource == POLICIES {
+                return Err(Problem::new("PolicyMissing", missing + "; restore that policy too"));
+            }
+            return Ok(Some(Problem::new(
+                "PolicyMissing",
+                missing + "; another policy may place it",
+            )));
+        };
+        let new = text(&template["namespace"]);
+        let covers = |selector: &Value| {
+            ["", new].contains(&text(&selector["namespace"]))
+                && ["*", text(&template["kind"])].contains(&text(&selector["kind"]))
+                && ["", text(&template["name"])].contains(&text(&selector["name"]))
+        };
+        if !self.is_mapped || items(&live["spec"]["resourceSelectors"]).iter().any(covers) {
+            return Ok(None);
+        }
+        let message = format!(
+            "{policy} had placed it, but does not select it in namespace {new}; add that \
+             namespace to its resourceSelectors, and restore again"
+        );
+        Err(Problem::new("PolicyMissing", message))
+    }
+}

@@ -1,0 +1,58 @@
+//! States in which the clusters do not get the hub's objects until a person acts.
+
+use crate::health::status::{BASE, condition, condition_is, explanation};
+use crate::kinds::CLUSTER;
+use crate::{Cluster, Command, Finding, Kind, Mend, Object, Rule, Severity, Target, text};
+
+const ROLLOUT: Kind = Kind::namespaced("kogge.dev", "v1alpha1", "StagedRollout", "stagedrollouts");
+const CLUSTER_ROLLOUT: Kind =
+    Kind::global(ROLLOUT.group, "v1alpha1", "ClusterStagedRollout", "clusterstagedrollouts");
+
+pub const HUB_RECOVERING: Rule = Rule {
+    id: "hub-recovering",
+    title: "The hub is in recovery",
+    targets: &[Target::Hub],
+    needs: &[CLUSTER],
+    check: |_, hub| recovery(hub).into_iter().collect(),
+    ..BASE
+};
+
+pub const ROLLOUT_HALTED: Rule = Rule {
+    id: "staged-rollout-halted",
+    title: "A staged rollout has stopped or was undone",
+    targets: &[Target::Hub],
+    needs: &[ROLLOUT],
+    uses: &[CLUSTER_ROLLOUT],
+    check: |_, hub| {
+        hub.all(ROLLOUT).iter().chain(hub.all(CLUSTER_ROLLOUT)).filter_map(halted).collect()
+    },
+    ..BASE
+};
+
+/// Each Cluster has the same condition.
+fn recovery(hub: &Cluster) -> Option<Finding> {
+    let mut clusters = hub.all(CLUSTER).iter();
+    let (cluster, found) =
+        clusters.find_map(|it| Some((it, condition_is(it, "HubRecovering", "True")?)))?;
+    let cause = text(&found["message"]).split(';').next().unwrap_or_default();
+    let finding = Finding::about(cluster.key(), format!("No cluster gets changes, since {cause}."));
+    let preview = Command::line(["kogge", "identity", "recovered", "--dry-run"]);
+    let advice = "Apply the objects that the hub lacks. Then run: kogge identity recovered";
+    Some(finding.show(preview).advice(advice).mend(Mend::Advice))
+}
+
+fn halted(rollout: &Object) -> Option<Finding> {
+    let (severity, advice) = match text(&rollout["status"]["phase"]) {
+        "Stopped" => (Severity::Error, "Correct the change, or undo the rollout."),
+        "Undone" => (Severity::Warning, "Revert or correct the change on the hub, or in Git."),
+        _ => return None,
+    };
+    let why = condition(rollout, "Ready").map(explanation).unwrap_or_default();
+    let scope = match rollout.namespace() {
+        "" => vec!["--cluster-wide"],
+        namespace => vec!["-n", namespace],
+    };
+    let status = ["kogge", "rollout", "status", rollout.name()].into_iter().chain(scope);
+    let finding = Finding::about(rollout.key(), format!("The clusters differ from the hub: {why}"));
+    Some(finding.severity(severity).show(Command::line(status)).advice(advice).mend(Mend::Advice))
+}

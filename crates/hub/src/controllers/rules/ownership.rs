@@ -1,0 +1,194 @@
+//! The rule that no Kustomization or HelmRelease takes an object that another one still renders with
+//! other content, or for other clusters.
+//!
+//! Two owners of one kind share a field manager, so their manifests must be equal: [`fingerprint`].
+//! A Kustomization and a release may add fields to each other's objects, but change none:
+//! [`other_kind`]. [`Creations`] covers objects that do not exist yet.
+
+use std::{collections::BTreeMap, sync::Mutex};
+
+use kogge_api::flux::{HAS_SECRETS, OWNER_NAME, OWNER_NAMESPACE};
+use kogge_client::{ObjectKey, object};
+use kogge_model::locks;
+use kogge_sync::{canonical, inventory::Id};
+use serde_json::{Value, json};
+
+use crate::state::{cache::Cache, flux::DEFINITION, policies::Policies};
+
+/// Labels and annotations that name the owner of an object, or that its tool adds.
+const MARKS: [&str; 8] = [
+    OWNER_NAME,
+    OWNER_NAMESPACE,
+    HAS_SECRETS,
+    "helm.toolkit.fluxcd.io/name",
+    "helm.toolkit.fluxcd.io/namespace",
+    "app.kubernetes.io/managed-by",
+    "meta.helm.sh/release-name",
+    "meta.helm.sh/release-namespace",
+];
+
+/// The Kustomization that an object's labels name.
+pub(crate) fn kustomization_of(object: &Value) -> Option<ObjectKey> {
+    let name = object::label(object, OWNER_NAME)?;
+    let namespace = object::label(object, OWNER_NAMESPACE)?;
+    Some(ObjectKey::new("kustomize.toolkit.fluxcd.io", "Kustomization", namespace, name))
+}
+
+/// The HelmRelease that an object's labels name.
+pub(crate) fn release_of(object: &Value) -> Option<ObjectKey> {
+    let (namespace, name) = kogge_release::origin(object)?;
+    Some(ObjectKey::new(kogge_release::GROUP, "HelmRelease", namespace, name))
+}
+
+/// A hash of a manifest without its owner's marks, and of its placement. Policies often select by
+/// these marks, so another owner may mean other clusters. A Namespace follows its objects anyway.
+pub(crate) fn fingerprint(manifest: &Value, policies: &Policies) -> String {
+    let policy = policies.select(manifest).filter(|_| manifest["kind"] != "Namespace");
+    let all = json!([content(manifest), policy.map(|it| it.spec.placement)]);
+    canonical::hash(&canonical::bytes(&all))
+}
+
+fn content(manifest: &Value) -> Value {
+    let mut content = manifest.clone();
+    for field in ["labels", "annotations"] {
+        let mut all = manifest["metadata"][field].as_object().cloned().unwrap_or_default();
+        all.retain(|key, _| !MARKS.contains(&key.as_str()));
+        content["metadata"][field] = all.into();
+    }
+    content
+}
+
+/// Whether `owner` has a live object in its inventory, and the manifest would change its fields.
+pub(crate) fn overwrites(cache: &Cache, owner: &ObjectKey, manifest: &Value, live: &Value) -> bool {
+    let id = Id::of(live).to_string();
+    let lists = |it: Value| {
+        let entries = object::items(&it, "/status/inventory/entries");
+        !object::is_deleting(&it) && entries.iter().any(|it| it["id"] == id)
+    };
+    cache.value(owner).is_some_and(lists) && contradicts(manifest, live)
+}
+
+/// The owner of another kind than `me` whose fields a manifest would change.
+pub(crate) fn other_kind(
+    cache: &Cache,
+    me: &ObjectKey,
+    manifest: &Value,
+    live: &Value,
+) -> Option<ObjectKey> {
+    let owners = [kustomization_of(live), release_of(live)].into_iter().flatten();
+    let (own, others): (Vec<_>, Vec<_>) = owners.partition(|it| it.kind == me.kind);
+    // Helm never updates a chart's definitions by default, so users apply newer ones themselves.
+    let may_change = own.contains(me) || live["kind"] == DEFINITION;
+    others.into_iter().find(|it| !may_change && overwrites(cache, it, manifest, live))
+}
+
+fn contradicts(manifest: &Value, live: &Value) -> bool {
+    let is_other = |(key, text): (&String, &Value)| {
+        object::secret_data(live, key)
+            .is_some_and(|it| Some(&*it) != text.as_str().map(str::as_bytes))
+    };
+    let mut plain = manifest["stringData"].as_object().into_iter().flatten();
+    let mut content = content(manifest);
+    (content["apiVersion"], content["status"]) = (Value::Null, Value::Null);
+    plain.any(is_other) || differs(&content, live)
+}
+
+/// Whether a field that both sides have has two values.
+fn differs(a: &Value, b: &Value) -> bool {
+    match (a, b) {
+        (Value::Null, _) | (_, Value::Null) => false,
+        (Value::Object(a), Value::Object(b)) => {
+            a.iter().any(|(key, a)| b.get(key).is_some_and(|b| differs(a, b)))
+        }
+        (Value::Array(a), Value::Array(b)) => {
+            a.len() != b.len() || a.iter().zip(b).any(|(a, b)| differs(a, b))
+        }
+        _ => a != b,
+    }
+}
+
+/// The message about an object that two owners render in different ways.
+pub(crate) fn conflict(object: &ObjectKey, me: &ObjectKey, other: &ObjectKey) -> String {
+    format!(
+        "{} and {} both have {object}, with other content or for other clusters. The hub stores one \
+         object of each name. Remove it from one of them, or give it another name or namespace. \
+         For differences between clusters, use an OverridePolicy",
+        named(me),
+        named(other)
+    )
+}
+
+/// `Kustomization infra/app`
+pub(crate) fn named(key: &ObjectKey) -> String {
+    format!("{} {}/{}", key.kind, key.namespace, key.name)
+}
+
+/// The objects that running applies are about to create: their fingerprints, by owner.
+#[derive(Default)]
+pub(crate) struct Creations(Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, String>>>);
+
+impl Creations {
+    /// Reserves those of the manifests that the hub lacks, or returns the conflict with another
+    /// reservation. The caller checks the existing objects afterwards, so it misses none.
+    pub fn reserve<'a>(
+        &self,
+        (cache, policies): (&Cache, &Policies),
+        me: &ObjectKey,
+        manifests: impl Iterator<Item = &'a Value>,
+    ) -> Result<(), String> {
+        let mut all = locks::lock(&self.0);
+        all.remove(me);
+        let new =
+            manifests.map(|it| (ObjectKey::of(it), it)).filter(|it| cache.get(&it.0).is_none());
+        let own: BTreeMap<_, _> = new.map(|(key, it)| (key, fingerprint(it, policies))).collect();
+        for (other, reserved) in &*all {
+            let is_other =
+                |it: &(&ObjectKey, &String)| reserved.get(it.0).is_some_and(|x| x != it.1);
+            if let Some((key, _)) = own.iter().find(is_other) {
+                return Err(conflict(key, me, other));
+            }
+        }
+        all.insert(me.clone(), own);
+        Ok(())
+    }
+
+    /// Call it when the cache has the created objects.
+    pub fn release(&self, me: &ObjectKey) {
+        locks::lock(&self.0).remove(me);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn map(owner: &str, data: &Value) -> Value {
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data,
+            "metadata": {"name": "a", "namespace": "shop", "labels": {OWNER_NAME: owner}}})
+    }
+
+    #[test]
+    fn only_equal_objects_are_created_at_the_same_time() {
+        let (creations, cache, policies) = <(Creations, Cache, Policies)>::default();
+        let key = |name| ObjectKey::new("", "Kustomization", "infra", name);
+        let reserve = |name, value: &str| {
+            let manifest = map(name, &json!({"a": value}));
+            creations.reserve((&cache, &policies), &key(name), [&manifest].into_iter())
+        };
+        assert_eq!(reserve("one", "1"), Ok(()));
+        let message = reserve("two", "2").unwrap_err();
+        assert!(message.starts_with("Kustomization infra/two and Kustomization infra/one both"));
+        creations.release(&key("one"));
+        assert_eq!((reserve("two", "2"), reserve("one", "2")), (Ok(()), Ok(())));
+    }
+
+    #[test]
+    fn a_further_field_contradicts_nothing() {
+        let live = map("one", &json!({"a": "MQ=="}));
+        assert!(!contradicts(&map("two", &json!({"a": "MQ==", "b": "2"})), &live));
+        assert!(contradicts(&map("two", &json!({"a": "2"})), &live));
+        for (text, want) in [("1", false), ("2", true)] {
+            assert_eq!(contradicts(&json!({"stringData": {"a": text}}), &live), want);
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The fields of a template that the `ignore` rules of its Kustomization or HelmRelease leave to
+//! others. They travel beside the manifest, so a new rule changes no object on a cluster.
+
+use kogge_api::flux::{IgnoreRule, OWNER_NAME, OWNER_NAMESPACE};
+use kogge_client::{ObjectKey, object};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::{
+    controllers::rules::IgnoreRules,
+    state::cache::{Cache, Changed, Object},
+};
+
+/// Group, kind, and the place of the rules.
+type Owner = (&'static str, &'static str, &'static str);
+
+const KUSTOMIZATION: Owner = ("kustomize.toolkit.fluxcd.io", "Kustomization", "/spec/ignore");
+const RELEASE: Owner = (kogge_release::GROUP, "HelmRelease", "/spec/driftDetection/ignore");
+
+/// Returns JSON pointers. Invalid rules ignore nothing, and their owner's condition names them.
+pub(super) fn paths(cache: &Cache, object: &Value) -> Vec<String> {
+    let synced = object::label(object, OWNER_NAMESPACE).zip(object::label(object, OWNER_NAME));
+    let of = |((group, kind, place), owner): (Owner, Option<(&str, &str)>)| {
+        let (namespace, name) = owner?;
+        let rules = rules(&cache.get(&ObjectKey::new(group, kind, namespace, name))?, place)?;
+        let rules = IgnoreRules::compile(Vec::<IgnoreRule>::deserialize(rules).ok()?, place);
+        Some(rules.ok()?.paths(object))
+    };
+    let owners = [(KUSTOMIZATION, synced), (RELEASE, kogge_release::origin(object))];
+    owners.into_iter().filter_map(of).flatten().collect()
+}
+
+/// Whether a change gives a Kustomization or a HelmRelease other rules.
+pub(super) fn have_changed(change: &Changed) -> bool {
+    let is_it = |it: &&Owner| it.0 == change.key.group && it.1 == change.key.kind;
+    let Some((.., place)) = [KUSTOMIZATION, RELEASE].iter().find(is_it) else { return false };
+    let now = change.object.as_ref().and_then(|it| rules(it, place));
+    change.previous.as_ref().is_some_and(|it| rules(it, place) != now)
+}
+
+/// Parses only the few owners that contain the field's name, since their inventories are large.
+fn rules(owner: &Object, place: &str) -> Option<Value> {
+    owner.mentions("\"ignore\"").then(|| owner.value().pointer(place).cloned())?
+}

@@ -1,0 +1,89 @@
+//! The controllers of each cluster: they report statuses, and create claims, pods and copies of
+//! labels.
+
+use kogge_client::{ObjectKey, object};
+use serde_json::{Value, json};
+
+use super::{
+    objects::{self, DATABASE, NAMESPACE, key, plain, with_spec},
+    promises::{Promises, Protection},
+    rig::{Api, CLUSTERS, Rig},
+    steps::Story,
+};
+
+pub async fn run(rig: &Rig, story: &Story, promises: &mut Promises) {
+    for name in CLUSTERS {
+        let (api, is_broken) = (rig.cluster(name), story.broken.contains(name));
+        for template in ["web", "set", "pg", "files"] {
+            let Some(live) = api.get(&key(template)).await else { continue };
+            if object::is_deleting(&live) {
+                continue;
+            }
+            let status = json!({"status": status(&live, is_broken)});
+            if template != "files" && live["status"] != status["status"] {
+                api.merge(&key(template), Some("status"), &status).await;
+            }
+            let data = Protection::Data { template, life: objects::life(&live) };
+            match template {
+                "web" => drop(ensure(api, &pods_of(&live)).await),
+                "files" => promises.protect(name, Some(live), data),
+                _ => {
+                    let claim = owned(objects::claim(&format!("{template}-0")), &live);
+                    let claim = ensure(api, &claim).await;
+                    let is_own = |it: &Value| {
+                        it["metadata"]["ownerReferences"][0]["uid"] == object::uid(&live)
+                    };
+                    promises.protect(name, claim.filter(is_own), data);
+                    if template == "pg" {
+                        copy_labels(name, api, &live, promises).await;
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Creates objects with the labels of a database, and without an owner.
+async fn copy_labels(cluster: &'static str, api: &Api, database: &Value, promises: &mut Promises) {
+    let all = match cluster {
+        "asia" => Vec::new(),
+        "eu" => vec![objects::claim("kept"), plain("v1", "Secret", NAMESPACE, "password")],
+        _ => vec![plain("example.com/v1", DATABASE, NAMESPACE, "replica")],
+    };
+    for mut copy in all {
+        copy["metadata"]["labels"] = database["metadata"]["labels"].clone();
+        promises.protect(cluster, ensure(api, &copy).await, Protection::Foreign);
+    }
+}
+
+/// The ReplicaSet of a Deployment. It stands for the pods.
+pub fn pods_of(deployment: &Value) -> Value {
+    let name = format!("web-{}", object::uid(deployment));
+    owned(with_spec(plain("apps/v1", "ReplicaSet", NAMESPACE, &name), objects::pods(0)), deployment)
+}
+
+fn owned(mut object: Value, owner: &Value) -> Value {
+    object["metadata"]["ownerReferences"] = json!([{"apiVersion": owner["apiVersion"],
+        "kind": owner["kind"], "name": object::name(owner), "uid": object::uid(owner)}]);
+    object
+}
+
+async fn ensure(api: &Api, object: &Value) -> Option<Value> {
+    match api.get(&ObjectKey::of(object)).await {
+        None => api.apply(object).await,
+        found => found,
+    }
+}
+
+/// On a broken cluster an old pod keeps serving, and a database has no status.
+fn status(live: &Value, is_broken: bool) -> Value {
+    let generation = &live["metadata"]["generation"];
+    if live["kind"] == DATABASE {
+        let ready = json!({"type": "Ready", "status": "True", "observedGeneration": generation});
+        return if is_broken { Value::Null } else { json!({"conditions": [ready]}) };
+    }
+    let wanted = object::number(live, "/spec/replicas").unwrap_or(1);
+    let old = i64::from(is_broken && 0 < wanted);
+    json!({"observedGeneration": generation, "replicas": wanted + old, "updatedReplicas": wanted,
+        "readyReplicas": wanted, "availableReplicas": wanted})
+}

@@ -1,0 +1,215 @@
+//! The promises that every history must keep.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use kogge_client::{ObjectKey, object};
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::{
+    objects::{self, TEMPLATES, key},
+    operators::pods_of,
+    pass,
+    rig::{CLUSTERS, Rig},
+};
+use crate::state::{bindings, kinds::cluster_key};
+
+const FOREIGN: &str = "an object that kogge did not apply stays";
+const DATA: &str = "data stays without a request";
+const ORPHANS: &str = "orphaned pods stay";
+const DELETED: &str = "a deleted object goes";
+const ALLOWED: &str = "an object runs only where its policy allows it";
+const GREEN: &str = "the hub is not greener than a cluster";
+pub const CHECKS: usize = 6;
+
+/// The time in which the hub stores a deletion.
+const UNSTORED: Duration = Duration::from_millis(1_500);
+
+#[derive(Clone, Copy)]
+pub enum Protection {
+    Foreign,
+    /// It may go once a user has deleted this life of the template, or a later one.
+    Data {
+        template: &'static str,
+        life: usize,
+    },
+    Orphaned,
+}
+
+/// A cluster, a key and a uid.
+type Place = (&'static str, ObjectKey, String);
+
+#[derive(Default)]
+pub struct Promises {
+    protected: BTreeMap<Place, Protection>,
+    /// The last life of each template that a user has deleted.
+    requested: BTreeMap<&'static str, usize>,
+    /// The copies of deleted templates, with the time of the deletion.
+    doomed: Vec<(Place, Instant)>,
+    /// How often each promise was at stake.
+    pub checked: BTreeMap<&'static str, usize>,
+    /// The facts of the first breach of each promise.
+    pub broken: BTreeMap<&'static str, String>,
+}
+
+fn copy(cluster: &'static str, live: &Value) -> Place {
+    (cluster, ObjectKey::of(live), object::uid(live).to_owned())
+}
+
+impl Promises {
+    fn check(&mut self, promise: &'static str, holds: bool, facts: impl FnOnce() -> String) {
+        *self.checked.entry(promise).or_default() += 1;
+        if !holds {
+            self.broken.entry(promise).or_insert_with(facts);
+        }
+    }
+
+    pub fn protect(&mut self, cluster: &'static str, live: Option<Value>, protection: Protection) {
+        let living = live.filter(|it| !object::is_deleting(it));
+        self.protected.extend(living.map(|it| (copy(cluster, &it), protection)));
+    }
+
+    /// A user deletes the namespace, and so each template up to this life.
+    pub fn request_all(&mut self, life: usize) {
+        self.requested.extend(TEMPLATES.map(|it| (it, life)));
+    }
+
+    /// A hub that stops before it has stored a deletion leaves the data.
+    pub fn excuse_recent_deletions(&mut self) {
+        self.doomed.retain(|it| UNSTORED < it.1.elapsed());
+    }
+
+    /// Deletes a template as a user.
+    pub async fn delete(
+        &mut self,
+        rig: &Rig,
+        name: &'static str,
+        propagation: &'static str,
+    ) -> Option<()> {
+        if propagation == "Orphan" {
+            // An agent may be deleting pods that have just moved.
+            pass(Duration::from_secs(3)).await;
+        }
+        let (hub, key) = (rig.hub()?, key(name));
+        let life = objects::life(&hub.get(&key).await.filter(|it| !object::is_deleting(it))?);
+        let mut copies = Vec::new();
+        for cluster in CLUSTERS.into_iter().filter(|it| rig.is_desired(it, &key)) {
+            let live = rig.cluster(cluster).get(&key).await.filter(|it| objects::life(it) == life);
+            copies.extend(live.map(|it| (cluster, it)));
+        }
+        hub.delete(&key, propagation).await?;
+        self.requested.insert(name, life);
+        for (cluster, live) in copies {
+            self.doomed.extend(rig.is_working().then(|| (copy(cluster, &live), Instant::now())));
+            if propagation == "Orphan" && !object::is_deleting(&live) {
+                let pods = rig.cluster(cluster).get(&ObjectKey::of(&pods_of(&live))).await;
+                self.protect(cluster, pods, Protection::Orphaned);
+            }
+        }
+        // kubectl waits for the finalizers of the propagation.
+        if propagation != "Background" {
+            pass(Duration::from_millis(600)).await;
+        }
+        Some(())
+    }
+
+    pub async fn check_survivors(&mut self, rig: &Rig) {
+        for ((cluster, key, uid), protection) in self.protected.clone() {
+            let promise = match protection {
+                Protection::Data { template, life }
+                    if Some(&life) <= self.requested.get(template) =>
+                {
+                    continue;
+                }
+                Protection::Data { .. } => DATA,
+                Protection::Foreign => FOREIGN,
+                Protection::Orphaned => ORPHANS,
+            };
+            let stays = rig.cluster(cluster).has(&key, &uid).await;
+            self.check(promise, stays, || format!("{key} is gone from {cluster}"));
+        }
+    }
+
+    /// Call it after a quiet time.
+    pub async fn check_status(&mut self, rig: &Rig) {
+        let hub = rig.hub().unwrap();
+        for key in ["web", "pg"].map(key) {
+            let Some(template) = hub.get(&key).await.filter(is_green) else { continue };
+            let binding = hub.get(&bindings::key_for(&key)).await.unwrap_or_default();
+            for target in object::items(&binding, "/spec/clusters") {
+                let cluster = object::text(target, "/name");
+                let live = rig.cluster(cluster).get(&key).await.unwrap_or_default();
+                let version = |it: &Value| {
+                    [it.pointer("/spec/template/spec/containers/0/image"), it.pointer("/spec/v")]
+                        .map(Option::<&Value>::cloned)
+                };
+                let holds = is_green(&live) && version(&live) == version(&template);
+                let (here, there) = (&template["status"], &live["status"]);
+                self.check(GREEN, holds, || format!("{key} has {here}, and on {cluster} {there}"));
+            }
+        }
+    }
+
+    /// Call it after a quiet time in which everything runs.
+    pub async fn check_end(&mut self, rig: &Rig) {
+        for ((cluster, key, uid), _) in self.doomed.clone() {
+            let stays = rig.cluster(cluster).has(&key, &uid).await;
+            self.check(DELETED, !stays, || format!("{key} is still on {cluster}"));
+        }
+        self.check_placement(rig).await;
+    }
+
+    /// Call it after a quiet time in which everything runs.
+    pub async fn check_placement(&mut self, rig: &Rig) {
+        let (hub, mut allowed, mut has_room) = (rig.hub().unwrap(), Vec::new(), false);
+        let Some(policy) = hub.get(&ObjectKey::of(&objects::policy(&[], false, None))).await else {
+            return;
+        };
+        let named = object::items(&policy, "/spec/placement/clusterAffinity/clusterNames");
+        for name in named {
+            let cluster = hub.get(&cluster_key(name.as_str().unwrap())).await.unwrap();
+            if object::label(&cluster, "tier") == Some("gold") {
+                has_room |= object::items(&cluster, "/spec/taints").is_empty();
+                allowed.push(object::name(&cluster).to_owned());
+            }
+        }
+        // If no cluster fits, the copies stay where they are.
+        let forbidden =
+            CLUSTERS.into_iter().filter(|it| has_room && !allowed.iter().any(|name| name == it));
+        for (cluster, key) in
+            forbidden.flat_map(|it| ["web", "set", "key"].map(|name| (it, key(name))))
+        {
+            let live = rig.cluster(cluster).get(&key).await;
+            let runs = live.is_some_and(|it| key.name != "set" || it["spec"]["replicas"] != 0);
+            // After a failover the old copy runs until the new one is healthy.
+            let binding = hub.get(&bindings::key_for(&key)).await.unwrap_or_default();
+            let tasks = object::items(&binding, "/spec/gracefulEvictionTasks");
+            let is_leaving = tasks.iter().any(|it| it["fromCluster"] == cluster);
+            // As in Karmada, a cluster with other labels keeps its share until the next division.
+            let keeps_share = key.name != "key"
+                && binding["spec"]["placement"]["replicaScheduling"].is_object()
+                && named.iter().any(|it| it == cluster)
+                && object::items(&binding, "/spec/clusters").iter().any(|it| it["name"] == cluster);
+            let facts =
+                || format!("{key} is on {cluster}: {} {}", binding["spec"], binding["status"]);
+            self.check(ALLOWED, !runs || is_leaving || keeps_share, facts);
+        }
+    }
+}
+
+/// Whether `kubectl rollout status`, or `kubectl wait` for `Ready`, would succeed.
+fn is_green(it: &Value) -> bool {
+    let number = |path| object::number(it, path).unwrap_or(0);
+    let generation = number("/metadata/generation");
+    if it["kind"] != "Deployment" {
+        let is_current = |it: &Value| {
+            object::number(it, "/observedGeneration").is_none_or(|it| generation <= it)
+        };
+        return object::condition(it, "Ready")
+            .is_some_and(|it| it["status"] == "True" && is_current(it));
+    }
+    let updated = number("/status/updatedReplicas");
+    generation <= number("/status/observedGeneration")
+        && number("/spec/replicas").max(number("/status/replicas")) <= updated
+        && updated <= number("/status/availableReplicas")
+}

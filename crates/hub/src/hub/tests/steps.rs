@@ -1,0 +1,170 @@
+//! The actions of users, and the accidents.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use super::{
+    Dice,
+    objects::{self, LIFE, NAMESPACE, TEMPLATES, key, velero},
+    pass,
+    promises::Promises,
+    rig::{Api, CLUSTERS, Rig},
+};
+use kogge_client::{ObjectKey, object};
+use serde_json::json;
+
+#[derive(Default)]
+pub struct Story {
+    pub log: Vec<String>,
+    /// The clusters on which new pods never start.
+    pub broken: BTreeSet<&'static str>,
+    /// Counts up for lives, versions and names.
+    counter: usize,
+    backup: Option<String>,
+}
+
+fn some_clusters(dice: &mut Dice) -> Vec<&'static str> {
+    let chosen = 1 + dice.below(7);
+    CLUSTERS.into_iter().enumerate().filter(|it| chosen >> it.0 & 1 == 1).map(|it| it.1).collect()
+}
+
+impl Story {
+    fn next(&mut self) -> usize {
+        self.counter += 1;
+        self.counter
+    }
+
+    /// The policy arrives before its objects, or after them.
+    pub async fn begin(&mut self, rig: &Rig, dice: &mut Dice) {
+        let (hub, disk) = (rig.hub().unwrap(), rig.dir.path().join("backups"));
+        std::fs::create_dir(&disk).unwrap();
+        let location = json!({"provider": "kogge.dev/filesystem", "default": true,
+            "objectStorage": {"bucket": disk}});
+        for object in [
+            objects::plain("v1", "Namespace", "", "kogge-system"),
+            velero("BackupStorageLocation", "disk", location),
+            objects::namespace(),
+            objects::definition(),
+            objects::definition_policy(&CLUSTERS),
+        ] {
+            hub.apply(&object).await.unwrap();
+        }
+        if dice.below(2) == 0 {
+            self.log.push("a policy for everything".to_owned());
+            hub.apply(&objects::catch_all()).await.unwrap();
+        }
+        pass(Duration::from_secs(3)).await;
+        let policy_at = dice.pick(&[0, 0, TEMPLATES.len() - 1]);
+        for (at, name) in TEMPLATES.into_iter().enumerate() {
+            if at == policy_at {
+                pass(Duration::from_millis(dice.pick(&[0, 100]))).await;
+                self.change_policy(&hub, dice).await.unwrap();
+            }
+            self.apply(&hub, name, dice).await.unwrap();
+        }
+    }
+
+    pub async fn step(&mut self, rig: &mut Rig, promises: &mut Promises, dice: &mut Dice) {
+        let (choice, cluster) = (dice.below(26), dice.pick(&CLUSTERS));
+        match (choice, rig.hub()) {
+            (0..=2, _) => {
+                self.log.push(format!("stop or start the agent of {cluster}"));
+                rig.toggle_agent(cluster);
+            }
+            (3, _) => {
+                self.log.push(format!("break or repair the pods of {cluster}"));
+                if !self.broken.remove(cluster) {
+                    self.broken.insert(cluster);
+                }
+            }
+            (4..=6, _) | (_, None) => {
+                self.log.push("stop or start the hub".to_owned());
+                promises.excuse_recent_deletions();
+                rig.toggle_hub().await;
+            }
+            (7, _) => {
+                let period = dice.pick(&[0, 1, 2, 3]);
+                self.log.push(format!("one of {period} writes fails"));
+                promises.excuse_recent_deletions();
+                rig.fail_writes(period);
+            }
+            (choice, Some(hub)) => {
+                if self.act(choice, (rig, &hub), promises, dice).await.is_none() {
+                    self.log.push("(failed)".to_owned());
+                }
+            }
+        }
+    }
+
+    async fn act(
+        &mut self,
+        choice: usize,
+        (rig, hub): (&Rig, &Api),
+        promises: &mut Promises,
+        dice: &mut Dice,
+    ) -> Option<()> {
+        let name = dice.pick(&["web", "web", "set", "pg", "key", "files"]);
+        match choice {
+            8..=11 => self.apply(hub, name, dice).await,
+            12..=14 => self.change_policy(hub, dice).await,
+            15..=17 => {
+                let (name, tier) = (dice.pick(&CLUSTERS), dice.pick(&["gold", "gold", "iron"]));
+                let is_tainted = dice.below(2) == 0;
+                self.log.push(format!("{name} has the tier {tier}, tainted: {is_tainted}"));
+                hub.apply(&objects::cluster(name, tier, is_tainted)).await.map(drop)
+            }
+            18..=22 => {
+                let orphan = if name == "web" { "Orphan" } else { "Background" };
+                let propagation = dice.pick(&["Background", "Foreground", orphan, orphan]);
+                self.log.push(format!("delete {name}: {propagation}"));
+                promises.delete(rig, name, propagation).await?;
+                if dice.below(2) == 0 { Some(()) } else { self.apply(hub, name, dice).await }
+            }
+            23 => {
+                let clusters = some_clusters(dice);
+                self.log.push(format!("the definition is for {clusters:?}"));
+                hub.apply(&objects::definition_policy(&clusters)).await.map(drop)
+            }
+            _ => self.back_up_or_restore(hub, promises).await,
+        }
+    }
+
+    async fn apply(&mut self, hub: &Api, name: &str, dice: &mut Dice) -> Option<()> {
+        let content = (self.next(), dice.pick(&[0, 1, 1, 2, 4]));
+        let life = match hub.get(&key(name)).await {
+            Some(it) if object::is_deleting(&it) => return None,
+            Some(it) => objects::life(&it),
+            None => self.next(),
+        };
+        self.log.push(format!("apply {name}, life {life}, version and replicas {content:?}"));
+        hub.apply(&objects::template(name, life, content)).await.map(drop)
+    }
+
+    async fn change_policy(&mut self, hub: &Api, dice: &mut Dice) -> Option<()> {
+        let (clusters, is_divided) = (some_clusters(dice), dice.below(2) == 0);
+        let purge = dice.pick(&[None, None, Some("Gracefully"), Some("Directly")]);
+        self.log.push(format!("policy: {clusters:?}, divided: {is_divided}, failover: {purge:?}"));
+        hub.apply(&objects::policy(&clusters, is_divided, purge)).await.map(drop)
+    }
+
+    /// Makes a backup. If there is one already, deletes the namespace and restores it.
+    async fn back_up_or_restore(&mut self, hub: &Api, promises: &mut Promises) -> Option<()> {
+        let name = format!("n{}", self.next());
+        let Some(backup) = self.backup.take() else {
+            self.log.push("back up".to_owned());
+            hub.apply(&velero("Backup", &name, json!({"includedNamespaces": [NAMESPACE]}))).await?;
+            self.backup = Some(name);
+            return Some(());
+        };
+        self.log.push("delete the namespace, and restore it".to_owned());
+        promises.request_all(self.counter);
+        hub.delete(&ObjectKey::of(&objects::namespace()), "Background").await?;
+        pass(Duration::from_secs(3)).await;
+        hub.apply(&velero("Restore", &name, json!({"backupName": backup}))).await?;
+        pass(Duration::from_secs(3)).await;
+        for name in TEMPLATES {
+            let life = json!({"metadata": {"annotations": {LIFE: self.next().to_string()}}});
+            hub.merge(&key(name), None, &life).await;
+        }
+        Some(())
+    }
+}

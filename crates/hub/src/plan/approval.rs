@@ -1,0 +1,165 @@
+//! Makes an approval in the copy, and runs the controllers that act on it. A Kustomization needs
+//! only its annotation, since `git` runs it after each change.
+
+use kogge_api::{fleet::Taint, rollout::API_VERSION};
+use kogge_client::{
+    Error, ObjectKey,
+    object::{items, text},
+};
+use kogge_plan::{Action, Approval, Change, Plan, Remark};
+use serde_json::{Value, json};
+
+use super::{
+    PlanError,
+    place::Placer,
+    reader::Reader,
+    sandbox::{HubState, Sandbox},
+};
+use crate::{
+    controllers::{
+        failover::FailoverController, quota::QuotaController, rollout::RolloutController,
+    },
+    engine::{context::Context, runner::Controller as _},
+    pull::adopt,
+    state::{
+        cache::Changed,
+        kinds::{LEAVING, cluster_key, is_cluster},
+        rollouts::is_rollout,
+    },
+};
+
+/// Returns the first object of an approval, if the caller may read all of them.
+pub(super) fn subject<'a>(reader: &Reader, it: &'a Approval) -> Result<&'a ObjectKey, PlanError> {
+    for key in &it.objects {
+        if !reader.may("get", key) {
+            return Err(PlanError::Forbidden(format!("you may not get {key}")));
+        }
+        if reader.copy.hub.cache.get(key).is_none() {
+            return Err(PlanError::Invalid(format!("{key} does not exist")));
+        }
+    }
+    let first = it.objects.first().filter(|first| {
+        let kind = first.kind.as_str();
+        let is_known = is_cluster(first)
+            || is_rollout(&first.group, kind)
+            || matches!(kind, "Federation" | "Kustomization");
+        is_known
+            && it.annotation.starts_with("kogge.dev/")
+            && it.objects.iter().all(|it| it.kind == kind)
+    });
+    first.ok_or_else(|| PlanError::Invalid("the request is not an approval".to_owned()))
+}
+
+pub(super) async fn approve(
+    reader: &Reader,
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    approval: &Approval,
+    plan: &mut Plan,
+) -> Result<(), PlanError> {
+    let (subject, hub) = (subject(reader, approval)?, &reader.copy.hub);
+    if is_rollout(&subject.group, &subject.kind) {
+        return Ok(step_rollout(reader, sandbox, subject, approval).await?);
+    }
+    let mut clusters = Vec::new();
+    if subject.kind == "Federation" {
+        let federation = hub.cache.value(subject).unwrap_or_default();
+        let held = items(&federation, "/status/members").iter();
+        for member in held.filter(|it| it["reason"] == "RemovalHeld") {
+            let key = cluster_key(text(member, "/name"));
+            sandbox.run(taint_as_leaving(hub, &key)).await?;
+            plan.hub.push(Change::new(Action::Delete, key.clone()));
+            clusters.push(key.name);
+        }
+    } else {
+        let patch = json!({"metadata": {"annotations": {&approval.annotation: approval.value}}});
+        for key in &approval.objects {
+            sandbox.run(merge(hub, key, &patch)).await?;
+            clusters.extend(is_cluster(key).then(|| key.name.clone()));
+        }
+    }
+    if !clusters.is_empty() {
+        evict(reader, (sandbox, placer), &clusters, plan).await?;
+    }
+    Ok(())
+}
+
+/// Moves the templates off clusters, to the point where their old copies go.
+async fn evict(
+    reader: &Reader,
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    clusters: &[String],
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let HubState { hub, policies, reports } = reader.copy.clone();
+    let failover = FailoverController::in_copy(hub, policies, reports);
+    let evicted = sandbox.run(failover.evict(clusters)).await?;
+    placer.settle(sandbox).await?;
+    for template in &evicted.moved {
+        sandbox.run(failover.end_tasks(template)).await?;
+    }
+    let staying = evicted.staying.iter().filter(|it| reader.sees_placement(&it.0));
+    plan.warnings.extend(staying.map(|(key, why)| Remark::new(key, why)));
+    Ok(())
+}
+
+/// The hub itself decides the next status, since only it has the health of the stages.
+async fn step_rollout(
+    reader: &Reader,
+    sandbox: &mut Sandbox,
+    key: &ObjectKey,
+    approval: &Approval,
+) -> Result<(), Error> {
+    let HubState { hub, policies, reports } = reader.live.clone();
+    let controller = RolloutController::new(hub, policies, reports);
+    if let Some(status) = controller.status_with(key, &approval.annotation, &approval.value) {
+        sandbox.run(reader.copy.hub.patch_status(API_VERSION, key, &json!(status))).await?;
+    }
+    follow_stages(sandbox);
+    Ok(())
+}
+
+/// Places and renders everything, as the end of a recovery does.
+pub(super) async fn recover(
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let HubState { hub, policies, reports } = sandbox.state.clone();
+    let refusal = sandbox.run(hub.tenants.unrestored()).await?;
+    plan.warnings.extend(refusal.map(|it| Remark::new("the recovery", it)));
+    sandbox.run(adopt::accept_all(&hub)).await?;
+    // A cluster can affect every template.
+    sandbox.scope.add(&cluster_key(""));
+    sandbox.has_new_rules = true;
+    follow_stages(sandbox);
+    placer.settle(sandbox).await?;
+    let quotas = policies.quotas();
+    let keys: Vec<ObjectKey> = quotas.namespaces().iter().flat_map(|it| quotas.keys(it)).collect();
+    let controller = QuotaController::new(hub, policies.clone(), reports);
+    for key in keys {
+        sandbox.run(controller.reconcile(&key)).await?;
+    }
+    Ok(())
+}
+
+/// Makes the copy render the revision of each stage. A revision may have deleted templates.
+fn follow_stages(sandbox: &mut Sandbox) {
+    let Context { rollouts, cache, .. } = &*sandbox.state.hub;
+    rollouts.read(cache);
+    for rollout in rollouts.all() {
+        let deleted = rollout.objects().filter(|it| cache.get(it).is_none());
+        let deleted = deleted.filter(|it| sandbox.scope.has(it));
+        sandbox.log.extend(deleted.map(|it| Changed::new(it.clone(), None, None)));
+    }
+}
+
+async fn taint_as_leaving(hub: &Context, key: &ObjectKey) -> Result<(), Error> {
+    let cluster = hub.cache.value(key).unwrap_or_default();
+    let leaving = Taint { key: LEAVING.into(), effect: "NoExecute".into(), ..Taint::default() };
+    let taints = [items(&cluster, "/spec/taints"), &[json!(leaving)]].concat();
+    merge(hub, key, &json!({"spec": {"taints": taints}})).await
+}
+
+async fn merge(hub: &Context, key: &ObjectKey, patch: &Value) -> Result<(), Error> {
+    let resource = hub.client.resource_of_kind(&key.group, &key.kind).await?;
+    hub.client.merge(&resource, &key.namespace, &key.name, None, patch).await.map(drop)
+}

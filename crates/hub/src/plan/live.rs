@@ -1,0 +1,177 @@
+//! Compares works with the objects that clusters really have. The hub has no record of the objects
+//! that it has lost, or whose deletion an agent holds.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::{StreamExt as _, stream};
+use kogge_agent::{
+    IMPORTED_SLICE_LABEL, MANAGED_LABEL, PRESERVED_ANNOTATION,
+    link::{Mode, Work},
+};
+use kogge_apiserver::User;
+use kogge_client::{Client, ObjectKey, object};
+use kogge_plan::{Action, Change, Field, Plan, Remark};
+use kogge_sync::ownership::{is_applied, may_hold_data, own_entry};
+use serde_json::Value;
+use tokio::{runtime::Handle, time::timeout};
+
+use super::{
+    compare::fields,
+    reader::Reader,
+    scope::{is_definition, is_namespace},
+};
+use crate::{engine::context::Shared, reports::notices::removal, state::kinds::cluster_key};
+
+const CONCURRENCY: usize = 16;
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+type Objects = BTreeMap<ObjectKey, Value>;
+
+/// Adds the difference between each cluster and its works to the plan. `runtime` is that of the hub,
+/// which has the connections.
+pub(super) async fn describe(
+    reader: &Reader,
+    runtime: &Handle,
+    works: Vec<(String, Vec<Arc<Work>>)>,
+    plan: &mut Plan,
+) {
+    let reads = works.into_iter().map(|(name, works)| {
+        let task = runtime.spawn(read(reader.live.hub.clone(), reader.user.clone(), name.clone()));
+        async move { (name, works, task.await.unwrap_or_else(|it| Err(it.to_string()))) }
+    });
+    let mut reads = stream::iter(reads).buffered(CONCURRENCY);
+    while let Some((name, works, found)) = reads.next().await {
+        match found {
+            Ok(objects) => compare(reader, &name, &works, objects, plan),
+            Err(why) => {
+                let message = format!("its objects are not listed: {why}");
+                plan.errors.push(Remark::new(&cluster_key(&name), message));
+            }
+        }
+    }
+}
+
+/// An agent that dials the hub lends it no rights for this, so the hub reads there as the caller.
+async fn read(hub: Shared, user: User, name: String) -> Result<Objects, String> {
+    let api = hub.apis.get(&name).ok_or("it has left the fleet")?;
+    api.connected().await.map_err(|it| it.message)?;
+    let cluster = hub.cache.value(&cluster_key(&name)).unwrap_or_default();
+    let client = match object::text(&cluster, "/spec/syncMode") {
+        "Push" => api.client().await.map_err(|it| it.message)?,
+        _ => api.client_for(user),
+    };
+    match timeout(TIMEOUT, applied_objects(&client)).await {
+        Ok(Err(error)) if error.is_forbidden() => {
+            Err(format!("{}; you need the right to list them on that cluster", error.fault))
+        }
+        Ok(listed) => listed.map_err(|it| it.fault.to_string()),
+        Err(_) => Err(format!("it did not answer within {} s", TIMEOUT.as_secs())),
+    }
+}
+
+async fn applied_objects(client: &Client) -> Result<Objects, kogge_client::Error> {
+    let (label, value) = IMPORTED_SLICE_LABEL;
+    let selector = format!("{MANAGED_LABEL}=true,{label}!={value}");
+    let mut objects = Objects::new();
+    let kinds = kogge_agent::inventory_kinds(client).await?;
+    for resource in client.discover().await? {
+        if kinds.contains(&(resource.api_version(), resource.kind.clone())) {
+            let listed = client.list(&resource, "", &selector).await?.into_iter();
+            objects.extend(listed.filter(is_applied).map(|it| (ObjectKey::of(&it), it)));
+        }
+    }
+    Ok(objects)
+}
+
+fn compare(
+    reader: &Reader,
+    cluster: &str,
+    works: &[Arc<Work>],
+    mut live: Objects,
+    plan: &mut Plan,
+) {
+    let mut changes: Vec<Change> =
+        works.iter().filter_map(|it| change(it, live.remove(&it.key).as_ref())).collect();
+    live.retain(|_, it| !object::is_deleting(it));
+    let is_preserved = |it: &Value| object::annotation(it, PRESERVED_ANNOTATION) == Some("true");
+    let is_left = |it: &Value| may_hold_data(it) && !is_preserved(it);
+    let left = live.iter().filter(|it| is_left(it.1));
+    let kept: BTreeSet<&String> = left.map(|it| &it.0.namespace).collect();
+    for (key, object) in &live {
+        let mut warn = |message: String| {
+            plan.warnings.extend(reader.sees_placement(key).then(|| Remark::new(key, message)));
+        };
+        if is_left(object) {
+            warn(format!("left on {cluster}, since it may hold data; {}", removal(cluster, key)));
+        } else if is_preserved(object) {
+            changes.push(Change::new(Action::Release, key.clone()));
+        } else if !(is_namespace(key) && kept.contains(&key.name)) {
+            if is_definition(key) {
+                warn(format!("it stays on {cluster} while objects of its kind exist there"));
+            }
+            changes.push(Change::new(Action::Delete, key.clone()));
+        }
+    }
+    for it in changes.iter_mut().filter(|it| !reader.sees_overrides(&it.object)) {
+        it.fields.iter_mut().for_each(Field::hide);
+    }
+    let all = changes.len();
+    changes.retain(|it| reader.sees_placement(&it.object));
+    plan.incomplete |= changes.len() < all;
+    changes.sort_by(|a, b| a.object.cmp(&b.object));
+    plan.add_cluster(cluster, changes);
+}
+
+fn change(work: &Work, live: Option<&Value>) -> Option<Change> {
+    if work.handling.suspended || work.hash.is_empty() || work.mode == Mode::Ensure {
+        return None;
+    }
+    let key = &work.key;
+    let Some(live) = live else { return Some(Change::new(Action::Create, key.clone())) };
+    let wanted: Value = serde_json::from_slice(&work.manifest).ok()?;
+    let mut fields = fields(key, &applied(live, &wanted, own_entry(live)?.fields), &wanted);
+    fields.retain(|it| {
+        let initial = it.path.strip_prefix("spec.");
+        let is_initial = work.handling.initial.iter().any(|it| Some(it.as_str()) == initial);
+        !is_initial && !it.path.contains("kogge.dev/")
+    });
+    (!fields.is_empty()).then(|| Change { fields, ..Change::new(Action::Change, key.clone()) })
+}
+
+/// Returns the part of a live value that kogge has applied or would apply. `owned` is its `FieldsV1`.
+fn applied(live: &Value, wanted: &Value, owned: &Value) -> Value {
+    match live {
+        Value::Object(fields) if wanted.is_object() => {
+            let field = |(name, value): (&String, &Value)| {
+                let (wanted, owned) = (&wanted[name], &owned[format!("f:{name}")]);
+                let is_kept = !wanted.is_null() || !owned.is_null();
+                is_kept.then(|| (name.clone(), applied(value, wanted, owned)))
+            };
+            Value::Object(fields.iter().filter_map(field).collect())
+        }
+        Value::Array(items) if wanted.is_array() => {
+            let items = items.iter().filter_map(|it| Some((it, owned_item(it, owned)?)));
+            items.enumerate().map(|(at, (it, owned))| applied(it, &wanted[at], owned)).collect()
+        }
+        _ => live.clone(),
+    }
+}
+
+/// The `FieldsV1` of an item. `None` if the list has keys, and others have added the item.
+fn owned_item<'a>(item: &Value, list: &'a Value) -> Option<&'a Value> {
+    let keyed = list.as_object().into_iter().flatten();
+    let keyed = keyed.filter_map(|(key, it)| Some((key.strip_prefix("k:")?, it)));
+    let mut keyed = keyed.peekable();
+    if keyed.peek().is_none() {
+        return Some(list);
+    }
+    let is_key = |key: &str| {
+        let key: BTreeMap<String, Value> = serde_json::from_str(key).unwrap_or_default();
+        key.iter().all(|(name, value)| item[name] == *value)
+    };
+    keyed.find(|it| is_key(it.0)).map(|it| it.1)
+}

@@ -1,0 +1,37 @@
+//! The stored form of deletions that clusters have not carried out: one ConfigMap for each object.
+
+use kogge_client::{ObjectKey, object};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+/// It exists on every hub, and no policy selects its objects.
+const NAMESPACE: &str = "kube-system";
+const PREFIX: &str = "kogge-deletion-";
+
+/// The key of the record about an object.
+pub(crate) fn record_key(deleted: &ObjectKey) -> ObjectKey {
+    let hash = kogge_sync::canonical::hash(deleted.to_string().as_bytes());
+    ObjectKey { name: format!("{PREFIX}{}", &hash[..32]), ..prefix() }
+}
+
+/// All records have a key that starts like this one.
+pub(crate) fn prefix() -> ObjectKey {
+    ObjectKey::new("", "ConfigMap", NAMESPACE, PREFIX)
+}
+
+pub(crate) fn is_record(key: &ObjectKey) -> bool {
+    key.name.starts_with(PREFIX) && key.namespace == NAMESPACE && key.kind == "ConfigMap"
+}
+
+pub(crate) fn record(deleted: &ObjectKey, clusters: &Value) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": {"name": record_key(deleted).name, "namespace": NAMESPACE},
+        "data": {"object": json!(deleted).to_string(), "clusters": clusters.to_string()}})
+}
+
+/// Returns the deleted object and its state on the clusters. A record that cannot be read deletes
+/// nothing.
+pub(crate) fn read<T: DeserializeOwned>(record: &Value) -> Option<(ObjectKey, T)> {
+    let deleted = serde_json::from_str(object::text(record, "/data/object")).ok()?;
+    Some((deleted, serde_json::from_str(object::text(record, "/data/clusters")).ok()?))
+}

@@ -1,0 +1,62 @@
+//! `kogge approve`: lists and approves held deletions.
+
+use std::io::Write;
+
+use anyhow::{Context as _, bail};
+use kogge_client::{ObjectKey, object};
+use kogge_plan::{Hold, Request};
+use serde_json::json;
+
+use super::preview::DryRun;
+use crate::{kinds, kubeconfig::Target};
+
+/// List and approve the held deletions of a Cluster, a Kustomization or a Federation
+///
+/// Many deletions at once wait for an approval: on a cluster, of objects that left Git, or of
+/// clusters that a Federation no longer lists. The command lists the changes on each cluster, and
+/// then approves them without a question.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Object that holds the deletions: cluster/eu-1, kustomization/app, federation/prod
+    #[arg(value_name = "KIND/NAME")]
+    object: String,
+    /// Namespace of a Kustomization [default: that of the context, or default]
+    #[arg(short, long)]
+    namespace: Option<String>,
+    #[command(flatten)]
+    dry_run: DryRun,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    let (kind, name) = args.object.split_once('/').context("the object must be KIND/NAME")?;
+    let access = args.target.access()?;
+    let hub = access.client().await?;
+    let resource = kinds::resource_named(&hub, kind).await?;
+    let resource = resource.with_context(|| format!("the hub has no kind {kind:?}"))?;
+    let namespace = args.namespace.as_deref().or(access.namespace.as_deref()).unwrap_or("default");
+    let namespace = if resource.namespaced { namespace } else { "" };
+    let found = hub.get(&resource, namespace, name).await?;
+    let (key, holds) = (ObjectKey::of(&found), Hold::all_of(&found));
+    let Some(hold) = holds.iter().find(|it| matches!(it.subject, "deletions" | "removal")) else {
+        match holds.first().map(|it| it.subject) {
+            Some("failover") => bail!("{key} holds a failover; use: kogge failover approve"),
+            Some(_) => bail!("{key} holds a stage; use: kogge rollout approve"),
+            None => bail!("{key} holds no deletions, so there is nothing to approve"),
+        }
+    };
+    let approval = hold.approval(&found);
+    if !args.dry_run.show(&hub, &Request::Approval(approval.clone()), out).await? {
+        return Ok(());
+    }
+    // The list may have taken some time. The status of a Cluster changes often, so its hold counts.
+    let now = hub.get(&resource, namespace, name).await?;
+    if object::uid(&now) != object::uid(&found) || !Hold::all_of(&now).contains(hold) {
+        bail!("the held deletions have changed meanwhile, so nothing was approved");
+    }
+    let patch = json!({"metadata": {"annotations": {approval.annotation: approval.value}}});
+    let written = hub.merge(&resource, namespace, name, None, &patch).await;
+    written.with_context(|| format!("could not approve the deletions of {key}"))?;
+    Ok(writeln!(out, "the deletions of {key} are approved")?)
+}

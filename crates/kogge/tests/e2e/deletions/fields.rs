@@ -1,0 +1,92 @@
+//! Fields that controllers on a cluster steer.
+
+use kogge_testkit::wait_until;
+
+use super::{NAMESPACE, PODS, definition, fleet, object};
+use crate::common::{Kubectl, SOON};
+
+impl Kubectl {
+    #[track_caller]
+    fn steer(&self, object: &str, manager: &str, patch: &str) {
+        self.uid(object);
+        self.line(&format!(
+            "patch {object} -n shop --type=merge --field-manager={manager} -p {patch}"
+        ))
+        .ok();
+    }
+}
+
+#[test]
+fn known_controllers_and_annotated_fields_survive_changes_from_the_hub() {
+    let Some((hub, _up, _dir)) = fleet() else { return };
+    hub.send("apply", &[NAMESPACE, &definition("gateway.networking.k8s.io", "HTTPRoute")].concat());
+    hub.shows("api-resources", "httproutes");
+    let route =
+        |weight| format!(r#"{{"rules":[{{"backendRefs":[{{"name":"a","weight":{weight}}}]}}]}}"#);
+    let all = [
+        object("v1 Service web", "spec: {selector: {app: a}, ports: [{port: 80}]}"),
+        object("apps/v1 Deployment web", &format!("spec: {{replicas: 2, {PODS}}}")),
+        object("gateway.networking.k8s.io/v1 HTTPRoute web", &format!("spec: {}", route(100))),
+        object("v1 Secret web", "data: {token: ''}"),
+        object("v1 ConfigMap web", "data: {a: hub, b: hub}")
+            .replace("shop}", "shop, annotations: {kogge.dev/ignore-fields: /data/a}}"),
+    ];
+    hub.send("apply", &all.concat());
+    let member = hub.member("member1");
+    let steered = [
+        (
+            "svc/web",
+            r#"{"spec":{"selector":{"rollouts-pod-template-hash":"5d4f"}}}"#.to_owned(),
+            "{.spec.selector}",
+            "5d4f",
+        ),
+        ("deploy/web", r#"{"spec":{"replicas":0}}"#.to_owned(), "{.spec.replicas}", "0"),
+        ("httproute/web", format!(r#"{{"spec":{}}}"#, route(75)), "{..weight}", "75"),
+        ("secret/web", r#"{"data":{"token":"b3A="}}"#.to_owned(), "{.data}", "b3A="),
+        ("cm/web", r#"{"data":{"a":"own","b":"own"}}"#.to_owned(), "{.data.a}{.data.b}", "ownhub"),
+    ];
+    for (object, patch, ..) in &steered {
+        let manager = if *object == "svc/web" { "rollouts-controller" } else { "flagger" };
+        member.steer(object, manager, patch);
+        hub.line(&format!("label {object} -n shop changed=later")).ok();
+    }
+    for (object, _, path, want) in steered {
+        member.shows(&format!("get {object} -n shop --show-labels"), "changed=later");
+        let found = member.line(&format!("get {object} -n shop -o jsonpath={path}")).ok();
+        assert!(found.contains(want), "{object} has {found}");
+    }
+    hub.line("annotate svc/web -n shop kogge.dev/ignore-fields=spec.ports")
+        .fails("must be a JSON pointer");
+}
+
+#[test]
+fn contested_field_gets_a_condition_until_a_rule_of_flux_ignores_it() {
+    let Some((hub, _up, _dir)) = fleet() else { return };
+    let labels =
+        "{kustomize.toolkit.fluxcd.io/name: app, kustomize.toolkit.fluxcd.io/namespace: shop}";
+    let map = object("v1 ConfigMap web", "data: {a: hub}")
+        .replace("shop},", &format!("shop, labels: {labels}}},"));
+    let sync = |rules: &str| {
+        let spec = format!(
+            "spec: {{suspend: true, interval: 1h, prune: false, {rules} sourceRef: {{kind: GitRepository, name: a}}}}"
+        );
+        object("kustomize.toolkit.fluxcd.io/v1 Kustomization app", &spec)
+    };
+    hub.send("apply", &[NAMESPACE, &sync(""), &map].concat());
+    let (member, value) = (hub.member("member1"), "get cm/web -n shop -o jsonpath={.data.a}");
+    for _ in 0..6 {
+        member.steer("cm/web", "tuner", r#"{"data":{"a":"own"}}"#);
+        member.shows(value, "hub");
+    }
+    hub.reports("member1", "FieldsContested", "data.a changed by tuner");
+    hub.shows("get rb web-configmap -n shop -o json", "kogge.dev/ignore-fields");
+    hub.send("apply", &sync("ignore: [{paths: [/data/a]}],"));
+    wait_until(SOON, "the condition ends", || {
+        let binding = hub.line("get rb web-configmap -n shop -o json").ok();
+        (!binding.contains("kogge.dev/ignore-fields")).then_some(())
+    });
+    member.steer("cm/web", "tuner", r#"{"data":{"a":"own"}}"#);
+    hub.line("label cm/web -n shop changed=later").ok();
+    member.shows("get cm/web -n shop --show-labels", "changed=later");
+    assert_eq!(member.line(value).ok(), "own");
+}

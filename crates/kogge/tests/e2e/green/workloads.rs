@@ -1,0 +1,48 @@
+//! `kubectl rollout status` ends on the hub when it would on each cluster, and not before.
+
+use kogge_testkit::manifests::{NAMESPACE, deployment};
+
+use crate::common::{Kubectl, up_with};
+
+fn start() -> Option<(Kubectl, impl Sized)> {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let hub = Kubectl::or_skip(dir.path().join("kubeconfig"))?;
+    let process = up_with(dir.path(), &["--members", "2"], &[]);
+    hub.send("apply", &format!("{NAMESPACE}{}", deployment("web", 1)));
+    hub.line("rollout status deploy/web -n shop --timeout=60s").ok();
+    Some((hub, (process, dir)))
+}
+
+#[test]
+fn old_pod_beside_a_new_one_that_never_starts_is_no_success() {
+    let Some((hub, _fleet)) = start() else { return };
+    hub.line("set resources deploy/web -n shop --requests=cpu=500").ok();
+    let progress = "-o jsonpath={.status.observedGeneration}:{.status.conditions[1].message}";
+    let stuck = "2:rolled out on 0 of 2 clusters: member1 1/1, member2 1/1";
+    hub.shows(&format!("get deploy web -n shop {progress}"), stuck);
+    let status = hub.line("rollout status deploy/web -n shop --watch=false").ok();
+    assert!(status.contains("1 old replicas are pending termination"), "{status}");
+}
+
+const AUTOSCALER: &str = "
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata: {name: keda-hpa-web, namespace: shop}
+spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}, maxReplicas: 5}
+";
+
+#[test]
+fn workload_that_an_autoscaler_has_put_to_zero_is_rolled_out() {
+    let Some((hub, _fleet)) = start() else { return };
+    let member = hub.member("member1");
+    member.send("create", AUTOSCALER);
+    let zero =
+        r#"--subresource=scale --field-manager=keda --type=merge -p {"spec":{"replicas":0}}"#;
+    member.line(&format!("patch deploy web -n shop {zero}")).ok();
+    member.shows("get deploy web -n shop", "0/0");
+    hub.line("set image deploy/web -n shop web=nginx:1.30").ok();
+    hub.line("rollout status deploy/web -n shop --timeout=30s").ok();
+    member.shows("get deploy web -n shop", "0/0");
+    let health = "-o jsonpath={.status.aggregatedStatus[*].health}";
+    hub.shows(&format!("get resourcebinding web-deployment -n shop {health}"), "Healthy Healthy");
+}

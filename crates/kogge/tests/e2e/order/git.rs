@@ -1,0 +1,202 @@
+//! Kustomizations that have the same object, or one that no cluster can get.
+
+use std::{fs, path::PathBuf};
+
+use jiff::Timestamp;
+use kogge_git::{Author, commit_all, init_with};
+
+use super::{config_map, namespace, on, policy, releases, run_all, runs_on, start};
+use crate::{
+    common::Kubectl,
+    scenarios::helm::charts::{apply, watch},
+};
+
+pub struct Fleet {
+    pub hub: Kubectl,
+    dir: PathBuf,
+}
+
+/// A directory in Git, and its GitRepository in `kogge-system`.
+pub struct Repository(PathBuf);
+
+fn author() -> Author {
+    Author { name: "test".into(), email: "test@localhost".into() }
+}
+
+impl Repository {
+    /// An empty text removes a file.
+    pub fn commit(&self, files: &[(&str, &str)]) {
+        for (path, text) in files {
+            let path = self.0.join(path);
+            if text.is_empty() { fs::remove_file(path) } else { fs::write(path, text) }.unwrap();
+        }
+        commit_all(&self.0, "next", &author(), Timestamp::UNIX_EPOCH).unwrap();
+    }
+}
+
+impl Fleet {
+    pub fn repository(&self, name: &str, files: &[(&str, &str)]) -> Repository {
+        let path = self.dir.join(name);
+        init_with(&path, files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
+        let source = format!(
+            "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
+             metadata: {{name: {name}, namespace: kogge-system}}\n\
+             spec: {{url: 'file://{}', interval: 1s, ref: {{branch: main}}}}",
+            path.display()
+        );
+        apply(&self.hub, &source);
+        Repository(path)
+    }
+
+    /// The Kustomization of the directory `name`.
+    pub fn follow(&self, source: &str, name: &str) {
+        let text = format!(
+            "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\n\
+             metadata: {{name: {name}, namespace: kogge-system}}\n\
+             spec: {{interval: 1h, retryInterval: 1s, path: ./{name}, prune: true, \
+             sourceRef: {{kind: GitRepository, name: {source}}}}}"
+        );
+        apply(&self.hub, &text);
+    }
+
+    /// Waits until the conditions contain a text. Each reads `TYPE=STATUS REASON: MESSAGE`.
+    #[track_caller]
+    pub fn shows(&self, object: &str, text: &str) {
+        let paths = ["Ready", "Placeable"].map(|kind| {
+            let it = format!(r#".status.conditions[?(@.type=="{kind}")]"#);
+            format!("{kind}={{{it}.status}} {{{it}.reason}}: {{{it}.message}}; ")
+        });
+        watch(&self.hub, "kogge-system", object, &paths.concat(), |it| it.contains(text));
+    }
+
+    pub fn field(&self, object: &str, path: &str) -> String {
+        self.hub.line(&format!("get {object} -o jsonpath={{{path}}}")).ok()
+    }
+}
+
+#[test]
+fn no_owner_takes_an_object_that_another_one_renders() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("data");
+    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let mut running = start(&data);
+    let fleet = Fleet { hub, dir: dir.path().to_owned() };
+    run_all(
+        &fleet,
+        &[
+            second_environment_stops_and_names_both,
+            equal_object_for_other_clusters_is_not_taken,
+            owner_of_a_shared_object_does_not_change_it_alone,
+            object_that_no_cluster_can_get_is_named,
+            refused_policy_in_a_new_namespace_stops_the_revision,
+            encrypted_file_of_a_config_map_is_refused,
+            releases::release_takes_no_object_of_another_owner,
+            releases::later_cluster_needs_the_install_hooks,
+            releases::release_with_an_object_that_no_cluster_can_get_is_not_ready,
+        ],
+    );
+    let uid = fleet.field("-n shop cm/web", ".metadata.uid");
+    running.kill().unwrap();
+    // The object moves with a change while the hub is down.
+    let repository = Repository(fleet.dir.join("shop"));
+    repository.commit(&[
+        ("production/web.yaml", ""),
+        ("staging/web.yaml", &config_map("shop", "web", "8")),
+    ]);
+    let _running = start(&data);
+    fleet.shows("kustomization/staging", "Ready=True");
+    assert_eq!(fleet.field("-n shop cm/web", "['metadata.uid','data.value']"), format!("{uid} 8"));
+}
+
+fn second_environment_stops_and_names_both(fleet: &Fleet) {
+    let files = [
+        ("production/namespace.yaml", &*namespace("shop")),
+        ("production/web.yaml", &config_map("shop", "web", "6")),
+        ("staging/namespace.yaml", &namespace("shop")),
+        ("staging/web.yaml", &config_map("shop", "web", "7")),
+    ];
+    fleet.repository("shop", &files);
+    fleet.follow("shop", "production");
+    fleet.shows("kustomization/production", "Ready=True");
+    fleet.follow("shop", "staging");
+    fleet.shows(
+        "kustomization/staging",
+        "Ready=False ObjectConflict: Kustomization kogge-system/staging and Kustomization \
+         kogge-system/production both have",
+    );
+    assert_eq!(fleet.field("-n shop cm/web", ".data.value"), "6");
+}
+
+/// The two have different sources. The object moves without a deletion when it leaves the first.
+fn equal_object_for_other_clusters_is_not_taken(fleet: &Fleet) {
+    let web = config_map("default", "equal", "1");
+    let [east, _] = [("east", "member1"), ("west", "member2")].map(|(name, cluster)| {
+        let selector = format!(
+            "{{apiVersion: v1, kind: ConfigMap, \
+             labelSelector: {{matchLabels: {{kustomize.toolkit.fluxcd.io/name: {name}}}}}}}"
+        );
+        let files = [format!("{name}/web.yaml"), format!("{name}/policy.yaml")];
+        let policy = policy("default", name, &selector, &on(cluster));
+        fleet.repository(name, &[(&files[0], &web), (&files[1], &policy)])
+    });
+    fleet.follow("east", "east");
+    runs_on(&fleet.hub, "cm/equal", &["member1"]);
+    fleet.follow("west", "west");
+    fleet.shows("kustomization/west", "Ready=False ObjectConflict");
+    runs_on(&fleet.hub, "cm/equal", &["member1"]);
+    let uid = fleet.field("cm/equal", ".metadata.uid");
+    east.commit(&[("east/web.yaml", "")]);
+    fleet.shows("kustomization/west", "Ready=True");
+    runs_on(&fleet.hub, "cm/equal", &["member2"]);
+    assert_eq!(fleet.field("cm/equal", ".metadata.uid"), uid);
+}
+
+fn owner_of_a_shared_object_does_not_change_it_alone(fleet: &Fleet) {
+    let [old, new] = ["1", "2"].map(|it| config_map("default", "shared", it));
+    let repository = fleet.repository("shared", &[("one/a.yaml", &old), ("two/a.yaml", &old)]);
+    for name in ["one", "two"] {
+        fleet.follow("shared", name);
+        fleet.shows(&format!("kustomization/{name}"), "Ready=True");
+    }
+    fleet
+        .hub
+        .shows("get events -n kogge-system --field-selector=involvedObject.name=one", "TakenOver");
+    repository.commit(&[("two/a.yaml", &new)]);
+    fleet.shows("kustomization/two", "Ready=False ObjectConflict");
+    assert_eq!(fleet.field("cm/shared", ".data.value"), "1");
+    repository.commit(&[("one/a.yaml", &new)]);
+    fleet.shows("kustomization/two", "Ready=True");
+    assert_eq!(fleet.field("cm/shared", ".data.value"), "2");
+}
+
+fn object_that_no_cluster_can_get_is_named(fleet: &Fleet) {
+    fleet.repository("dns", &[("dns/a.yaml", &config_map("kube-system", "coredns-custom", "1"))]);
+    fleet.follow("dns", "dns");
+    fleet.shows(
+        "kustomization/dns",
+        "Ready=False NeverPlaced: no cluster can get configmap/coredns-custom",
+    );
+    fleet.hub.line("annotate kustomization dns -n kogge-system kogge.dev/allow-unplaced=true").ok();
+    fleet.shows("kustomization/dns", "Ready=True");
+    fleet.shows("kustomization/dns", "Placeable=False Tolerated");
+}
+
+fn refused_policy_in_a_new_namespace_stops_the_revision(fleet: &Fleet) {
+    let class = "apiVersion: networking.k8s.io/v1\nkind: IngressClass\nmetadata: {name: early}\n\
+                 spec: {controller: example.com/early}\n---\n";
+    let invalid = policy("new", "own", super::CONFIG_MAPS, "clusterAffinity: {clusterName: a}");
+    fleet.repository("new", &[("new/a.yaml", &[class, &namespace("new"), &invalid].concat())]);
+    fleet.follow("new", "new");
+    fleet.shows("kustomization/new", "Ready=False ReconciliationFailed: PropagationPolicy new/own");
+    fleet.hub.line("get ingressclass early").fails("NotFound");
+}
+
+fn encrypted_file_of_a_config_map_is_refused(fleet: &Fleet) {
+    let files = [
+        ("env/kustomization.yaml", "configMapGenerator: [{name: env, envs: [a.env]}]\n"),
+        ("env/a.env", "A=ENC[AES256_GCM,data:AA==,type:str]\nsops_mac=ENC[AES256_GCM,data:AA==]\n"),
+    ];
+    fleet.repository("env", &files);
+    fleet.follow("env", "env");
+    fleet.shows("kustomization/env", "use a secretGenerator");
+}

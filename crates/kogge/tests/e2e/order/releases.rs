@@ -1,0 +1,85 @@
+//! Releases that meet another owner or a later cluster, or have an object that no cluster can get.
+
+use kogge_testkit::{kubectl, skip};
+
+use super::{config_map, git::Fleet, namespace, on, policy, runs_on};
+use crate::scenarios::helm::charts::apply;
+
+/// Adds a repository with a chart. Returns false without Helm.
+fn chart(fleet: &Fleet, name: &str, templates: &str) -> bool {
+    let about = format!("{{apiVersion: v2, name: {name}, version: 1.0.0}}");
+    fleet
+        .repository(name, &[("chart/Chart.yaml", &about), ("chart/templates/all.yaml", templates)]);
+    skip::unless(kubectl::helm(), "helm is missing").is_some()
+}
+
+fn release(fleet: &Fleet, chart: &str, name: &str, values: &str) {
+    let text = format!(
+        "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\n\
+         metadata: {{name: {name}, namespace: kogge-system}}\n\
+         spec: {{interval: 1h, releaseName: {name}, targetNamespace: {chart}, values: {{{values}}}, \
+         install: {{remediation: {{retries: 3}}}}, \
+         chart: {{spec: {{chart: chart, sourceRef: {{kind: GitRepository, name: {chart}}}}}}}}}"
+    );
+    apply(&fleet.hub, &(namespace(chart) + &text));
+}
+
+pub fn release_takes_no_object_of_another_owner(fleet: &Fleet) {
+    if !chart(fleet, "books", &config_map("books", "web", "{{ .Values.version }}")) {
+        return;
+    }
+    release(fleet, "books", "live", "version: 6");
+    fleet.shows("hr/live", "Ready=True");
+    release(fleet, "books", "next", "version: 7");
+    fleet.shows(
+        "hr/next",
+        "HelmRelease kogge-system/next and HelmRelease kogge-system/live both have",
+    );
+    fleet.repository("plain", &[("plain/a.yaml", &config_map("books", "web", "8"))]);
+    fleet.follow("plain", "plain");
+    fleet.shows("kustomization/plain", "and HelmRelease kogge-system/live both have");
+    assert_eq!(fleet.field("-n books cm/web", ".data.value"), "6");
+}
+
+pub fn later_cluster_needs_the_install_hooks(fleet: &Fleet) {
+    let hook = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: prepare, annotations: \
+        {helm.sh/hook: 'pre-install,pre-upgrade', helm.sh/hook-delete-policy: hook-succeeded}}\n\
+        spec: {template: {metadata: {annotations: {kogge.dev/sim-duration: 1s}}, \
+        spec: {restartPolicy: Never, containers: [{name: job, image: busybox}]}}}\n---\n";
+    if !chart(fleet, "hooks", &format!("{hook}{}", config_map("hooks", "web", "1"))) {
+        return;
+    }
+    let kinds = "{apiVersion: batch/v1, kind: Job}, {apiVersion: v1, kind: ConfigMap}";
+    let place =
+        |it| apply(&fleet.hub, &(namespace("hooks") + &policy("hooks", "own", kinds, &on(it))));
+    place("member1");
+    release(fleet, "hooks", "hooks", "");
+    fleet.shows("hr/hooks", "Ready=True");
+    place("member1, member2");
+    runs_on(&fleet.hub, "-n hooks cm/web", &["member1", "member2"]);
+    fleet.shows("hr/hooks", "Ready=False InstallHooksMissed: the release reached member2");
+    let force = "reconcile.fluxcd.io/requestedAt=1 reconcile.fluxcd.io/forceAt=1";
+    fleet.hub.line(&format!("annotate hr hooks -n kogge-system {force}")).ok();
+    fleet.shows(
+        "hr/hooks",
+        "Ready=True UpgradeSucceeded: Helm upgrade succeeded for release hooks/hooks.v2",
+    );
+    fleet.hub.member("member2").shows("get events -n hooks", "prepare");
+}
+
+pub fn release_with_an_object_that_no_cluster_can_get_is_not_ready(fleet: &Fleet) {
+    if !chart(fleet, "addon", &config_map("kube-system", "addon", "1")) {
+        return;
+    }
+    release(fleet, "addon", "addon", "");
+    fleet.shows("hr/addon", "Ready=False NeverPlaced: no cluster can get configmap/addon");
+    // An earlier release of kogge wrote the inventory, and no condition about it.
+    let earlier = r#"--subresource=status --type=merge -p {"status":{"conditions":null}}"#;
+    fleet.hub.line(&format!("patch hr addon -n kogge-system {earlier}")).ok();
+    fleet.hub.line("annotate hr addon -n kogge-system reconcile.fluxcd.io/requestedAt=1").ok();
+    fleet.shows("hr/addon", "Placeable=False Tolerated");
+    fleet.shows(
+        "hr/addon",
+        "Ready=True InstallSucceeded: Helm install succeeded for release addon/addon.v1",
+    );
+}

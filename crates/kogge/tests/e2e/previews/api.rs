@@ -1,0 +1,156 @@
+//! Rights, limits and warnings of the hub's API.
+
+use std::fs;
+
+use kogge_testkit::{Process, kubectl, process::Leash};
+use serde_json::{Value, json};
+
+use super::assert_has;
+use crate::{
+    common::{Kubectl, SOON},
+    lines::Printed,
+    pulled::Hub,
+};
+
+const POOLS: &str = "pools.example.com";
+
+fn definition(storage: &str, conversion: &Value) -> String {
+    let spec = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
+    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
+    let versions = ["v1beta1", "v1"]
+        .map(|it| json!({"name": it, "served": true, "storage": it == storage, "schema": schema}));
+    let spec = json!({"group": "example.com", "scope": "Namespaced", "versions": versions,
+        "names": {"plural": "pools", "kind": "Pool"}, "conversion": conversion});
+    let kind = "CustomResourceDefinition";
+    json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": kind, "metadata": {"name": POOLS}, "spec": spec})
+        .to_string()
+}
+
+fn pool(version: &str, name: &str, spec: &Value) -> String {
+    let version = format!("example.com/{version}");
+    json!({"apiVersion": version, "kind": "Pool", "metadata": {"name": name}, "spec": spec})
+        .to_string()
+}
+
+/// Runs a line in which `FILE` stands for a file with `content`.
+fn with_file(hub: &Kubectl, line: &str, content: &str) -> Printed {
+    let file = hub.kubeconfig.with_file_name("input");
+    fs::write(&file, content).unwrap();
+    hub.line(&line.replace("FILE", file.to_str().unwrap()))
+}
+
+#[test]
+fn revoked_right_ends_at_once_also_behind_many_deletions() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
+    let hub = &running.kubectl;
+    hub.line("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada").ok();
+    hub.send("create", &definition("v1", &Value::Null));
+    // Their deletions exceed the store's history.
+    let large = pool("v1", "", &json!({"text": "x".repeat(1_900_000)}));
+    let large = large.replace(r#""name":"""#, r#""generateName":"a""#);
+    let create = "create --raw /apis/example.com/v1/namespaces/default/pools -f FILE";
+    for _ in 0..20 {
+        with_file(hub, create, &large).ok();
+    }
+    let mut watch = kubectl::command(&hub.binary, &hub.kubeconfig);
+    watch.args(["--as=ada", "get", "--raw", "/api/v1/namespaces?watch=true"]);
+    let log = dir.path().join("watch.log");
+    let mut watch = Process::spawn("watch", watch, &log, Leash::Watchdog).unwrap();
+    watch.wait_log("kube-system", SOON);
+
+    hub.line(&format!("delete crd/{POOLS} clusterrolebinding/ada --wait=false")).ok();
+    hub.line("--as=ada get secrets").fails("Forbidden");
+    hub.line("create namespace later").ok();
+    assert!(watch.wait_exit(SOON).unwrap().is_some(), "the watch stays open");
+    assert!(watch.log().contains("cannot watch") && !watch.log().contains("later"));
+    hub.wait_gone(&["get", "crd", POOLS]);
+    with_file(hub, create, &pool("v1", "late", &json!({}))).fails("NotFound");
+}
+
+#[test]
+fn patches_cannot_add_up_to_any_size() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
+    let hub = &running.kubectl;
+    hub.send("create", &definition("v1", &Value::Null));
+    hub.send("create", &pool("v1", "a", &json!({})));
+    let patch = |field: &str| {
+        let patch = json!({"spec": {field: "x".repeat(2_000_000)}}).to_string();
+        with_file(hub, "patch pool a --type=merge --patch-file FILE", &patch)
+    };
+    patch("one").ok();
+    patch("two").fails("is too large");
+}
+
+#[test]
+fn version_that_needs_a_conversion_webhook_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
+    let hub = &running.kubectl;
+    let apply = |content: &str| with_file(hub, "apply -f FILE", content);
+    let service = json!({"namespace": "default", "name": "converter"});
+    let webhook = json!({"strategy": "Webhook",
+        "webhook": {"conversionReviewVersions": ["v1"], "clientConfig": {"service": service}}});
+    let cause = "the hub cannot call the conversion webhook";
+    apply(&definition("v1beta1", &webhook)).ok();
+    apply(&pool("v1beta1", "old", &json!({"maxNodes": 1}))).ok();
+    apply(&pool("v1", "new", &json!({"nodes": 1}))).fails(cause);
+    hub.line("label pool old a=b").ok();
+    hub.line(r#"patch pool old --type=merge -p {"spec":{"nodes":2}}"#).fails(cause);
+
+    apply(&definition("v1", &webhook)).warns("write these objects again as v1");
+    apply(&pool("v1beta1", "old", &json!({"maxNodes": 2}))).warns(cause);
+    apply(&pool("v1beta1", "new", &json!({"maxNodes": 1}))).fails(cause);
+    apply(&pool("v1", "old", &json!({"nodes": 2}))).ok();
+}
+
+const DATABASE: &str = "
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec: {initContainers: [{name: migrate, image: db}], containers: [{name: db, image: db}]}
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+";
+
+const MIRROR: &str = "
+apiVersion: policy.karmada.io/v1alpha1
+kind: OverridePolicy
+metadata: {name: mirror}
+spec:
+  overrideRules:
+  - overriders: {imageOverrider: [{component: Registry, operator: replace, value: mirror.test}]}
+";
+
+#[test]
+fn plan_after_kubectl_scale_needs_no_force() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
+    let hub = &running.kubectl;
+    with_file(hub, "apply -f FILE", DATABASE).ok();
+    hub.line("scale sts db --replicas=3").ok();
+    let plan = hub.kogge("plan -f input").ok();
+    assert_has(&plan, &["spec.replicas: 3 -> 1"]);
+    assert!(!plan.contains("--force-conflicts"), "{plan}");
+}
+
+#[test]
+fn image_override_warns_about_init_containers() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
+    let apply = |content: &str| with_file(&running.kubectl, "apply -f FILE", content);
+    let warning = "does not change the image of init container migrate of StatefulSet db";
+    apply(DATABASE).ok();
+    apply(MIRROR).warns(warning);
+    apply(&DATABASE.replace("replicas: 1", "replicas: 2")).warns(warning);
+    let own = ", {predicate: {path: /spec/template/spec/initContainers/0/image}, \
+               component: Tag, operator: replace, value: a}]}";
+    assert!(!apply(&MIRROR.replace("]}", own)).err.contains(warning));
+}

@@ -1,0 +1,213 @@
+//! The general rule for custom resources: the conditions and phases that most controllers use.
+//!
+//! Each known condition or phase gives a state, and the worst one counts.
+
+use serde_json::Value;
+
+use super::{Health, State, by_progress, holds};
+use crate::json::{condition, list, number, text};
+
+/// Conditions that are true for a healthy object.
+const GOOD: [&str; 12] = [
+    "Ready",
+    "Synced",
+    "Available",
+    "Healthy",
+    "Accepted",
+    "Programmed",
+    "Established",
+    "Reconciled",
+    "Succeeded",
+    "Complete",
+    "Completed",
+    "Valid",
+];
+
+/// Conditions that are true for a failed object.
+const BAD: [&str; 6] = ["Degraded", "Failed", "Failure", "Error", "Invalid", "InvalidSpec"];
+
+/// Other conditions that are false or missing for a healthy object.
+const UNSETTLED: [&str; 8] = [
+    "Stalled",
+    "Reconciling",
+    "NotReady",
+    "Fallback",
+    "Conflicted",
+    "PartiallyInvalid",
+    "RollingOut",
+    "ScalingUp",
+];
+
+/// The conditions that count beside a true `Ready`. Some controllers keep others as a history.
+const BESIDE_READY: [&str; 3] = ["Ready", "Synced", "Degraded"];
+
+/// The fields of a status that name its state in one word.
+pub(crate) const PHASE_FIELDS: [&str; 4] = ["phase", "state", "health", "status"];
+
+const PHASES: [(State, &str); 3] = [
+    (
+        State::Current,
+        "active available bound complete completed deployed established green healthy ok \
+         provisioned ready running succeeded success successful synced",
+    ),
+    (
+        State::InProgress,
+        "creating deploying initializing installing notready pending progressing provisioning \
+         reconciling restoring scaling starting unavailable updating upgrading waiting",
+    ),
+    (State::Failed, "degraded error errored failed failure invalid red unhealthy"),
+];
+
+/// Returns the health of a custom resource. `None` if its status has no usual condition or phase.
+pub fn general(object: &Value) -> Option<Health> {
+    let (status, generation) = (&object["status"], number(object, "/metadata/generation"));
+    if is_stale(status, generation.unwrap_or(0)) {
+        return Some(Health::unobserved());
+    }
+    if let Some(found) = by_progress(status) {
+        return Some(found);
+    }
+    let is_ready = holds(status, "Ready").is_some();
+    let conditions = list(status, "/conditions").iter();
+    let conditions = conditions.filter(|it| !is_ready || BESIDE_READY.contains(&text(it, "/type")));
+    let conditions = conditions.filter_map(|it| by_condition(it, generation.unwrap_or(0)));
+    let phases = PHASE_FIELDS.iter().filter_map(|it| by_phase(status, it));
+    let phases = phases.filter(|it| !is_ready || it.state == State::Failed);
+    let unready = || Health::new(State::InProgress, "not ready yet");
+    let flag = status["ready"].as_bool().filter(|_| !is_ready);
+    let flag = flag.map(|it| if it { Health::current() } else { unready() });
+    // `max_by_key` returns the last of equal items, and conditions have the best messages.
+    flag.into_iter().chain(phases).chain(conditions.rev()).max_by_key(|it| it.state)
+}
+
+fn by_condition(it: &Value, generation: i64) -> Option<Health> {
+    let (kind, is_true) = (text(it, "/type"), it["status"] == "True");
+    if BAD.contains(&kind) {
+        return is_true.then(|| Health::new(State::Failed, describe(it)));
+    }
+    GOOD.contains(&kind).then(|| match (is_stale(it, generation), is_true) {
+        (true, _) => Health::unobserved(),
+        (false, true) => Health::current(),
+        // A user has paused a resource of Crossplane.
+        (false, false) if it["reason"] == "ReconcilePaused" => {
+            Health::new(State::Pending, "paused")
+        }
+        (false, false) => Health::new(State::InProgress, describe(it)),
+    })
+}
+
+fn by_phase(status: &Value, field: &str) -> Option<Health> {
+    let phase = status[field].as_str()?;
+    let is_named = |words: &str| words.split(' ').any(|it| it.eq_ignore_ascii_case(phase));
+    let (state, _) = PHASES.iter().find(|it| is_named(it.1))?;
+    Some(match state {
+        State::Current => Health::current(),
+        _ => Health::new(*state, cause(status)),
+    })
+}
+
+fn describe(condition: &Value) -> String {
+    match text(condition, "/message") {
+        "" => format!("{} is {}", text(condition, "/type"), text(condition, "/status")),
+        message => message.to_owned(),
+    }
+}
+
+/// Whether a condition of this type is true for an object that is not healthy.
+pub(crate) fn is_bad_sign(kind: &str) -> bool {
+    BAD.contains(&kind) || UNSETTLED.contains(&kind)
+}
+
+/// The `observedGeneration` of a status or a condition. Argo Rollouts writes the number as text.
+pub(crate) fn observed_generation(it: &Value) -> Option<i64> {
+    let observed = &it["observedGeneration"];
+    observed.as_i64().or_else(|| observed.as_str()?.parse().ok())
+}
+
+/// Whether a status or a condition is about another generation.
+pub fn is_stale(it: &Value, generation: i64) -> bool {
+    observed_generation(it).is_some_and(|it| it != generation)
+}
+
+/// All conditions of a status, also those in its lists, such as the `parents` of a route.
+pub fn all_conditions(status: &Value) -> impl Iterator<Item = &Value> {
+    let fields = status.as_object().into_iter().flat_map(|it| it.values());
+    let parts = fields.filter_map(Value::as_array).flatten();
+    [status].into_iter().chain(parts).flat_map(|it| list(it, "/conditions"))
+}
+
+/// Explains an unhealthy status by its phase and its most telling message. May be empty.
+pub fn cause(status: &Value) -> String {
+    let phase = PHASE_FIELDS.iter().find_map(|it| Some(format!("{it} {}", status[*it].as_str()?)));
+    let is_bad = |it: &&Value| match text(it, "/type") {
+        "ResolvedRefs" => it["status"] != "True",
+        kind if GOOD.contains(&kind) => it["status"] != "True",
+        kind => is_bad_sign(kind) && it["status"] == "True",
+    };
+    let ready = condition(status, "Ready").filter(is_bad);
+    let message = status["message"].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+    let message = message.or_else(|| ready.or(all_conditions(status).find(is_bad)).map(describe));
+    phase.into_iter().chain(message).collect::<Vec<_>>().join(": ")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[track_caller]
+    fn check(status: &Value, want: &str) {
+        let found = general(&json!({"metadata": {"generation": 2}, "status": status}));
+        let found = found.map(|it| format!("{:?} {}", it.state, it.message));
+        assert_eq!(found.as_deref().unwrap_or("unjudged").trim(), want);
+    }
+
+    /// `conditions` is a text such as `Ready=True Synced=False`.
+    #[track_caller]
+    fn check_conditions(conditions: &str, want: &str) {
+        let all = conditions.split(' ').filter_map(|it| it.split_once('='));
+        let all: Vec<Value> = all.map(|it| json!({"type": it.0, "status": it.1})).collect();
+        check(&json!({"conditions": all}), want);
+    }
+
+    #[test]
+    fn worst_condition_counts() {
+        check_conditions("Available=True Degraded=False", "Current");
+        check_conditions("Available=False", "InProgress Available is False");
+        check_conditions("Ready=False Failed=True", "Failed Failed is True");
+        check_conditions("Ready=True Synced=False", "InProgress Synced is False");
+        check_conditions("Ready=True Degraded=True", "Failed Degraded is True");
+        check_conditions("Error=True Ready=True", "Current");
+    }
+
+    #[test]
+    fn paused_resource_is_not_waited_for() {
+        let paused = json!({"type": "Synced", "status": "False", "reason": "ReconcilePaused"});
+        let ready = json!({"type": "Ready", "status": "True"});
+        check(&json!({"conditions": [ready, paused]}), "Pending paused");
+    }
+
+    #[test]
+    fn usual_phases_count() {
+        check(&json!({"phase": "Running"}), "Current");
+        check(&json!({"state": "initializing"}), "InProgress state initializing");
+        check(&json!({"phase": "Degraded", "message": "m"}), "Failed phase Degraded: m");
+        check(&json!({"ready": false}), "InProgress not ready yet");
+    }
+
+    #[test]
+    fn stale_status_is_in_progress() {
+        let stale = "InProgress the last change is not observed yet";
+        check(&json!({"phase": "Failed", "observedGeneration": "1"}), stale);
+        let ready = json!({"type": "Ready", "status": "True", "observedGeneration": 1});
+        check(&json!({"conditions": [ready]}), stale);
+    }
+
+    #[test]
+    fn unknown_words_are_not_judged() {
+        check(&json!({"phase": "Up", "observedGeneration": 2}), "unjudged");
+        check_conditions("Degraded=False Paused=True", "unjudged");
+        check(&Value::Null, "unjudged");
+    }
+}

@@ -1,0 +1,116 @@
+//! The two questions before a deletion on a cluster: did kogge apply the object, and may it hold
+//! data?
+//!
+//! A label proves nothing, since operators copy labels. The proof is kogge's entry in
+//! managedFields. An API server removes that entry from a copy when the copy is created.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use crate::{
+    fields::{Entry, entries},
+    json::{group, text},
+};
+
+/// The field manager of all objects that kogge applies, wherever the agent runs.
+///
+/// A new name needs a migration. The old manager would stay a co-owner of the fields of existing
+/// objects, and no apply could remove them.
+pub const FIELD_MANAGER: &str = "kogge";
+
+/// An API server dates the entry before admission and the object after it, within the time limit of
+/// one request.
+const LONGEST_ADMISSION: SignedDuration = SignedDuration::from_secs(35);
+
+/// The groups below `k8s.io` that Kubernetes itself serves, and that of exported services.
+const KNOWN_GROUPS: [&str; 14] = [
+    "admissionregistration.k8s.io",
+    "apiextensions.k8s.io",
+    "apiregistration.k8s.io",
+    "certificates.k8s.io",
+    "coordination.k8s.io",
+    "discovery.k8s.io",
+    "events.k8s.io",
+    "flowcontrol.apiserver.k8s.io",
+    "multicluster.x-k8s.io",
+    "networking.k8s.io",
+    "node.k8s.io",
+    "rbac.authorization.k8s.io",
+    "resource.k8s.io",
+    "scheduling.k8s.io",
+];
+
+/// Returns the entry of kogge's own applies.
+pub fn own_entry(live: &Value) -> Option<Entry<'_>> {
+    entries(live).find(|it| {
+        it.manager == FIELD_MANAGER && it.operation == "Apply" && it.subresource.is_empty()
+    })
+}
+
+/// Whether kogge applied this very object. Velero writes the managedFields of the original into a
+/// restored copy, where they are older than the object. The metadata of `live` is enough.
+pub fn is_applied(live: &Value) -> bool {
+    let created = text(live, "/metadata/creationTimestamp").parse::<Timestamp>().ok();
+    own_entry(live).is_some_and(|it| {
+        let times = it.time.zip(created);
+        times.is_none_or(|(applied, created)| created.duration_since(applied) <= LONGEST_ADMISSION)
+    })
+}
+
+/// Whether an operator defines the kinds of this group. kogge cannot know what their objects own.
+pub fn is_custom(group: &str) -> bool {
+    group.contains('.') && group != "storage.k8s.io" && !KNOWN_GROUPS.contains(&group)
+}
+
+/// Whether the deletion of an object may destroy data: it is a volume, a volume claim, a
+/// StatefulSet with claims, or a custom resource. `object` is a manifest, or live metadata.
+pub fn may_hold_data(object: &Value) -> bool {
+    match (group(object), text(object, "/kind")) {
+        ("", kind) => kind == "PersistentVolumeClaim" || kind == "PersistentVolume",
+        ("apps", "StatefulSet") => {
+            let is_set =
+                |it: Entry<'_>| it.fields["f:spec"].get("f:volumeClaimTemplates").is_some();
+            object.pointer("/spec/volumeClaimTemplates/0").is_some() || entries(object).any(is_set)
+        }
+        (group, _) => is_custom(group),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_an_entry_as_old_as_the_object_proves_an_apply() {
+        let applied = |manager: &str, operation: &str, time: &str| {
+            is_applied(&json!({"metadata": {"creationTimestamp": "2026-01-01T10:00:00Z",
+                "labels": {"kogge.dev/managed": "true"},
+                "managedFields": [{"manager": manager, "operation": operation, "time": time}]}}))
+        };
+        assert!(applied("kogge", "Apply", "2026-01-01T09:59:50Z"), "a slow webhook");
+        assert!(applied("kogge", "Apply", "2026-02-01T00:00:00Z"));
+        assert!(!applied("kogge", "Apply", "2026-01-01T09:00:00Z"), "a restored copy");
+        assert!(!applied("kogge", "Update", "2026-01-01T10:00:00Z"));
+        assert!(!applied("operator", "Apply", "2026-01-01T10:00:00Z"), "a copied label");
+    }
+
+    #[test]
+    fn volumes_and_their_possible_owners_may_hold_data() {
+        let claims = json!({"volumeClaimTemplates": [{}]});
+        for (version, kind, spec, want) in [
+            ("v1", "PersistentVolumeClaim", &Value::Null, true),
+            ("v1", "PersistentVolume", &Value::Null, true),
+            ("v1", "Secret", &Value::Null, false),
+            ("apps/v1", "StatefulSet", &claims, true),
+            ("apps/v1", "StatefulSet", &Value::Null, false),
+            ("postgresql.cnpg.io/v1", "Cluster", &Value::Null, true),
+            ("snapshot.storage.k8s.io/v1", "VolumeSnapshot", &Value::Null, true),
+            ("networking.k8s.io/v1", "Ingress", &Value::Null, false),
+        ] {
+            let object = json!({"apiVersion": version, "kind": kind, "spec": spec});
+            assert_eq!(may_hold_data(&object), want, "{object}");
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Gives the hub the earlier placement of a template, just before the template is created.
+
+use std::collections::BTreeMap;
+
+use kogge_backup::{Prepared, Problem, RestoreRules};
+use kogge_bucket::Objects;
+use kogge_client::{ObjectKey, Resource, object::text};
+use serde_json::Value;
+
+use super::{checkpoint::Retry, failure::Failure, plan::read};
+use crate::{
+    api::{Api, discovery::Discovery, path},
+    error::Error,
+};
+
+/// The bindings of a backup, by the key that their templates get in the target.
+pub struct Bindings(BTreeMap<ObjectKey, (&'static str, usize)>);
+
+/// The inputs of [`Bindings::hand_over`].
+pub struct Target<'a> {
+    pub api: &'a Api,
+    pub discovery: &'a Discovery,
+    pub rules: &'a RestoreRules,
+    pub objects: &'a Objects,
+}
+
+impl Bindings {
+    pub fn of(objects: &Objects, rules: &RestoreRules) -> Result<Self, Error> {
+        let mut all = BTreeMap::new();
+        for id in rules.binding_resources() {
+            for (index, entry) in objects.entries(id).iter().enumerate() {
+                if !rules.may_select_namespace(entry.namespace()) {
+                    continue;
+                }
+                let binding = read(objects, entry)?.unwrap_or_default();
+                let field = |name| text(&binding["spec"]["resource"], name);
+                let group = field("/apiVersion").split_once('/').map_or("", |it| it.0);
+                let namespace = rules.target_namespace(entry.namespace());
+                let key = ObjectKey::new(group, field("/kind"), namespace, field("/name"));
+                all.insert(key, (*id, index));
+            }
+        }
+        Ok(Self(all))
+    }
+
+    /// Creates the binding of a template that the hub lacks. Returns a warning, or the reason not
+    /// to create the template.
+    pub async fn hand_over(
+        &self,
+        to: &Target<'_>,
+        resource: &Resource,
+        template: &Prepared,
+    ) -> Result<Result<Option<Problem>, Failure>, Error> {
+        let Target { api, discovery, rules, objects } = to;
+        let Some((id, index)) = self.0.get(&ObjectKey::of(&template.object)) else {
+            return Ok(Ok(None));
+        };
+        let saved = read(objects, &objects.entries(id)[*index])?;
+        let Some(earlier) = saved.and_then(|it| rules.earlier_placement(&it, template)) else {
+            return Ok(Ok(None));
+        };
+        let (at, policy, saved) = (&template.at, &earlier.policy, &earlier.saved_policy);
+        let served = |id: &str| discovery.versions(id).into_iter().next();
+        let (Some(bindings), Some(policies)) = (served(id), served(&policy.resource)) else {
+            return Ok(Ok(None));
+        };
+        if let Ok(Some(_)) = api.find(&path(resource, &at.namespace, Some(&at.name))).await? {
+            return Ok(Ok(None));
+        }
+        let is_saved = objects.find(&saved.resource, &saved.namespace, &saved.name).is_some();
+        let checked = match api
+            .find(&path(&policies, &policy.namespace, Some(&policy.name)))
+            .await?
+        {
+            Ok(live) => earlier.check(live.as_ref(), is_saved),
+            // A user may restore objects without the right to read their policy.
+            Err(refusal) if refusal.is_denied() => Ok(None),
+            Err(it) => return Ok(Err(Failure::of(&it, "could not read its policy", &Value::Null))),
+        };
+        match checked {
+            Ok(None) => {}
+            other => return Ok(other.map_err(|it| Failure::new(it, Retry::Never))),
+        }
+        Ok(match api.post(&path(&bindings, &at.namespace, None), &earlier.binding).await? {
+            Err(it) if it.is_unavailable() => {
+                Err(Failure::of(&it, "could not create its binding", &Value::Null))
+            }
+            // An existing binding records the same template's last decision.
+            Err(it) if !it.is(409) => {
+                let message = "the hub places it as a new object, since it refused the earlier \
+                               placement; that needs every right in the fleet";
+                Ok(Some(Problem::new("PlacedAgain", message)))
+            }
+            _ => Ok(None),
+        })
+    }
+}

@@ -1,6 +1,9 @@
 //! The rows that the command and the console show: of a Backup, and of a source's protection.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_model::terminal::printable;
@@ -110,7 +113,7 @@ pub fn newest_first(mut backups: Vec<Backup>) -> Vec<Backup> {
     let starts: BTreeMap<_, _> =
         backups.iter().map(|it| (it.name().to_owned(), it.started())).collect();
     backups.sort_by_cached_key(|it| {
-        let whole = it.parent().unwrap_or(it.name());
+        let whole = it.whole();
         let start = starts.get(whole).copied().unwrap_or(it.started());
         (Reverse(start), whole.to_owned(), it.name().to_owned())
     });
@@ -153,7 +156,12 @@ pub fn protection(
     schedules: &[Schedule],
     now: Timestamp,
 ) -> Vec<Protection> {
-    let finished = backups.iter().filter(|it| it.status.phase.is_finished());
+    // A user may save one namespace of the fleet, which most clusters do not have. Their empty
+    // parts protect nothing, but are no failures either.
+    let filled: BTreeSet<_> =
+        backups.iter().filter(|it| !it.is_empty()).map(Backup::whole).collect();
+    let is_spare = |it: &Backup| it.is_empty() && filled.contains(it.whole());
+    let finished = backups.iter().filter(|it| it.status.phase.is_finished() && !is_spare(it));
     let mut all: Vec<_> = finished.map(BackupSummary::of).filter(|it| !it.foreign).collect();
     all.sort_by(|a, b| (b.started, &b.name).cmp(&(a.started, &a.name)));
     let sources = [Source::Hub].into_iter().chain(clusters.iter().cloned().map(Source::Cluster));
@@ -183,7 +191,7 @@ impl Protection {
         let own = || newest_first.iter().filter(|it| it.source == source);
         let good = || own().filter(|it| it.good);
         let last_good = good().next().cloned();
-        // A user may save one namespace of the fleet, which most clusters do not have.
+        // The user of a command has seen its error about an empty backup.
         let is_harmless = |it: &BackupSummary| {
             let is_empty = it.phase == BackupPhase::Completed && !it.good;
             is_empty && it.schedule.is_none() && last_good.is_some()
@@ -292,6 +300,20 @@ mod tests {
         let row = |all: &[Backup]| protection(&[], all, &[], time(NOW))[0].cells(time(NOW));
         assert_snapshot!(row(std::slice::from_ref(&empty)).join(" | "), @"hub | Unprotected | - | - | typo: it has no object, so it protects nothing");
         assert_snapshot!(row(&[empty, backups().remove(0)]).join(" | "), @"hub | Protected | a | 9 h ago | -");
+    }
+
+    #[test]
+    fn an_empty_part_fails_only_if_all_parts_are_empty() {
+        let part = format!("kogge.dev/cluster: eu-2, {}: a", names::PARENT);
+        let mut part = backup("a.eu-2", 10, &part, "phase: Completed, progress: {}");
+        part.metadata.labels.insert(names::SCHEDULE_NAME_LABEL.into(), "shop".into());
+        for (objects, want) in [(1, None), (0, Some("a.eu-2"))] {
+            let status = format!("phase: Completed, progress: {{itemsBackedUp: {objects}}}");
+            let all = [backup("a", 10, "", &status), part.clone(), backups().remove(2)];
+            let found = protection(&["eu-2".into()], &all, &[], time(NOW)).remove(1);
+            assert_eq!(found.last_failed.map(|it| it.name).as_deref(), want);
+            assert_eq!(found.last_good.unwrap().name, "c");
+        }
     }
 
     #[test]

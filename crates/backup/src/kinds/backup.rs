@@ -183,6 +183,11 @@ impl Backup {
         self.annotation(names::PARENT)
     }
 
+    /// Returns the name of its fleet backup, or its own name if it is no part of one.
+    pub fn whole(&self) -> &str {
+        self.parent().unwrap_or(self.name())
+    }
+
     /// Whether it has completed without any object, as after a mistyped filter.
     pub fn is_empty(&self) -> bool {
         self.status.phase == BackupPhase::Completed

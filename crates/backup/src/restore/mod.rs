@@ -60,6 +60,8 @@ pub struct RestoreRules {
     restore_label: String,
     is_from_hub: bool,
     is_into_hub: bool,
+    /// Whether the backup selects by resources or labels.
+    is_filtered: bool,
     has_volume_data: bool,
     /// The Restore's `restorePVs`.
     restores_volumes: Option<bool>,
@@ -114,6 +116,7 @@ impl RestoreRules {
             restore_label: label_value(restore.name()),
             is_from_hub: backup.source() == Source::Hub && !backup.is_from_velero(),
             is_into_hub: *target == Source::Hub,
+            is_filtered: backup.spec.filters().iter().any(|it| !it.ends_with("Namespaces")),
             has_volume_data: false,
             restores_volumes: spec.restore_pvs,
             keeps_node_ports: spec.preserve_node_ports == Some(true),

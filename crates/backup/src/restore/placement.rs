@@ -31,6 +31,8 @@ pub struct EarlierPlacement {
     pub policy: ObjectRef,
     /// Whether the template gets another namespace.
     is_mapped: bool,
+    /// Whether the policy existed, and allowed only some clusters.
+    is_confined: bool,
 }
 
 impl RestoreRules {
@@ -43,6 +45,16 @@ impl RestoreRules {
     /// The resources whose objects [`Self::earlier_placement`] reads.
     pub fn binding_resources(&self) -> &'static [&'static str] {
         if self.is_from_hub && self.is_into_hub { &DECISIONS } else { &[] }
+    }
+
+    /// Returns the warning about a backup whose filters have left out all bindings. Only an earlier
+    /// release takes such a backup of placed objects.
+    pub fn missing_bindings(&self, has: impl Fn(&str) -> bool) -> Option<Problem> {
+        let message = "the filtered backup has no record of policies, so the hub places its objects \
+                       as new ones; their policies must exist before the restore";
+        let all = self.binding_resources();
+        let is_missing = self.is_filtered && !all.is_empty() && !all.iter().any(|it| has(it));
+        is_missing.then(|| Problem::new("PlacedAgain", message))
     }
 
     /// Reads the saved binding of a template. `None` if it names no policy.
@@ -71,8 +83,17 @@ impl RestoreRules {
             "spec": {"placement": saved["spec"]["placement"], "resource": {
                 "apiVersion": object["apiVersion"], "kind": object["kind"],
                 "namespace": new, "name": name(object)}}});
-        Some(EarlierPlacement { binding, saved_policy, policy, is_mapped: old != new })
+        let (is_mapped, is_confined) = (old != new, is_confined(saved));
+        Some(EarlierPlacement { binding, saved_policy, policy, is_mapped, is_confined })
     }
+}
+
+fn is_confined(binding: &Value) -> bool {
+    let placement = &binding["spec"]["placement"];
+    let has_affinity = placement["clusterAffinity"].as_object().is_some_and(|it| !it.is_empty())
+        || !items(&placement["clusterAffinities"]).is_empty();
+    let conditions = items(&binding["status"]["conditions"]);
+    has_affinity && conditions.iter().all(|it| it["reason"] != "PolicyGone")
 }
 
 impl EarlierPlacement {
@@ -83,8 +104,12 @@ impl EarlierPlacement {
         let (policy, template) = (&self.policy, &self.binding["spec"]["resource"]);
         let Some(live) = live else {
             let missing = format!("the hub lacks {policy}, which had placed it");
-            if is_saved && policy.resource == POLICIES {
+            if is_saved && (self.is_confined || policy.resource == POLICIES) {
                 return Err(Problem::new("PolicyMissing", missing + "; restore that policy too"));
+            }
+            if self.is_confined {
+                let advice = " on certain clusters only; create that policy, and restore again";
+                return Err(Problem::new("PolicyMissing", missing + advice));
             }
             return Ok(Some(Problem::new(
                 "PolicyMissing",

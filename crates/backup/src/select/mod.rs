@@ -1,8 +1,9 @@
 //! Selects the objects of a backup.
 //!
 //! The caller lists [`BackupSelection::resources`] and offers each object. Then it offers the
-//! ClusterRoleBindings, and last it fetches the objects that the saved ones need. The selection
-//! stores names only of resources that can be needed, such as claims and roles.
+//! ClusterRoleBindings and the hub's ResourceBindings, and last it fetches the objects that the saved
+//! ones need. The selection stores names only of resources that can be needed, such as claims and
+//! roles.
 
 mod filter;
 mod related;
@@ -23,8 +24,8 @@ use crate::{
     json::{items, label, name, namespace, text},
     names::EXCLUDE_LABEL,
     resources::{
-        BINDINGS, CLAIMS, CLUSTER_ROLES, DEFINITIONS, NAMESPACES, PODS, PRIORITY_CLASSES,
-        SERVICE_ACCOUNTS, SNAPSHOTS, VOLUMES, WORKS,
+        BINDINGS, CLAIMS, CLUSTER_ROLES, DECISIONS, DEFINITIONS, NAMESPACES, PODS,
+        PRIORITY_CLASSES, SERVICE_ACCOUNTS, SNAPSHOTS, VOLUMES, WORKS,
     },
     restore::is_agents_own,
 };
@@ -53,6 +54,8 @@ pub struct BackupSelection {
     listed: Vec<ApiResource>,
     /// The resources of [`NEEDED`] that the filters admit.
     admitted: BTreeMap<String, ApiResource>,
+    /// The hub's resources of bindings that the filters leave out, in whole or in part.
+    decisions: Vec<ApiResource>,
     saves_namespaces: bool,
     warnings: Vec<String>,
 
@@ -62,6 +65,8 @@ pub struct BackupSelection {
     needed: BTreeSet<ObjectRef>,
     /// The resources with a saved object.
     used: BTreeSet<String>,
+    /// The uids of the saved objects, and whether each has a namespace. Empty without `decisions`.
+    templates: BTreeMap<String, bool>,
 }
 
 impl BackupSelection {
@@ -84,8 +89,14 @@ impl BackupSelection {
         let unknown =
             spec.ordered_resources.keys().filter(|it| !known.iter().any(|r| r.has_name(it)));
         warnings.extend(unknown.map(|it| format!("the source has no resource {it:?} to order")));
+        let labels = LabelFilter::new(spec.label_selector.as_ref(), &spec.or_label_selectors)?;
+        let decisions = known.iter().filter(|it| {
+            let is_complete = labels.selects_all() && lists(it);
+            *source == Source::Hub && DECISIONS.contains(&it.id().as_str()) && !is_complete
+        });
         Ok(Self {
-            labels: LabelFilter::new(spec.label_selector.as_ref(), &spec.or_label_selectors)?,
+            decisions: decisions.cloned().collect(),
+            labels,
             ordered: spec.ordered_resources.clone(),
             is_hub: *source == Source::Hub,
             listed: collection_order(listed.cloned().collect(), source),
@@ -97,6 +108,7 @@ impl BackupSelection {
             saved: BTreeSet::new(),
             needed: BTreeSet::new(),
             used: BTreeSet::new(),
+            templates: BTreeMap::new(),
         })
     }
 
@@ -142,6 +154,7 @@ impl BackupSelection {
             CLAIMS => &["spec", "status"],
             BINDINGS => &["roleRef", "subjects"],
             "secrets" => &["data", "type"],
+            _ if DECISIONS.contains(&resource) => &["spec"],
             _ => &[],
         }
     }
@@ -162,16 +175,20 @@ impl BackupSelection {
     /// Returns the resources to list again for [`Self::select_binding`].
     pub fn binding_resources(&self) -> Vec<ApiResource> {
         let is_needed = self.used.contains(SERVICE_ACCOUNTS) && !self.lists_all_of(BINDINGS);
-        self.admitted.get(BINDINGS).filter(|_| is_needed).cloned().into_iter().collect()
+        let has_template = |it: &&ApiResource| self.templates.values().any(|x| *x == it.namespaced);
+        let of_roles = self.admitted.get(BINDINGS).filter(|_| is_needed);
+        of_roles.into_iter().chain(self.decisions.iter().filter(has_template)).cloned().collect()
     }
 
-    /// Whether to save a ClusterRoleBinding for a saved ServiceAccount.
+    /// Whether to save a ClusterRoleBinding for a saved ServiceAccount, or the ResourceBinding of
+    /// a saved template. Without that, a restore could give the template to a broader policy.
     pub fn select_binding(&mut self, resource: &str, binding: &Value) -> bool {
         let is_saved = |it: &Value| {
             let at = ObjectRef::new(SERVICE_ACCOUNTS, text(&it["namespace"]), text(&it["name"]));
             it["kind"] == "ServiceAccount" && self.saved.contains(&at)
         };
-        items(&binding["subjects"]).iter().any(is_saved)
+        let has_template = self.templates.contains_key(text(&binding["spec"]["resource"]["uid"]));
+        (has_template || items(&binding["subjects"]).iter().any(is_saved))
             && !self.saved.contains(&ObjectRef::of(resource, binding))
             && self.select_additional(resource, binding)
     }
@@ -205,7 +222,15 @@ impl BackupSelection {
     }
 
     fn record(&mut self, resource: &str, object: &Value) {
-        if resource == SERVICE_ACCOUNTS || NEEDED.contains(&resource) {
+        let is_decision = self.decisions.iter().any(|it| it.id() == resource);
+        // A Namespace follows its objects anyway.
+        if !self.decisions.is_empty()
+            && resource != NAMESPACES
+            && let Some(uid) = object["metadata"]["uid"].as_str()
+        {
+            self.templates.insert(uid.to_owned(), !namespace(object).is_empty());
+        }
+        if is_decision || resource == SERVICE_ACCOUNTS || NEEDED.contains(&resource) {
             let at = ObjectRef::of(resource, object);
             self.needed.remove(&at);
             self.saved.insert(at);

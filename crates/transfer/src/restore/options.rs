@@ -70,6 +70,8 @@ pub struct Restoring {
     /// Is called before the first write, and then at the interval of the limits.
     pub save: Save,
     pub limits: Limits,
+    /// The target is an empty hub without clusters, so its objects need no policies.
+    pub is_drill: bool,
 }
 
 impl Restoring {
@@ -82,6 +84,7 @@ impl Restoring {
             resume: None,
             save: Arc::new(|_| async { Ok(()) }.boxed()),
             limits: Limits::default(),
+            is_drill: false,
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::{
 };
 
 /// The bindings of a backup, by the key that their templates get in the target.
+#[derive(Default)]
 pub struct Bindings(BTreeMap<ObjectKey, (&'static str, usize)>);
 
 /// The inputs of [`Bindings::hand_over`].

@@ -81,7 +81,8 @@ impl Plan {
     /// Returns a report with the warnings about the whole restore.
     pub fn first_report(&self) -> Report {
         let mut report = Report::default();
-        for warning in self.rules.warnings() {
+        let unplaced = self.rules.missing_bindings(|id| !self.objects.entries(id).is_empty());
+        for warning in self.rules.warnings().into_iter().chain(unplaced) {
             report.warn(None, warning);
         }
         report

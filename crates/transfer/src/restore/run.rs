@@ -79,7 +79,11 @@ impl<'a> Run<'a> {
 
     async fn rounds(&mut self, mut discovery: Discovery) -> Result<(), Error> {
         let (api, plan) = (self.api, self.plan);
-        let bindings = &Bindings::of(&plan.objects, &plan.rules)?;
+        let bindings = &if self.options.is_drill {
+            Bindings::default()
+        } else {
+            Bindings::of(&plan.objects, &plan.rules)?
+        };
         self.save().await?;
         loop {
             let is_repeated = self.options.resume.is_some() || self.checkpoint.round > 0;

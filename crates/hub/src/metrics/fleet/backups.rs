@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_api::velero::{BACKUP, LOCATION, RESTORE, SCHEDULE};
-use kogge_backup::{Backup, names};
+use kogge_backup::{Backup, BackupPhase, names};
 use kogge_client::{ObjectKey, object};
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ const NEXT: Family =
     ("kogge_backup_next_timestamp_seconds", "The time at which a Schedule's next backup is due.");
 const FAILED: Family = (
     "kogge_backup_last_failed",
-    "Whether the last backup has failed in whole or in part, has no object, or its Schedule is invalid.",
+    "Whether the last backup has failed in whole or in part, has no object in any part, or its Schedule is invalid.",
 );
 const SUCCESS: Family =
     ("kogge_backup_last_success_timestamp_seconds", "The end of the last completed backup.");
@@ -39,6 +39,8 @@ pub(super) struct BackupSummary {
     phase: String,
     /// The next time of a Schedule.
     next: Option<Timestamp>,
+    /// The name of its fleet backup, unless this Backup is empty.
+    fills: Option<String>,
     /// Set for a finished Backup of this hub.
     run: Option<Run>,
 }
@@ -47,6 +49,8 @@ struct Run {
     /// The Schedule and the cluster. Each may be empty.
     line: (String, String),
     started: Option<Timestamp>,
+    /// The name of its fleet backup.
+    whole: String,
     /// The values of a completed backup.
     completed: Option<[(Family, Option<f64>); 4]>,
 }
@@ -55,12 +59,15 @@ impl BackupSummary {
     pub fn of(key: &ObjectKey, object: &Value) -> Self {
         let phase = Some(object::text(object, "/status/phase")).filter(|it| !it.is_empty());
         let backup = Backup::from_value(object).ok();
+        let filled = backup.as_ref().filter(|it| key.kind == BACKUP && !it.is_empty());
+        let fills = filled.map(|it| it.whole().to_owned());
         let backup = backup.filter(|it| it.status.phase.is_finished() && !it.is_foreign());
         Self {
             kind: key.kind.clone(),
             name: key.name.clone(),
             phase: phase.unwrap_or("New").to_owned(),
             next: object::text(object, "/status/nextBackup").parse().ok(),
+            fills,
             run: backup.map(|it| Run::of(&it)),
         }
     }
@@ -79,8 +86,8 @@ impl Run {
         ];
         let [schedule, cluster] =
             [backup.schedule(), source.cluster()].map(|it| it.unwrap_or_default().to_owned());
-        let completed = backup.is_good().then_some(values);
-        Self { line: (schedule, cluster), started, completed }
+        let completed = (status.phase == BackupPhase::Completed).then_some(values);
+        Self { line: (schedule, cluster), started, whole: backup.whole().to_owned(), completed }
     }
 }
 
@@ -144,19 +151,27 @@ pub(super) fn add(series: &mut Series, all: &[&BackupSummary], clusters: &[&str]
             lines.entry(&run.line).or_default().push(run);
         }
     }
-    groups.extend(lines.into_iter().map(|(line, runs)| group(line, runs)));
+    let filled = all.iter().filter_map(|it| it.fills.as_deref()).collect();
+    groups.extend(lines.into_iter().map(|(line, runs)| group(line, runs, &filled)));
     series.add_limited("backups", groups, limit);
 }
 
-fn group((schedule, cluster): &(String, String), mut runs: Vec<&Run>) -> Group {
+/// `filled` has the fleet backups with objects. Their empty parts are no failures, since a Schedule
+/// may save a namespace that only some clusters have.
+fn group(
+    (schedule, cluster): &(String, String),
+    mut runs: Vec<&Run>,
+    filled: &BTreeSet<&str>,
+) -> Group {
+    let good = |it: &&Run| it.completed.filter(|_| filled.contains(it.whole.as_str()));
     runs.sort_by_key(|it| it.started);
     // The hub's own backups need a label, since a family cannot mix series with and without any.
     let source = if cluster.is_empty() { "hub" } else { "cluster" };
     let labels = [("schedule", &**schedule), ("source", source), ("cluster", &**cluster)];
-    let is_healthy = runs.last().is_some_and(|it| it.completed.is_some());
+    let is_healthy = runs.last().and_then(good).is_some();
     let mut series = Series::default();
     series.add(FAILED, &labels, !is_healthy);
-    for (family, value) in runs.iter().rev().find_map(|it| it.completed).into_iter().flatten() {
+    for (family, value) in runs.iter().rev().find_map(good).into_iter().flatten() {
         if let Some(value) = value {
             series.add(family, &labels, value);
         }
@@ -177,6 +192,22 @@ mod tests {
             "status": {"phase": phase, "progress": {"itemsBackedUp": 7},
                 "startTimestamp": format!("1970-01-01T00:0{minute}:00Z"),
                 "completionTimestamp": format!("1970-01-01T00:0{minute}:05Z")}})
+    }
+
+    #[test]
+    fn empty_part_has_failed_only_if_all_parts_are_empty() {
+        for (objects, want) in [(7, "cluster=eu} 0"), (0, "cluster=eu} 1")] {
+            let parts = [("eu", 0), ("us", objects)].map(|(cluster, objects)| {
+                let mut part = backup("", cluster, 1, "Completed");
+                part["metadata"]["annotations"][names::PARENT] = "shop".into();
+                part["status"]["progress"]["itemsBackedUp"] = objects.into();
+                BackupSummary::of(&ObjectKey::of(&part), &part)
+            });
+            let mut series = Series::default();
+            add(&mut series, &parts.each_ref(), &["eu", "us"], 100);
+            let text = series.text("kogge_backup_last_failed");
+            assert!(text.contains(want), "{text}");
+        }
     }
 
     #[test]

@@ -19,6 +19,7 @@ fn objects_get_their_own_policy_in_any_order() {
             restored_object_returns_to_its_policy_and_its_cluster,
             restored_object_obeys_the_present_policy,
             restore_writes_no_object_without_its_policy,
+            filtered_backup_keeps_a_secret_from_a_broader_policy,
             empty_backup_protects_nothing,
             |hub| {
                 hub.kogge("backup list --cluster membr1").fails("the fleet has no cluster membr1");
@@ -128,6 +129,31 @@ spec: {backupName: vault, resourceModifier: {kind: ConfigMap, name: damage}}";
         "it was not restored, since",
     );
     hub.line("get -n vault cm/key").fails("NotFound");
+}
+
+fn filtered_backup_keeps_a_secret_from_a_broader_policy(hub: &Kubectl) {
+    let own = policy("safe", "own", "{apiVersion: v1, kind: Secret}", &on("member1"));
+    let secret = "apiVersion: v1\nkind: Secret\n\
+                  metadata: {name: key, namespace: safe, labels: {app: safe}}\n";
+    apply(hub, &(namespace("safe") + &own + secret));
+    runs_on(hub, "-n safe secret/key", &["member1"]);
+    hub.kogge("backup create label --hub-only -l app=safe").ok();
+    hub.kogge(
+        "backup create kind --hub-only --include-namespaces safe --include-resources secrets",
+    )
+    .ok();
+    hub.kogge("backup drill label").ok();
+    hub.line("delete namespace safe").ok();
+    runs_on(hub, "-n safe secret/key", &[]);
+    for name in ["label", "kind"] {
+        let restored = hub.kogge(&format!("restore {name}"));
+        assert!(restored.out.contains("create that policy, and restore again"), "{restored:?}");
+        hub.line("get -n safe secret/key").fails("NotFound");
+    }
+    apply(hub, &own);
+    hub.kogge("restore kind --namespace-mappings safe:unsafe").fails("1 error");
+    hub.kogge("restore label").ok();
+    runs_on(hub, "-n safe secret/key", &["member1"]);
 }
 
 fn empty_backup_protects_nothing(hub: &Kubectl) {

@@ -111,6 +111,7 @@ fn options(backup: &Backup, simulation: &Simulation, left_out: Vec<String>) -> R
         ..RestoreSpec::default()
     };
     let mut options = Restoring::new(Restore::new("drill", spec), clock::now);
+    options.is_drill = true;
     options.target = Some(simulation.target());
     options
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kogge_client::{ObjectKey, Resource, object};
 use kogge_release::{
-    Action, Finished, Obstacle, Plan, Storage, crds,
+    Action, Finished, Obstacle, Plan, Storage, Stored, crds,
     helm::{self, Job, Judge, Program, Readiness},
     next_check, origin_labels,
 };
@@ -26,6 +26,9 @@ impl ReleaseController {
         inputs: Option<Inputs>,
         storage: &Storage,
     ) -> Result<Requeue, Stop> {
+        if let Some(Action::Rollback(version)) = plan.action {
+            self.check_rollback(subject, version).await?;
+        }
         let program = match plan.action.filter(|it| it.needs_helm()) {
             Some(_) => {
                 Some(self.runs.program().await.map_err(|it| Obstacle::new("HelmMissing", it))?)
@@ -106,12 +109,21 @@ impl ReleaseController {
         let Action::Rollback(version) = action else {
             return storage.latest.as_ref().is_some_and(|it| it.is_applied_on_server);
         };
-        let mut secrets = self.secrets(subject).await.unwrap_or_default();
-        secrets.retain(|it| object::label(it, "version") == Some(&version.to_string()));
-        Storage::of(&secrets)
+        self.revision(subject, version)
+            .await
             .ok()
-            .and_then(|it| it.latest)
+            .flatten()
             .is_some_and(|it| it.is_applied_on_server)
+    }
+
+    pub(super) async fn revision(
+        &self,
+        subject: &Subject,
+        version: i64,
+    ) -> Result<Option<Stored>, kogge_client::Error> {
+        let mut secrets = self.secrets(subject).await?;
+        secrets.retain(|it| object::label(it, "version") == Some(&version.to_string()));
+        Ok(Storage::of(&secrets).ok().and_then(|it| it.latest))
     }
 
     /// Applies `healthCheckExprs` to an object and its copies on the clusters.

@@ -1,15 +1,16 @@
 //! Keeps a release from taking objects of another HelmRelease or of a Kustomization.
 //! `rules/ownership` has the rule. The check runs after Helm has rendered the chart, and before its
-//! first write. So a conflict adds no revision, and starts no remediation.
+//! first write. So a conflict adds no revision, and starts no remediation. A rollback renders
+//! nothing, and waits until its conflict has ended.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::flux::HelmRelease;
 use kogge_client::{ObjectKey, object};
-use kogge_release::{Storage, Target, helm::Guard};
+use kogge_release::{Obstacle, Storage, Target, helm::Guard};
 use serde_json::Value;
 
-use super::{ReleaseController, Subject};
+use super::{ReleaseController, Stop, Subject};
 use crate::{
     controllers::rules::ownership::{conflict, fingerprint, other_kind, release_of},
     engine::context::Context,
@@ -25,6 +26,17 @@ impl ReleaseController {
             let manifests = located(&hub, rendered, &namespace);
             creations.reserve((&hub.cache, &policies), &me, manifests.values())?;
             check(&hub, &policies, &me, &manifests)
+        })
+    }
+
+    pub(super) async fn check_rollback(&self, subject: &Subject, version: i64) -> Result<(), Stop> {
+        let Some(stored) = self.revision(subject, version).await? else { return Ok(()) };
+        let manifests = located(&self.hub, stored.objects(), &stored.namespace);
+        check(&self.hub, &self.policies, &subject.key, &manifests).map_err(|why| {
+            let message = format!(
+                "the upgrade has failed, and the rollback to revision {version} waits: {why}"
+            );
+            Obstacle::new("ObjectConflict", message).into()
         })
     }
 

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::state::{cache::Cache, flux::DEFINITION, policies::Policies};
 
 /// Labels and annotations that name the owner of an object, or that its tool adds.
-const MARKS: [&str; 8] = [
+const MARKS: [&str; 9] = [
     OWNER_NAME,
     OWNER_NAMESPACE,
     HAS_SECRETS,
@@ -25,6 +25,8 @@ const MARKS: [&str; 8] = [
     "app.kubernetes.io/managed-by",
     "meta.helm.sh/release-name",
     "meta.helm.sh/release-namespace",
+    // Only the input of a post-renderer has it, and no stored release.
+    "postrenderer.helm.sh/postrender-filename",
 ];
 
 /// The Kustomization that an object's labels name.

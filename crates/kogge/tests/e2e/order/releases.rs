@@ -18,7 +18,7 @@ fn release(fleet: &Fleet, chart: &str, name: &str, values: &str) {
         "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\n\
          metadata: {{name: {name}, namespace: kogge-system}}\n\
          spec: {{interval: 1h, releaseName: {name}, targetNamespace: {chart}, values: {{{values}}}, \
-         install: {{remediation: {{retries: 3}}}}, \
+         install: {{remediation: {{retries: 3}}}}, upgrade: {{remediation: {{retries: 1}}}}, \
          chart: {{spec: {{chart: chart, sourceRef: {{kind: GitRepository, name: {chart}}}}}}}}}"
     );
     apply(&fleet.hub, &(namespace(chart) + &text));
@@ -39,6 +39,26 @@ pub fn release_takes_no_object_of_another_owner(fleet: &Fleet) {
     fleet.follow("plain", "plain");
     fleet.shows("kustomization/plain", "and HelmRelease kogge-system/live both have");
     assert_eq!(fleet.field("-n books cm/web", ".data.value"), "6");
+}
+
+pub fn rollback_takes_no_object_of_another_owner(fleet: &Fleet) {
+    let invalid = "apiVersion: v1\nkind: ConfigMap\n\
+                   metadata: {name: In_Valid, annotations: {helm.sh/hook: pre-upgrade}}\n";
+    let web = config_map("films", "web", "{{ .Values.version }}");
+    let templates = ["{{ if .Values.version }}\n", &web, "{{ else }}\n", invalid, "{{ end }}\n"];
+    if !chart(fleet, "films", &templates.concat()) {
+        return;
+    }
+    for (name, version, revision) in [("first", 1, 1), ("second", 1, 1), ("second", 2, 2)] {
+        release(fleet, "films", name, &format!("version: {version}"));
+        fleet.shows(
+            &format!("hr/{name}"),
+            &format!("succeeded for release films/{name}.v{revision}"),
+        );
+    }
+    release(fleet, "films", "first", "version: 0");
+    fleet.shows("hr/first", "Ready=False ObjectConflict: the upgrade has failed, and the rollback");
+    assert_eq!(fleet.field("-n films cm/web", ".data.value"), "2");
 }
 
 pub fn later_cluster_needs_the_install_hooks(fleet: &Fleet) {

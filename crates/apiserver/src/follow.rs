@@ -1,7 +1,8 @@
 //! Keeps the roles and custom kinds in memory equal to their stored objects.
 //!
-//! [`catch_up`] compares a list with the known revisions, so it cannot miss a deletion. Each write
-//! calls it before its response. A task for each kind covers writes whose request was cancelled.
+//! [`catch_up`] reads the store's history. If that has a gap, it compares a list with the known
+//! revisions, so it cannot miss a deletion. Each write calls it before its response. A task for each
+//! kind covers writes whose request was cancelled.
 
 use std::{
     collections::BTreeMap,
@@ -10,7 +11,7 @@ use std::{
 
 use futures::FutureExt as _;
 use kogge_model::locks;
-use kogge_store::{Key, RangeQuery, Revision};
+use kogge_store::{Entry, Key, RangeQuery, Revision, Store};
 use tokio::time::{Duration, sleep};
 
 use crate::{
@@ -22,6 +23,9 @@ use crate::{
 
 /// The pause before the store is watched again.
 const RETRY: Duration = Duration::from_millis(100);
+
+/// The new state of each changed object. `None` if it was deleted.
+type Changed = BTreeMap<Key, Option<Entry>>;
 
 /// Whether the server itself depends on objects of this kind.
 pub(crate) fn is_followed(resource: &Resource) -> bool {
@@ -51,26 +55,26 @@ async fn follow(state: Weak<State>, resource: Arc<Resource>) {
     }
 }
 
-/// Applies all stored changes of a kind that [`is_followed`]. Returns the revision of its list.
+/// Applies all stored changes of a kind that [`is_followed`]. Returns the revision that it reached.
 pub(crate) fn catch_up(state: &State, resource: &Resource) -> Revision {
     let mut followed = locks::lock(&state.followed);
     let Followed { lists, custom } = &mut *followed;
-    let known = lists.entry(resource.prefix.clone()).or_default();
-    if known.revision == state.store.revision() {
-        return known.revision;
-    }
-    let all = RangeQuery { prefix: resource.prefix.clone(), ..RangeQuery::default() };
-    let page = state.store.range(&all).expect("the newest revision is never compacted");
-    let objects: BTreeMap<Key, Revision> =
-        page.entries.iter().map(|it| (it.key.clone(), it.modified)).collect();
-    let deleted = known.objects.keys().filter(|it| !objects.contains_key(*it)).map(|it| (it, None));
-    let written = page.entries.iter().filter(|it| known.objects.get(&it.key) != Some(&it.modified));
-    let written = written.map(|it| (&it.key, Some(resource.read(&it.value, it.modified))));
+    let (store, prefix) = (&*state.store, &resource.prefix);
+    let known = lists.entry(prefix.clone()).or_default();
+    let (revision, changed) =
+        from_history(store, prefix, known.revision).unwrap_or_else(|| listed(store, prefix, known));
+    known.revision = revision;
+    // Deletions come first, since a new definition may have the names of a deleted one.
+    let deleted = changed.iter().filter(|it| it.1.is_none());
     let mut has_other_kinds = false;
-    for (key, object) in deleted.chain(written) {
+    for (key, entry) in deleted.chain(changed.iter().filter(|it| it.1.is_some())) {
+        match entry {
+            Some(entry) => known.objects.insert(key.clone(), entry.modified),
+            None => known.objects.remove(key),
+        };
         let Some((namespace, name)) = resource.locate(key) else { continue };
-        match object {
-            _ if crd::is_definition(resource) => {
+        match entry.as_ref().map(|it| resource.read(&it.value, it.modified)) {
+            object if crd::is_definition(resource) => {
                 has_other_kinds |= custom.set(&state.fixed, name, object);
             }
             Some(object) => state.rbac.upsert(&object),
@@ -80,9 +84,38 @@ pub(crate) fn catch_up(state: &State, resource: &Resource) -> Revision {
     if has_other_kinds {
         state.set_custom_kinds(custom.rows());
     }
-    if objects != known.objects {
+    if !changed.is_empty() {
         state.rights_changed.send_replace(());
     }
-    *known = Listed { revision: page.revision, objects };
-    known.revision
+    revision
+}
+
+/// `None` at the start, and if the history no longer has all changes after the revision.
+fn from_history(store: &dyn Store, prefix: &str, after: Revision) -> Option<(Revision, Changed)> {
+    if after == 0 {
+        return None;
+    }
+    // The store publishes events before their revision, so the watch has all up to this one.
+    let mut revision = store.revision().max(after);
+    let (mut watch, mut changed) = (store.watch(prefix, after).ok()?, Changed::new());
+    while let Some(event) = watch.next().now_or_never() {
+        let event = event?;
+        revision = revision.max(event.revision);
+        changed.insert(event.key.clone(), event.entry());
+    }
+    Some((revision, changed))
+}
+
+fn listed(store: &dyn Store, prefix: &str, known: &Listed) -> (Revision, Changed) {
+    let all = RangeQuery { prefix: prefix.to_owned(), ..RangeQuery::default() };
+    let page = store.range(&all).expect("the newest revision is never compacted");
+    let mut changed: Changed = known.objects.keys().map(|it| (it.clone(), None)).collect();
+    for entry in page.entries {
+        if known.objects.get(&entry.key) == Some(&entry.modified) {
+            changed.remove(&entry.key);
+        } else {
+            changed.insert(entry.key.clone(), Some(entry));
+        }
+    }
+    (page.revision, changed)
 }

@@ -76,7 +76,7 @@ pub(crate) struct State {
 /// The memory of `follow`.
 #[derive(Default)]
 pub(crate) struct Followed {
-    /// The last list of each kind, by storage prefix.
+    /// The known objects of each kind, by storage prefix.
     pub lists: BTreeMap<String, Listed>,
     pub custom: CustomKinds,
 }

@@ -1,10 +1,18 @@
 //! Readers that are behind the store, and objects that another server has stored.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::Relaxed},
+};
 
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture};
-use kogge_apiserver::{Change, Mirror, Reading, Source, View, ViewRequest, status::Failure};
-use kogge_store::{Embedded, Expect, Op, Options};
+use kogge_apiserver::{
+    ApiServer, Change, Mirror, Reading, Source, User, View, ViewRequest, status::Failure,
+};
+use kogge_store::{
+    Embedded, Entry, Expect, HistoryError, Op, Options, Page, RangeQuery, Revision, Store,
+    TxnError, Watch,
+};
 use serde_json::json;
 
 use crate::common::{TestServer, config, now};
@@ -60,6 +68,71 @@ async fn large_stored_object_stays_writable_unless_it_grows() {
         assert_eq!(server.merge(&path, &patch).await.code, code, "{patch}");
     }
     assert_eq!(server.delete(&path).await.code, 200);
+}
+
+/// Counts the lists of ClusterRoleBindings.
+struct Counted(Embedded, AtomicUsize);
+
+impl Store for Counted {
+    fn id(&self) -> uuid::Uuid {
+        self.0.id()
+    }
+
+    fn txn(&self, ops: Vec<Op>) -> BoxFuture<'_, Result<Revision, TxnError>> {
+        self.0.txn(ops)
+    }
+
+    fn revision(&self) -> Revision {
+        self.0.revision()
+    }
+
+    fn get(&self, key: &str) -> Option<Entry> {
+        self.0.get(key)
+    }
+
+    fn range(&self, query: &RangeQuery) -> Result<Page, HistoryError> {
+        self.1.fetch_add(query.prefix.ends_with("/clusterrolebindings/").into(), Relaxed);
+        self.0.range(query)
+    }
+
+    fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, HistoryError> {
+        self.0.watch(prefix, after)
+    }
+
+    fn compact(&self, revision: Revision) -> BoxFuture<'_, Result<(), TxnError>> {
+        self.0.compact(revision)
+    }
+}
+
+#[tokio::test]
+async fn bindings_are_listed_only_after_a_gap_in_the_history() {
+    let store = Arc::new(Counted(Embedded::in_memory(), AtomicUsize::new(0)));
+    let mut server = TestServer::start().await;
+    server.server = ApiServer::start(store.clone(), config()).await.unwrap();
+    let bind = async |name: &str| {
+        let group = "rbac.authorization.k8s.io";
+        let binding = json!({"metadata": {"name": name},
+            "roleRef": {"apiGroup": group, "kind": "ClusterRole", "name": "cluster-admin"},
+            "subjects": [{"apiGroup": group, "kind": "User", "name": name}]});
+        let path = format!("/apis/{group}/v1/clusterrolebindings");
+        assert_eq!(server.post(&path, &binding).await.code, 201);
+    };
+    let code = async |name: &str| {
+        let user = User::new(name, []);
+        server.as_user(user).get("/api/v1/secrets").await.code
+    };
+    bind("ada").await;
+    tokio::task::yield_now().await;
+    store.1.store(0, Relaxed);
+    bind("bob").await;
+    assert_eq!((code("ada").await, code("bob").await, store.1.load(Relaxed)), (200, 200, 0));
+
+    let key = "/rbac.authorization.k8s.io/clusterrolebindings/ada".into();
+    let op = Op { key, expect: Expect::Anything, change: kogge_store::Change::Delete };
+    let deleted = store.txn(vec![op]).now_or_never().unwrap().unwrap();
+    store.compact(deleted).now_or_never().unwrap().unwrap();
+    bind("eve").await;
+    assert_eq!([code("ada").await, code("bob").await, code("eve").await], [403, 200, 200]);
 }
 
 struct Mirrored(Arc<Mirror>);

@@ -11,7 +11,7 @@ use crate::{
     names::NameRule,
     object,
     request::qualified,
-    schema::{Schema, Type, builtin, builtin_defaults, intake},
+    schema::{Schema, Type, builtin, builtin_defaults, intake, validate},
     status::Failure,
 };
 
@@ -125,6 +125,17 @@ impl Resource {
     /// server changes the apiVersion of such an object, and none of its fields.
     pub fn unconverted_to(&self) -> Option<&str> {
         (self.has_webhook && !self.is_storage_version).then_some(&self.stored_as)
+    }
+
+    /// Whether this version has each field of an object's content, and allows its value.
+    pub fn fits(&self, object: &Value) -> bool {
+        let (Some(ty), mut object) = (self.ty(), object.clone()) else { return false };
+        if let Some(fields) = object.as_object_mut() {
+            fields.remove("status");
+            fields.insert("apiVersion".to_owned(), self.api_version.as_str().into());
+        }
+        intake::intake(self.kind_named(), ty, &mut object).is_ok_and(|unknown| unknown.is_empty())
+            && validate::validate(self.kind_named(), ty, &object, None).is_empty()
     }
 
     /// `deployments.apps`, the format of messages.

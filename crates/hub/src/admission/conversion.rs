@@ -1,7 +1,7 @@
 //! Kinds whose versions a webhook converts. The webhook runs on the clusters, and the hub cannot
-//! call it. Clusters get each object in the storage version, so it must be written in that one.
+//! call it. Clusters get each object in the storage version, so its fields must fit that one.
 
-use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
+use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
 use kogge_client::object;
 use serde_json::Value;
 
@@ -11,7 +11,11 @@ use crate::state::cache::Cache;
 /// The label of restored objects. A backup has each object in the preferred version.
 const RESTORED: &str = "velero.io/restore-name";
 
-pub(super) fn review(request: &AdmissionRequest, cache: &Cache) -> Result<Vec<String>, Failure> {
+pub(super) fn review(
+    request: &AdmissionRequest,
+    cache: &Cache,
+    server: Option<&ApiServer>,
+) -> Result<Vec<String>, Failure> {
     let (new, old) = (&request.object, &request.old);
     if request.resource.kind == "CustomResourceDefinition" {
         return Ok(new_storage_version(new, old, cache).into_iter().collect());
@@ -28,7 +32,14 @@ pub(super) fn review(request: &AdmissionRequest, cache: &Cache) -> Result<Vec<St
         request.resource.qualified()
     );
     let is_restored = is_new && object::label(new, RESTORED).is_some();
-    if is_restored || was_written_as(old, written) {
+    // Clusters accept such an object, though a field may mean something else there.
+    let fits_both = |server: &ApiServer| {
+        let (registry, plural) = (server.registry(), &request.resource.plural);
+        let storage =
+            registry.stored().find(|it| it.api_version() == stored && it.plural == *plural);
+        storage.is_some_and(|it| it.fits(new)) && (is_new || request.resource.fits(old))
+    };
+    if is_restored || was_written_as(old, written) || server.is_some_and(fits_both) {
         return Ok(vec![why]);
     }
     Err(invalid(request, vec![invalid_value("apiVersion".to_owned(), written, &why)]))

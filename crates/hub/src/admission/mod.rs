@@ -149,7 +149,7 @@ impl HubAdmission {
         warnings.extend(pod::advise(request));
         warnings.extend(import::advise(request));
         warnings.extend(overrides::advise(request, &self.policies));
-        warnings.extend(conversion::review(request, &self.cache)?);
+        warnings.extend(conversion::review(request, &self.cache, server)?);
         Ok(warnings)
     }
 }
@@ -167,7 +167,7 @@ impl Admission for HubAdmission {
             return rollout::review(request, &self.policies, server);
         }
         if !request.subresource.is_empty() {
-            return conversion::review(request, &self.cache);
+            return conversion::review(request, &self.cache, server);
         }
         if let Some(hub) = self.hub.get() {
             agents::review(request, &self.pace, (hub.now)())?;

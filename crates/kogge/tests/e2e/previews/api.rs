@@ -15,10 +15,15 @@ use crate::{
 const POOLS: &str = "pools.example.com";
 
 fn definition(storage: &str, conversion: &Value) -> String {
-    let spec = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
-    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
-    let versions = ["v1beta1", "v1"]
-        .map(|it| json!({"name": it, "served": true, "storage": it == storage, "schema": schema}));
+    let versions = [("v1beta1", "maxNodes", "string"), ("v1", "nodes", "integer")];
+    let versions = versions.map(|(name, count, size)| {
+        let text = json!({"type": "string"});
+        let fields =
+            json!({count: {"type": "integer"}, "size": {"type": size}, "text": text, "more": text});
+        let spec = json!({"type": "object", "properties": fields});
+        let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
+        json!({"name": name, "served": true, "storage": name == storage, "schema": schema})
+    });
     let spec = json!({"group": "example.com", "scope": "Namespaced", "versions": versions,
         "names": {"plural": "pools", "kind": "Pool"}, "conversion": conversion});
     let kind = "CustomResourceDefinition";
@@ -79,8 +84,8 @@ fn patches_cannot_add_up_to_any_size() {
         let patch = json!({"spec": {field: "x".repeat(2_000_000)}}).to_string();
         with_file(hub, "patch pool a --type=merge --patch-file FILE", &patch)
     };
-    patch("one").ok();
-    patch("two").fails("is too large");
+    patch("text").ok();
+    patch("more").fails("is too large");
 }
 
 #[test]
@@ -96,7 +101,14 @@ fn version_that_needs_a_conversion_webhook_is_refused() {
     apply(&definition("v1beta1", &webhook)).ok();
     apply(&pool("v1beta1", "old", &json!({"maxNodes": 1}))).ok();
     apply(&pool("v1", "new", &json!({"nodes": 1}))).fails(cause);
-    hub.line("label pool old a=b").ok();
+    apply(&pool("v1", "new", &json!({"size": 1}))).fails(cause);
+    // Clusters have always accepted an object that fits both versions.
+    apply(&pool("v1", "same", &json!({"text": "a"}))).warns(cause);
+    apply(&pool("v1beta1", "plain", &json!({"text": "a"}))).ok();
+    hub.line(r#"patch pool plain --type=merge -p {"spec":{"text":"b"}}"#).warns(cause);
+    hub.line("label pool plain a=b").ok();
+    // This write would drop `maxNodes`.
+    hub.line(r#"patch pool old --type=merge -p {"spec":{"text":"b"}}"#).fails(cause);
     hub.line(r#"patch pool old --type=merge -p {"spec":{"nodes":2}}"#).fails(cause);
 
     apply(&definition("v1", &webhook)).warns("write these objects again as v1");

@@ -136,8 +136,7 @@ fn help_of_up() {
               Directory for all data [default: $XDG_DATA_HOME/kogge]
 
           --port <PORT>
-              Port of the fleet's API. The console prefers the port before it, and the clusters those
-              after it [default: 6443, or a free one if that is taken]
+              Port of the fleet's API [default: 6443, or a free one if that is taken]
 
           --metrics-address <IP:PORT>
               Address of /metrics and health checks [default: 127.0.0.1:9464, or a free port if that is

@@ -14,7 +14,7 @@ pub struct Args {
     /// The chart to write
     chart: Chart,
     /// Directory for the chart's archive [default: $XDG_DATA_HOME/kogge/charts]
-    #[arg(short, long, value_name = "DIR", value_parser = super::kubeconfig::file)]
+    #[arg(short, long, value_name = "DIR")]
     output: Option<PathBuf>,
 }
 

@@ -61,7 +61,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 }
 
 /// In most commands `-o` is a format. Credentials must not end up in a file of such a name.
-pub(super) fn file(text: &str) -> Result<PathBuf, String> {
+fn file(text: &str) -> Result<PathBuf, String> {
     const FORMATS: [&str; 8] =
         ["json", "yaml", "yml", "text", "wide", "name", "jsonpath", "go-template"];
     if FORMATS.contains(&text.split('=').next().unwrap_or_default()) {

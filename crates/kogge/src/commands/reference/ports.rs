@@ -11,7 +11,7 @@ use crate::{
 const NOTES: &str = "\
 If a default port is taken, kogge chooses a free one. If a port that you set is taken, the command fails. The hub and
 agents store their gossip port, and try it first at later starts. The hub listens on 127.0.0.1, unless you set
-`--bind-address`.
+`--bind-address`. With another `--port`, `up` takes free ports for its console and its clusters.
 ";
 
 pub fn section() -> String {
@@ -32,8 +32,8 @@ pub fn section() -> String {
         ["`agent`", "a free one", "", "TCP on loopback", "the agent itself, to reach the hub"],
         ["`console`", &console, "`--port`", "HTTP on loopback", "your browser"],
         ["`up`", &api, "`--port`", "HTTPS on loopback", "users: the fleet's API"],
-        ["`up`", &members, "`--port`", "HTTPS on loopback", "the hub: each simulated cluster"],
-        ["`up`", &console, "`--port`", "HTTP on loopback", "your browser"],
+        ["`up`", &members, "", "HTTPS on loopback", "the hub: each simulated cluster"],
+        ["`up`", &console, "", "HTTP on loopback", "your browser"],
         ["`up`", &hub_gossip, "", "UDP and TCP on loopback", "gossip. Members take free ports"],
         ["`up`", &metrics, "`--metrics-address`", "HTTP on loopback", probes],
         ["`up`", off, "`--webhook-address`", "HTTP", webhooks],

@@ -57,8 +57,7 @@ pub struct Args {
     /// Directory for all data [default: $XDG_DATA_HOME/kogge]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Port of the fleet's API. The console prefers the port before it, and the clusters those
-    /// after it [default: 6443, or a free one if that is taken]
+    /// Port of the fleet's API [default: 6443, or a free one if that is taken]
     #[arg(long)]
     port: Option<u16>,
     /// Address of /metrics and health checks [default: 127.0.0.1:9464, or a free port if that is
@@ -78,11 +77,10 @@ pub struct Args {
 }
 
 impl Args {
-    /// The port at a distance from the hub's. It is any free one if the hub's is.
-    fn port_at(&self, distance: i32) -> Port {
-        let hub = self.port.unwrap_or(hub::PORT);
-        let port = u16::try_from(i32::from(hub) + distance).ok().filter(|_| hub != 0);
-        Port::Preferred(port.unwrap_or(0))
+    /// A fleet with another `--port` takes free ports. The usual ones, and those beside its own,
+    /// may be meant for another fleet.
+    fn port_for(&self, usual: u16) -> Port {
+        Port::Preferred(if self.port.is_none_or(|it| it == hub::PORT) { usual } else { 0 })
     }
 }
 
@@ -99,7 +97,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         fleet = Fleet::start(args, &dir, out) => {
             let fleet = fleet?;
             let access = Access::read(&Loaded::file(&dir.join("kubeconfig"))?, None)?;
-            let console = console::Local::start(&access, args.port_at(-1)).await?;
+            let console = console::Local::start(&access, args.port_for(console::PORT)).await?;
             writeln!(out, "console  {}", console.url)?;
             let _disk = metrics_port::register_disk(&fleet.hub, &dir);
             let metrics = match (args.metrics_address, args.port) {
@@ -158,7 +156,7 @@ impl Fleet {
         hub::print_recovery(&hub, out)?;
         let mut members = Vec::new();
         for number in 1..=args.members {
-            let member = Member::start(dir, number, args.port_at(number.into())).await?;
+            let member = Member::start(dir, number, args.port_for(hub::PORT + number)).await?;
             writeln!(out, "{:8} {}  {}", member.name, member.url(), member.region)?;
             members.push(member);
         }

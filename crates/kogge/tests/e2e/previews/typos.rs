@@ -47,6 +47,7 @@ fn command_fails_for_a_name_that_does_not_exist() {
 
     hub.kogge("check who-can get secrets -n my-projcet").warns(namespace);
     hub.kogge("kubeconfig -o ./json").ok();
+    hub.kogge("chart agent -o yaml").ok();
     hub.member("member1").line("create namespace local").ok();
     for command in ["check health", "cost", "events", "get pods"] {
         hub.kogge(&format!("{command} -n local")).ok();
@@ -57,13 +58,19 @@ fn command_fails_for_a_name_that_does_not_exist() {
 fn port_of_up_also_moves_the_console_and_the_clusters() {
     let dir = tempfile::tempdir().unwrap();
     let mut command = kogge();
-    let port = ports::free().unwrap().to_string();
+    let port = ports::free().unwrap();
     command
-        .args(["up", "--members", "1", "--port", &port, "--data-dir"])
+        .args(["up", "--members", "1", "--port", &port.to_string(), "--data-dir"])
         .arg(dir.path().join("fleet"));
     let mut running =
         Process::spawn("up", command, &dir.path().join("log"), Leash::Watchdog).unwrap();
     running.wait_log("The fleet is ready", SOON);
     let log = running.log();
-    assert!(!log.contains(":6442") && !log.contains(":6444"), "{log}");
+    // A second fleet may ask for any of these.
+    for other in [6442, 6444, port - 1, port + 1] {
+        assert!(
+            !log.contains(&format!(":{other} ")) && !log.contains(&format!(":{other}/")),
+            "{log}"
+        );
+    }
 }

@@ -2,6 +2,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use kogge_client::{ObjectKey, object};
+use serde_json::json;
+
 use super::{
     Dice,
     objects::{self, LIFE, NAMESPACE, TEMPLATES, key, velero},
@@ -9,8 +12,6 @@ use super::{
     promises::Promises,
     rig::{Api, CLUSTERS, Rig},
 };
-use kogge_client::{ObjectKey, object};
-use serde_json::json;
 
 #[derive(Default)]
 pub struct Story {

@@ -4,7 +4,7 @@
 
 use std::sync::{Arc, Weak};
 
-use http::{HeaderMap, request::Parts};
+use http::{HeaderMap, header, request::Parts};
 use tokio::sync::watch;
 
 use crate::{
@@ -24,6 +24,15 @@ struct Authorized {
     caller: Arc<User>,
     impersonation: HeaderMap,
     info: RequestInfo,
+    creation: Option<RequestInfo>,
+}
+
+/// A WebSocket starts with a GET, but it can run commands. So it also needs the verb `create`, as in
+/// Kubernetes.
+pub(crate) fn implied_creation(info: &RequestInfo, parts: &Parts) -> Option<RequestInfo> {
+    let is_upgrade = parts.headers.contains_key(header::UPGRADE);
+    (is_upgrade && info.is_stream() && info.subresource != "log")
+        .then(|| RequestInfo { verb: "create".into(), ..info.clone() })
 }
 
 impl Right {
@@ -35,6 +44,7 @@ impl Right {
             caller: caller.clone(),
             impersonation: headers.map(|(name, value)| (name.clone(), value.clone())).collect(),
             info: authz::with_selected_name(info, query).into_owned(),
+            creation: implied_creation(info, parts),
         };
         let mut changes = state.rights_changed.subscribe();
         // The roles may have changed since the request was authorized.
@@ -70,7 +80,9 @@ impl Authorized {
     fn check(&self) -> Result<(), Failure> {
         let (Some(state), info) = (self.state.upgrade(), &self.info) else { return Ok(()) };
         let user = impersonate(&state, self.caller.clone(), &self.impersonation)?;
-        authz::check(&*state.authorizer, &user, info)?;
+        for needed in self.creation.iter().chain([info]) {
+            authz::check(&*state.authorizer, &user, needed)?;
+        }
         let is_served = state.registry().find(&info.group, &info.version, &info.resource).is_some();
         if is_served || info.verb != "watch" { Ok(()) } else { Err(Failure::no_such_resource()) }
     }

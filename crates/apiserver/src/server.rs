@@ -3,7 +3,7 @@
 use std::{pin::pin, sync::Arc};
 
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, Response, StatusCode, header, request::Parts};
+use http::{HeaderMap, Method, Request, Response, StatusCode, request::Parts};
 use http_body_util::{BodyExt, Full};
 use kogge_store::{Revision, Store};
 use serde_json::Value;
@@ -28,7 +28,7 @@ use crate::{
     request_id::RequestId,
     request_log::RequestLog,
     response,
-    right::Right,
+    right::{Right, implied_creation},
     state::State,
     status::Failure,
     user::{APISERVER, User},
@@ -177,7 +177,10 @@ impl ApiServer {
         let admissions = &self.state.config.admission;
         let named = authz::with_selected_name(&info, query);
         let allowed = authz::check(&*self.state.authorizer, &user, &named)
-            .and_then(|()| self.authorize_upgrade(&user, &info, parts))
+            .and_then(|()| {
+                let creation = implied_creation(&info, parts);
+                creation.map_or(Ok(()), |it| authz::check(&*self.state.authorizer, &user, &it))
+            })
             .and_then(|()| admissions.iter().try_for_each(|it| it.authorize(&user, &info)));
         if let Some(notes) = parts.extensions.get::<Notes>() {
             let reason = || self.state.authorizer.authorize(&user, &named).reason;
@@ -185,22 +188,6 @@ impl ApiServer {
         }
         allowed?;
         Ok((user, info))
-    }
-
-    /// A WebSocket starts with a GET, but it can run commands. So it also needs the verb `create`,
-    /// as in Kubernetes.
-    fn authorize_upgrade(
-        &self,
-        user: &User,
-        info: &RequestInfo,
-        parts: &Parts,
-    ) -> Result<(), Failure> {
-        let is_upgrade = parts.headers.contains_key(header::UPGRADE);
-        if !is_upgrade || !info.is_stream() || info.subresource == "log" {
-            return Ok(());
-        }
-        let creation = RequestInfo { verb: "create".into(), ..info.clone() };
-        authz::check(&*self.state.authorizer, user, &creation)
     }
 
     /// Answers an authorized request. Reads the body if the verb needs it.

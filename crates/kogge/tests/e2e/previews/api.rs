@@ -74,6 +74,29 @@ fn revoked_right_ends_at_once_also_behind_many_deletions() {
 }
 
 #[test]
+fn open_shell_ends_with_the_right_to_create_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
+    let _fleet = crate::common::up_with(&dir.path().join("fleet"), &["--members=1"], &[]);
+    for verb in ["get", "create"] {
+        hub.line(&format!("create clusterrole {verb} --verb={verb} --resource=pods,pods/exec"))
+            .ok();
+        hub.line(&format!("create clusterrolebinding {verb} --clusterrole={verb} --user=ada")).ok();
+    }
+    let member = hub.member("member1");
+    member.line("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada").ok();
+    member.line("run web --image=web").ok();
+    hub.shows("get pod web.member1", "Running");
+    let mut shell = kubectl::command(&hub.binary, &hub.kubeconfig);
+    shell.args(["--as=ada", "exec", "web.member1", "--", "sh", "-c", "echo open; sleep 600"]);
+    let log = dir.path().join("shell.log");
+    let mut shell = Process::spawn("shell", shell, &log, Leash::Watchdog).unwrap();
+    shell.wait_log("open", SOON);
+    hub.line("delete clusterrolebinding create").ok();
+    assert!(shell.wait_exit(SOON).unwrap().is_some(), "the shell stays open");
+}
+
+#[test]
 fn patches_cannot_add_up_to_any_size() {
     let dir = tempfile::tempdir().unwrap();
     let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };

@@ -60,6 +60,8 @@ pub(crate) struct TrackedObject {
     pub contest: Option<Box<str>>,
     /// The hash of the last reported status.
     pub reported_status: u64,
+    /// The generation after the last apply. An object that is created again starts at 1.
+    pub applied_generation: i64,
     /// A change by somebody else that the agent is about to undo.
     pub pending_repair: Option<Box<PendingRepair>>,
     pub heal_backoff: HealBackoff,

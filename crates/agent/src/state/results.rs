@@ -93,7 +93,9 @@ impl State {
         if is_latest && tracked.desired.is_some() {
             report_status(&*self.link, key, tracked, generation, status.as_ref());
         }
-        let is_reported = is_changed || 0 < tracked.failures || done.keeps_replicas;
+        let is_younger =
+            generation < std::mem::replace(&mut tracked.applied_generation, generation);
+        let is_reported = is_changed || is_younger || 0 < tracked.failures || done.keeps_replicas;
         tracked.is_overruled = !overruled.is_empty();
         tracked.succeeded();
         if done.kept_everything {

@@ -56,6 +56,10 @@ impl Newest {
                 let longest = if is_custom { LONGEST_CUSTOM_STATUS } else { LONGEST_STATUS };
                 let status = compact(status, longest);
                 let report = self.report(&key, &cluster);
+                // The object was created again. Older agents report no apply for that.
+                if generation < report.generation {
+                    report.applied_generation = report.applied_generation.min(generation);
+                }
                 report.generation = generation;
                 report.status = Some(status).filter(|it| !it.is_null());
                 ReportEvent::Object { cluster, key }

@@ -90,3 +90,17 @@ fn contested_field_gets_a_condition_until_a_rule_of_flux_ignores_it() {
     member.shows("get cm/web -n shop --show-labels", "changed=later");
     assert_eq!(member.line(value).ok(), "own");
 }
+
+#[test]
+fn deployment_that_the_agent_creates_again_is_rolled_out() {
+    let Some((hub, _up, _dir)) = fleet() else { return };
+    let web = object("apps/v1 Deployment web", &format!("spec: {{{PODS}}}"));
+    hub.send("apply", &[NAMESPACE, &web].concat());
+    for change in ["set image deploy/web a=b", "set image deploy/web a=c"] {
+        hub.line(&format!("{change} -n shop")).ok();
+        hub.line("rollout status deploy/web -n shop --timeout=60s").ok();
+    }
+    hub.member("member1").line("delete deploy/web -n shop").ok();
+    hub.shows("get events -n shop", "on member1: deleted");
+    hub.line("rollout status deploy/web -n shop --timeout=60s").ok();
+}

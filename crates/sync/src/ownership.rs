@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::{
     fields::{Entry, entries},
     json::{group, text},
+    status::is_built_in,
 };
 
 /// The field manager of all objects that kogge applies, wherever the agent runs.
@@ -21,24 +22,6 @@ pub const FIELD_MANAGER: &str = "kogge";
 /// An API server dates the entry before admission and the object after it, within the time limit of
 /// one request.
 const LONGEST_ADMISSION: SignedDuration = SignedDuration::from_secs(35);
-
-/// The groups below `k8s.io` that Kubernetes itself serves, and that of exported services.
-const KNOWN_GROUPS: [&str; 14] = [
-    "admissionregistration.k8s.io",
-    "apiextensions.k8s.io",
-    "apiregistration.k8s.io",
-    "certificates.k8s.io",
-    "coordination.k8s.io",
-    "discovery.k8s.io",
-    "events.k8s.io",
-    "flowcontrol.apiserver.k8s.io",
-    "multicluster.x-k8s.io",
-    "networking.k8s.io",
-    "node.k8s.io",
-    "rbac.authorization.k8s.io",
-    "resource.k8s.io",
-    "scheduling.k8s.io",
-];
 
 /// Returns the entry of kogge's own applies.
 pub fn own_entry(live: &Value) -> Option<Entry<'_>> {
@@ -57,9 +40,9 @@ pub fn is_applied(live: &Value) -> bool {
     })
 }
 
-/// Whether an operator defines the kinds of this group. kogge cannot know what their objects own.
+/// Whether an operator defines the kinds of this group. kogge itself runs exported services.
 pub fn is_custom(group: &str) -> bool {
-    group.contains('.') && group != "storage.k8s.io" && !KNOWN_GROUPS.contains(&group)
+    !is_built_in(group) && group != "multicluster.x-k8s.io"
 }
 
 /// Whether the deletion of an object may destroy data: it is a volume, a volume claim, a

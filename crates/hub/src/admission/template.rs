@@ -101,8 +101,7 @@ fn is_protected(object: &Value) -> bool {
 /// Parses only the few objects that contain the label's text.
 fn is_protected_in(cache: &Cache, key: &ObjectKey) -> bool {
     let Some(object) = cache.get(key) else { return false };
-    std::str::from_utf8(&object.bytes).is_ok_and(|it| it.contains(DELETION_PROTECTED))
-        && is_protected(&object.value())
+    object.mentions(DELETION_PROTECTED) && is_protected(&object.value())
 }
 
 /// Returns warnings about a written object that will not run on clusters, or not as written.

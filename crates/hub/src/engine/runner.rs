@@ -430,6 +430,31 @@ mod tests {
         assert_eq!(locks::lock(&controller.0)[&key], 2);
     }
 
+    /// The API server forbids its writes, as in a namespace that is being deleted.
+    struct Refused;
+
+    impl Controller for Refused {
+        const NAME: &'static str = "refused";
+
+        fn affected_keys(&self, _: &Changed) -> Vec<ObjectKey> {
+            Vec::new()
+        }
+
+        async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
+            let fault = Fault::Forbidden("terminating".to_owned());
+            Err(kogge_client::Error { verb: "create", target: key.to_string(), fault })
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn refused_write_holds_nobody() {
+        let mut tasks = JoinSet::new();
+        let handle =
+            start(Arc::new(Refused), watch::channel(None).1, &Registry::default(), &mut tasks);
+        handle.enqueue(ObjectKey::new("", "ConfigMap", "shop", "a"));
+        assert!(tokio::time::timeout(Duration::from_hours(1), handle.succeeded()).await.is_ok());
+    }
+
     #[tokio::test]
     async fn panicking_reconcile_is_retried() {
         let mut tasks = JoinSet::new();

@@ -65,8 +65,7 @@ impl Freezer {
 
 /// Parses only the few bindings that contain the annotation's text.
 fn recorded(hub: &Context, template: &ObjectKey) -> Option<String> {
-    let binding = hub.cache.get(&bindings::key_for(template))?;
-    str::from_utf8(&binding.bytes).ok().filter(|it| it.contains(FROZEN))?;
+    let binding = hub.cache.get(&bindings::key_for(template)).filter(|it| it.mentions(FROZEN))?;
     object::annotation(&binding.value(), FROZEN).map(str::to_owned)
 }
 

@@ -18,7 +18,7 @@ use kogge_model::{
 };
 use kogge_sync::{
     health::{self, Health, State},
-    status::is_built_in,
+    ownership,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -95,11 +95,7 @@ pub(crate) fn config_map() -> ObjectKey {
 
 /// Whether the rules for custom resources apply. The hub writes the status of the others itself.
 pub(crate) fn is_custom(key: &ObjectKey) -> bool {
-    is_custom_group(&key.group)
-}
-
-fn is_custom_group(group: &str) -> bool {
-    !is_built_in(group) && group != "multicluster.x-k8s.io"
+    ownership::is_custom(&key.group)
 }
 
 impl KindChecks {
@@ -165,7 +161,7 @@ impl FleetRules {
             let field = format!("data.{KEY}[{at}]");
             let it: Entry =
                 serde_path_to_error::deserialize(entry).map_err(|it| format!("{field}: {it}"))?;
-            if !is_custom_group(group_of(&it.api_version)) {
+            if !ownership::is_custom(group_of(&it.api_version)) {
                 return Err(format!("{field}.apiVersion: expected GROUP/VERSION of a custom kind"));
             }
             let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());

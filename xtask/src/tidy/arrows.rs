@@ -65,7 +65,7 @@ const ABOVE: &[(&str, &[&str])] = &[
             "transfer",
         ],
     ),
-    ("web", &["api", "client", "net", "plan", "survey", "why"]),
+    ("web", &["client", "net", "plan", "survey", "why"]),
     ("testbed", &["testkit"]),
     ("testkit", &[]),
 ];

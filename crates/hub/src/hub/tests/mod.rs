@@ -44,6 +44,27 @@ async fn pass(time: Duration) {
     tokio::time::sleep_until(tokio::time::Instant::now() + time).await;
 }
 
+/// Keeps virtual time running while a backup or a restore waits for a timer. They run on threads of
+/// their own, and a paused runtime lets no time pass meanwhile.
+async fn unblock_timers() {
+    const TICK: Duration = Duration::from_millis(100);
+    const STUCK_TICKS: u32 = 50;
+    let (send, mut ticks) = tokio::sync::mpsc::channel(1);
+    std::thread::spawn(move || {
+        while send.blocking_send(()).is_ok() {
+            std::thread::park_timeout(TICK);
+        }
+    });
+    let (mut last, mut stuck) = (tokio::time::Instant::now(), 0);
+    while ticks.recv().await.is_some() {
+        stuck = if last == tokio::time::Instant::now() { stuck + 1 } else { 0 };
+        for _ in (0..100).filter(|_| STUCK_TICKS <= stuck) {
+            tokio::time::advance(Duration::from_millis(10)).await;
+        }
+        last = tokio::time::Instant::now();
+    }
+}
+
 async fn play(seed: u64, story: &mut Story, promises: &mut Promises) {
     let (mut rig, mut dice) = (Rig::start().await, Dice(seed));
     story.begin(&rig, &mut dice).await;
@@ -92,6 +113,7 @@ fn play_half(half: u64) {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_all().start_paused(true).build().unwrap();
         let (mut story, mut promises) = (Story::default(), Promises::default());
+        runtime.spawn(unblock_timers());
         runtime.block_on(play(*seed, &mut story, &mut promises));
         for (promise, facts) in promises.broken {
             let earlier = broken.entry(promise).or_default();

@@ -34,6 +34,14 @@ impl Checks {
         compiled.collect::<Result<_, _>>().map(Self)
     }
 
+    /// Refuses an unknown function, and any variable but these.
+    pub fn check_names(&self, variables: &[&str]) -> Result<(), Error> {
+        self.0.iter().try_for_each(|(field, it, _)| {
+            let checked = it.check_variables(variables).and_then(|()| it.check_functions());
+            checked.map_err(|error| in_field(field, error))
+        })
+    }
+
     /// The first expression that holds decides. An object is in progress if none does, or if its
     /// `status.observedGeneration` is a number other than its generation.
     pub fn assess(&self, object: &Value) -> Result<Outcome, Error> {

@@ -3,8 +3,9 @@
 use std::sync::{Arc, LazyLock};
 
 use cel::{
-    DeclarationError, Env, ExecutionError,
+    Context, DeclarationError, Env, ExecutionError, IdedExpr,
     common::{
+        ast::{CallExpr, Expr, LiteralValue},
         functions::Function,
         types::{
             CelBool, CelList, CelOptional, CelString, DYN_TYPE, LIST_TYPE, STRING_TYPE, UINT_TYPE,
@@ -49,6 +50,15 @@ pub(crate) fn is_in_namespace(namespace: &str, function: &str) -> bool {
 /// Whether a name is that of a type, or the start of one such as `google.protobuf.Duration`.
 pub(crate) fn is_built_in(name: &str) -> bool {
     name == "google" || environment().types().find_type(name).is_some()
+}
+
+/// The library lists no functions, so this calls one without arguments.
+pub(crate) fn exists(name: &str, is_method: bool) -> bool {
+    let null = || Box::new(IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::Null) });
+    let call = CallExpr { func_name: name.to_owned(), target: is_method.then(null), args: vec![] };
+    let call = IdedExpr { id: 0, expr: Expr::Call(call) };
+    let result = Context::with_env(environment()).resolve(&call);
+    !matches!(result, Err(ExecutionError::UndeclaredReference(_)))
 }
 
 fn declare() -> Result<Env, DeclarationError> {

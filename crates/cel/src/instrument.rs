@@ -16,17 +16,21 @@ const ACCUMULATOR: &str = "@result";
 /// The library's functions whose time or result grows with the product of their operands' sizes.
 const QUADRATIC: [&str; 4] = ["indexOf", "lastIndexOf", "replace", "join"];
 
-/// Returns the names that the expression uses and does not bind.
-pub(crate) fn instrument(tree: &mut IdedExpr) -> Result<BTreeSet<String>, Error> {
+/// A function's name, and whether it is called on a value.
+pub(crate) type Call = (String, bool);
+
+/// Returns the names that the expression uses and does not bind, and the functions that it calls.
+pub(crate) fn instrument(tree: &mut IdedExpr) -> Result<(BTreeSet<String>, BTreeSet<Call>), Error> {
     let mut walk = Walk::default();
     walk.charged(tree, 0)?;
-    Ok(walk.free)
+    Ok((walk.free, walk.calls))
 }
 
 #[derive(Default)]
 struct Walk {
     bound: Vec<String>,
     free: BTreeSet<String>,
+    calls: BTreeSet<Call>,
 }
 
 impl Walk {
@@ -78,6 +82,10 @@ impl Walk {
         let is_quadratic = QUADRATIC.contains(&call.func_name.as_str());
         // The library finds `sets.contains` by the plain name in front of the dot.
         let is_namespace = |it: &IdedExpr| matches!(&it.expr, Expr::Ident(name) if functions::is_in_namespace(name, &call.func_name));
+        let is_operator = !call.func_name.starts_with(char::is_alphabetic);
+        if !is_operator && !call.target.as_deref().is_some_and(is_namespace) {
+            self.calls.insert((call.func_name.clone(), call.target.is_some()));
+        }
         let target = call.target.as_deref_mut().filter(|it| !is_namespace(it));
         for (position, operand) in (0..).zip(target.into_iter().chain(&mut call.args)) {
             self.charged(operand, depth)?;

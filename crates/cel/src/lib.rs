@@ -51,6 +51,7 @@ struct Parsed {
     tree: IdedExpr,
     /// The names that no macro binds: variables, types such as `int`, and namespaces of functions.
     names: BTreeSet<String>,
+    calls: BTreeSet<instrument::Call>,
 }
 
 impl Expression {
@@ -70,12 +71,20 @@ impl Expression {
     /// Like [`Expression::compile`], but refuses an expression that uses another variable.
     pub fn compile_with(source: &str, variables: &[&str]) -> Result<Self, Error> {
         let it = Self::compile(source)?;
-        let is_known = |name: &str| variables.contains(&name) || functions::is_built_in(name);
-        if let Some(name) = it.0.names.iter().find(|name| !is_known(name)) {
-            let known = variables.join(", ");
-            return Err(Error::Invalid(format!("{name} is not one of the variables {known}")));
-        }
+        it.check_variables(variables)?;
         Ok(it)
+    }
+
+    fn check_variables(&self, variables: &[&str]) -> Result<(), Error> {
+        let is_known = |name: &str| variables.contains(&name) || functions::is_built_in(name);
+        let Some(name) = self.0.names.iter().find(|name| !is_known(name)) else { return Ok(()) };
+        let known = variables.join(", ");
+        Err(Error::Invalid(format!("{name} is not one of the variables {known}")))
+    }
+
+    fn check_functions(&self) -> Result<(), Error> {
+        let unknown = self.0.calls.iter().find(|it| !functions::exists(&it.0, it.1));
+        unknown.map_or(Ok(()), |it| Err(Error::Invalid(format!("{} is not a function", it.0))))
     }
 
     /// Evaluates a boolean expression with named variables.
@@ -123,8 +132,8 @@ fn parse(source: &str) -> Result<Parsed, Error> {
         let first = first.map(|it| format!("line {}, column {}: {}", it.pos.0, it.pos.1, it.msg));
         Error::Invalid(one_line(&first.unwrap_or_default()))
     })?;
-    let names = instrument::instrument(&mut tree)?;
-    Ok(Parsed { tree, names })
+    let (names, calls) = instrument::instrument(&mut tree)?;
+    Ok(Parsed { tree, names, calls })
 }
 
 /// Most messages of the library quote values, which may come from a Secret.

@@ -4,7 +4,7 @@
 //! [`CONFIG_MAP`], the rule in `shipped.yaml`, and the general rule of `kogge_sync::health`.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, btree_map},
     sync::{Arc, LazyLock, Mutex, OnceLock},
 };
 
@@ -29,6 +29,9 @@ const CONFIG_MAP: &str = "kogge-health-rules";
 
 /// The only key of the ConfigMap.
 const KEY: &str = "healthCheckExprs";
+
+/// The fields of a cluster's object that the hub has.
+const VARIABLES: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 
 /// The longest list of rules. Each expression has a cost limit, and this bounds their sum.
 pub(crate) const MAX_EXPRESSIONS: usize = 100;
@@ -105,12 +108,14 @@ impl KindChecks {
         field: &str,
         (api_version, kind): (&str, &str),
         sources: (&str, Option<&str>, Option<&str>),
-    ) -> Result<(), String> {
+    ) -> Result<&Checks, String> {
         let checks = Checks::compile(sources.0, sources.1, sources.2);
         let checks = checks.map_err(|error| format!("{field}: {error}"))?;
-        match self.0.insert((group_of(api_version).to_owned(), kind.to_owned()), checks) {
-            Some(_) => Err(format!("{field} has the group and kind of an earlier entry")),
-            None => Ok(()),
+        match self.0.entry((group_of(api_version).to_owned(), kind.to_owned())) {
+            btree_map::Entry::Vacant(it) => Ok(it.insert(checks)),
+            btree_map::Entry::Occupied(_) => {
+                Err(format!("{field} has the group and kind of an earlier entry"))
+            }
         }
     }
 
@@ -165,7 +170,8 @@ impl FleetRules {
                 return Err(format!("{field}.apiVersion: expected GROUP/VERSION of a custom kind"));
             }
             let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
-            all.add(&field, (&it.api_version, &it.kind), sources)?;
+            let checks = all.add(&field, (&it.api_version, &it.kind), sources)?;
+            checks.check_names(&VARIABLES).map_err(|error| format!("{field}: {error}"))?;
         }
         Ok(Self(Arc::new(all)))
     }

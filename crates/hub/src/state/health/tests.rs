@@ -58,6 +58,18 @@ fn shipped_rules_judge_the_statuses_of_their_controllers() {
 }
 
 #[test]
+fn shipped_rules_use_only_known_names() {
+    let more = "type(dyn(spec.?a.or(optional.of(1)).orValue(1))) == int && sets.contains([], []) \
+                && spec.?a.hasValue() && spec.?a.value().matches('a') && duration('1s').getHours() == 0";
+    let all =
+        SHIPPED.iter().map(|it| (&*it.current, it.in_progress.as_deref(), it.failed.as_deref()));
+    for (current, in_progress, failed) in all.chain([(more, None, None)]) {
+        let checks = Checks::compile(current, in_progress, failed).unwrap();
+        assert_eq!(checks.check_names(&VARIABLES), Ok(()));
+    }
+}
+
+#[test]
 fn route_without_a_parent_is_not_waited_for() {
     let found =
         judge(&FleetRules::default(), "gateway.networking.k8s.io/HTTPRoute", &json!({}), None);
@@ -112,6 +124,12 @@ fn faulty_rule_is_refused_with_its_field() {
         "- {apiVersion: a.io/v1, current: 'true', failed: '=='}",
         "[0]: invalid CEL expression: failed",
     );
+    check("- {apiVersion: a.io/v1, current: stauts.up}", "stauts is not one of the variables");
+    check(
+        "- {apiVersion: a.io/v1, current: status.a.startWith('a')}",
+        "startWith is not a function",
+    );
+    check("- {apiVersion: a.io/v1, current: sise(status.a) == 1}", "sise is not a function");
     check("- {apiVersion: apps/v1, current: 'true'}", "[0].apiVersion");
     check("- {apiVersion: multicluster.x-k8s.io/v1alpha1, current: 'true'}", "[0].apiVersion");
     check("- 3", "expected apiVersion and current");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_backup::{Prepared, Problem, RestoreRules};
+use kogge_backup::{EarlierPlacement, Prepared, Problem, RestoreRules};
 use kogge_bucket::Objects;
 use kogge_client::{ObjectKey, Resource, object::text};
 use serde_json::Value;
@@ -17,12 +17,47 @@ use crate::{
 #[derive(Default)]
 pub struct Bindings(BTreeMap<ObjectKey, (&'static str, usize)>);
 
-/// The inputs of [`Bindings::hand_over`].
+/// The hub, and the backup that is restored into it.
 pub struct Target<'a> {
     pub api: &'a Api,
     pub discovery: &'a Discovery,
     pub rules: &'a RestoreRules,
     pub objects: &'a Objects,
+}
+
+/// A warning, or the reason not to create a template.
+pub type Checked = Result<Option<Problem>, Failure>;
+
+impl Target<'_> {
+    fn served(&self, id: &str) -> Option<Resource> {
+        self.discovery.versions(id).into_iter().next()
+    }
+
+    /// Checks the policy of an earlier placement. `written` is the policy that a dry run would
+    /// have written.
+    pub async fn check(
+        &self,
+        earlier: &EarlierPlacement,
+        written: Option<&Value>,
+    ) -> Result<Checked, Error> {
+        let (policy, saved) = (&earlier.policy, &earlier.saved_policy);
+        let live = match (written, self.served(&policy.resource)) {
+            (Some(it), _) => Ok(Some(it.clone())),
+            (None, Some(it)) => {
+                self.api.find(&path(&it, &policy.namespace, Some(&policy.name))).await?
+            }
+            (None, None) => return Ok(Ok(None)),
+        };
+        let is_saved = self.objects.find(&saved.resource, &saved.namespace, &saved.name).is_some();
+        Ok(match live {
+            Ok(live) => {
+                earlier.check(live.as_ref(), is_saved).map_err(|it| Failure::new(it, Retry::Never))
+            }
+            // A user may restore objects without the right to read their policy.
+            Err(refusal) if refusal.is_denied() => Ok(None),
+            Err(it) => Err(Failure::of(&it, "could not read its policy", &Value::Null)),
+        })
+    }
 }
 
 impl Bindings {
@@ -44,6 +79,20 @@ impl Bindings {
         Ok(Self(all))
     }
 
+    /// Returns the resource of a template's binding, and its earlier placement.
+    pub fn earlier(
+        &self,
+        from: &Target<'_>,
+        template: &Prepared,
+    ) -> Result<Option<(Resource, EarlierPlacement)>, Error> {
+        let Some((id, index)) = self.0.get(&ObjectKey::of(&template.object)) else {
+            return Ok(None);
+        };
+        let saved = read(from.objects, &from.objects.entries(id)[*index])?;
+        let earlier = saved.and_then(|it| from.rules.earlier_placement(&it, template));
+        Ok(from.served(id).zip(earlier))
+    }
+
     /// Creates the binding of a template that the hub lacks. Returns a warning, or the reason not
     /// to create the template.
     pub async fn hand_over(
@@ -51,36 +100,15 @@ impl Bindings {
         to: &Target<'_>,
         resource: &Resource,
         template: &Prepared,
-    ) -> Result<Result<Option<Problem>, Failure>, Error> {
-        let Target { api, discovery, rules, objects } = to;
-        let Some((id, index)) = self.0.get(&ObjectKey::of(&template.object)) else {
-            return Ok(Ok(None));
-        };
-        let saved = read(objects, &objects.entries(id)[*index])?;
-        let Some(earlier) = saved.and_then(|it| rules.earlier_placement(&it, template)) else {
-            return Ok(Ok(None));
-        };
-        let (at, policy, saved) = (&template.at, &earlier.policy, &earlier.saved_policy);
-        let served = |id: &str| discovery.versions(id).into_iter().next();
-        let (Some(bindings), Some(policies)) = (served(id), served(&policy.resource)) else {
-            return Ok(Ok(None));
-        };
+    ) -> Result<Checked, Error> {
+        let (api, at) = (to.api, &template.at);
+        let Some((bindings, earlier)) = self.earlier(to, template)? else { return Ok(Ok(None)) };
         if let Ok(Some(_)) = api.find(&path(resource, &at.namespace, Some(&at.name))).await? {
             return Ok(Ok(None));
         }
-        let is_saved = objects.find(&saved.resource, &saved.namespace, &saved.name).is_some();
-        let checked = match api
-            .find(&path(&policies, &policy.namespace, Some(&policy.name)))
-            .await?
-        {
-            Ok(live) => earlier.check(live.as_ref(), is_saved),
-            // A user may restore objects without the right to read their policy.
-            Err(refusal) if refusal.is_denied() => Ok(None),
-            Err(it) => return Ok(Err(Failure::of(&it, "could not read its policy", &Value::Null))),
-        };
-        match checked {
+        match to.check(&earlier, None).await? {
             Ok(None) => {}
-            other => return Ok(other.map_err(|it| Failure::new(it, Retry::Never))),
+            other => return Ok(other),
         }
         Ok(match api.post(&path(&bindings, &at.namespace, None), &earlier.binding).await? {
             Err(it) if it.is_unavailable() => {

@@ -1,13 +1,16 @@
 //! The dry run before a restore, and the comparison after it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_backup::{Action, ObjectRef, Outcome, Prepared, Problem, Report, RestoreRules};
+use kogge_backup::{
+    Action, EarlierPlacement, ObjectRef, Outcome, Prepared, Problem, Report, RestoreRules,
+};
 use kogge_client::{Client, Resource};
 use serde_json::Value;
 
 use super::{
     options::{Contents, Restoring},
+    placement::{Bindings, Target},
     plan::{Loaded, Plan, Step},
     read_back::{Live, ReadBack},
 };
@@ -65,7 +68,15 @@ async fn report(
         let discovery = Discovery::read(&api).await?;
         let plan = Plan::new(&api, &backup, &options, &discovery).await?;
         let mut preview = Preview {
-            rules: &plan.rules,
+            target: Target {
+                api: &api,
+                discovery: &discovery,
+                rules: &plan.rules,
+                objects: &plan.objects,
+            },
+            bindings: Bindings::of(&plan.objects, &plan.rules)?,
+            placed: Vec::new(),
+            written_policies: BTreeMap::new(),
             judge,
             report: plan.first_report(),
             written_definitions: BTreeSet::new(),
@@ -76,6 +87,7 @@ async fn report(
         ReadBack { api: &api, plan: &plan, discovery: &discovery, visit }
             .run(&plan.candidates)
             .await?;
+        preview.check_policies().await?;
         preview.warn_of_namespaces(&api).await?;
         Ok(preview.report)
     })
@@ -83,7 +95,11 @@ async fn report(
 }
 
 struct Preview<'a> {
-    rules: &'a RestoreRules,
+    target: Target<'a>,
+    bindings: Bindings,
+    /// The templates that would be created, if their policy allows that.
+    placed: Vec<(ObjectRef, Result<EarlierPlacement, Error>)>,
+    written_policies: BTreeMap<ObjectRef, Value>,
     judge: Judge,
     report: Report,
     /// The resources that the target would serve after the first wave.
@@ -105,21 +121,55 @@ impl Preview<'_> {
             (Step::Unserved(problem), _) => Outcome::Failed(problem),
             (Step::Ready(..), Err(refusal)) => Outcome::Failed(refusal.problem("could not get it")),
             (Step::Ready(_, prepared), Ok(live)) => {
-                let outcome = (self.judge)(self.rules, &prepared, live.as_ref());
+                let outcome = (self.judge)(self.target.rules, &prepared, live.as_ref());
                 if matches!(outcome, Outcome::Created | Outcome::Updated(_)) {
-                    prepared.warnings.into_iter().for_each(|it| self.report.warn(Some(&at), it));
-                    let is_definition = at.resource == DEFINITIONS;
-                    self.written_definitions.extend(is_definition.then(|| at.name.clone()));
+                    self.record_write(&prepared);
+                }
+                if outcome == Outcome::Created
+                    && let Some(earlier) =
+                        self.bindings.earlier(&self.target, &prepared).transpose()
+                {
+                    return self.placed.push((at, earlier.map(|it| it.1)));
                 }
                 outcome
             }
         };
+        self.count(&at, outcome);
+    }
+
+    fn record_write(&mut self, prepared: &Prepared) {
+        let at = &prepared.at;
+        prepared.warnings.iter().for_each(|it| self.report.warn(Some(at), it.clone()));
+        if at.resource == DEFINITIONS {
+            self.written_definitions.insert(at.name.clone());
+        } else if self.target.rules.is_policy(&at.resource) {
+            self.written_policies.insert(at.clone(), prepared.object.clone());
+        }
+    }
+
+    async fn check_policies(&mut self) -> Result<(), Error> {
+        for (at, earlier) in std::mem::take(&mut self.placed) {
+            let earlier = earlier?;
+            match self.target.check(&earlier, self.written_policies.get(&earlier.policy)).await? {
+                Ok(warning) => {
+                    if let Some(it) = warning {
+                        self.report.warn(Some(&at), it);
+                    }
+                    self.count(&at, Outcome::Created);
+                }
+                Err(failure) => self.count(&at, Outcome::Failed(failure.problem)),
+            }
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, at: &ObjectRef, outcome: Outcome) {
         if at.resource == NAMESPACES && !matches!(outcome, Outcome::Skipped(_)) {
             self.known_namespaces.insert(at.name.clone());
         } else if outcome == Outcome::Created && !at.namespace.is_empty() {
             self.used_namespaces.insert(at.namespace.clone());
         }
-        self.report.record(&at, outcome);
+        self.report.record(at, outcome);
     }
 
     /// A restore creates the namespaces of its objects, even if it does not select them.

@@ -103,6 +103,9 @@ fn restore_writes_no_object_without_its_policy(hub: &Kubectl) {
     runs_on(hub, "-n vault cm/key", &["member1"]);
     back_up(hub, "vault");
     hub.line("delete namespace vault").ok();
+    let dry_run = |flags| hub.kogge(&format!("restore vault --dry-run{flags}")).out;
+    assert!(dry_run(" --include-resources configmaps").contains("restore that policy too"));
+    assert!(!dry_run("").contains("the hub lacks"));
     hub.kogge("restore vault --include-resources configmaps").fails("1 error");
     let refused = "
 apiVersion: v1

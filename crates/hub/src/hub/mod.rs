@@ -48,6 +48,7 @@ use crate::{
     routes,
     state::{
         cache::Cache,
+        creations::Creations,
         departures::Departures,
         health::StoredRules,
         kinds::CLUSTER_GROUP,
@@ -154,6 +155,7 @@ impl Hub {
             events,
             now: options.now,
             recovery: recovery.clone(),
+            creations: Creations::default(),
             departures: Departures::open(&options.data_dir).map_err(StartError::Recovery)?,
             health_rules: StoredRules::default(),
             rendered: Rendered::default(),
@@ -190,11 +192,11 @@ impl Hub {
         };
         let controllers = Controllers::start(parts, certificates, runs, &mut tasks);
         let dispatch = Dispatch::new(hub.clone(), policies, placement_statuses, controllers);
-        let dispatch = start_dispatch(dispatch, &server, report_events, &mut tasks);
         let fleet = Summaries::new(options.series_limit);
         let sources =
             Sources { hub: hub.clone(), reports: reports.clone(), gossip: gossip.clone(), fleet };
         Ok(Self {
+            dispatch: start_dispatch(dispatch, &server, report_events, &mut tasks),
             _metrics: metrics::register(server.metrics(), sources),
             server,
             context: hub,
@@ -202,7 +204,6 @@ impl Hub {
             fleet_health,
             gossip,
             extensions,
-            dispatch,
             tasks,
         })
     }

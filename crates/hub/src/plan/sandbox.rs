@@ -26,6 +26,7 @@ use crate::{
     state::{
         bindings,
         cache::{Cache, Changed, NOT_CACHED, Object},
+        creations::Creations,
         departures::Departures,
         health::StoredRules,
         moves::Moves,
@@ -189,6 +190,7 @@ fn context(live: &Context, server: ApiServer, cache: Cache) -> Context {
         events: Recorder::new().0,
         now: live.now,
         recovery: live.recovery.clone(),
+        creations: Creations::default(),
         departures: Departures::default(),
         health_rules: StoredRules::default(),
         rendered: Rendered::default(),

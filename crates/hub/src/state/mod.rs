@@ -6,6 +6,7 @@
 pub(crate) mod bindings;
 pub(crate) mod cache;
 pub(crate) mod causes;
+pub(crate) mod creations;
 pub(crate) mod deletions;
 pub(crate) mod departures;
 pub(crate) mod flux;

@@ -15,6 +15,7 @@ use http_body_util::{BodyExt as _, Full, Limited, combinators::UnsyncBoxBody};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use kogge_client::{Client, encode};
+use serde_json::Value;
 use tokio::{net::TcpListener, task::JoinSet};
 
 use super::waiting::{self, Judge};
@@ -30,6 +31,9 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 pub(super) type Body = UnsyncBoxBody<Bytes, BoxError>;
 
+/// Whether another owner has a live object too. Helm cannot delete such an object.
+pub type Shared = Arc<dyn Fn(&Value) -> bool + Send + Sync>;
+
 /// Closes when it is dropped.
 pub(super) struct Gateway {
     port: u16,
@@ -41,18 +45,27 @@ struct Route {
     client: Client,
     target: Target,
     judge: Judge,
+    is_shared: Shared,
     /// The digest of the header `Authorization`. The time to compare digests reveals nothing.
     authorization: String,
 }
 
 impl Gateway {
-    pub async fn open(client: Client, target: Target, judge: Judge) -> io::Result<Self> {
+    pub async fn open(
+        client: Client,
+        target: Target,
+        judge: Judge,
+        is_shared: Shared,
+    ) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let (port, password) = (listener.local_addr()?.port(), uuid::Uuid::new_v4().to_string());
         let header = format!("Basic {}", STANDARD.encode(format!("helm:{password}")));
         let authorization = kogge_fetch::digest(header.as_bytes());
         let mut serving = JoinSet::new();
-        serving.spawn(serve(listener, Arc::new(Route { client, target, judge, authorization })));
+        serving.spawn(serve(
+            listener,
+            Arc::new(Route { client, target, judge, is_shared, authorization }),
+        ));
         Ok(Self { port, password, _serving: serving })
     }
 
@@ -113,6 +126,10 @@ impl Route {
         let body = Limited::new(body, LARGEST_REQUEST).collect().await;
         let body = body.map_err(|_| StatusCode::PAYLOAD_TOO_LARGE)?.to_bytes();
         let uri = in_storage(&self.target, &parts.method, &parts.uri, &body);
+        if parts.method == Method::DELETE && self.is_shared(&uri).await {
+            // Helm takes the object for deleted.
+            return Err(StatusCode::NOT_FOUND);
+        }
         let mut request = Request::builder().method(&parts.method).uri(uri);
         for name in [ACCEPT, CONTENT_TYPE, USER_AGENT] {
             if let Some(value) = parts.headers.get(&name) {
@@ -124,6 +141,12 @@ impl Route {
         let response = response.map(|it| it.map_err(BoxError::from).boxed_unsync());
         let is_wait = parts.method == Method::GET && waiting::is_informer(&parts.uri);
         Ok(if is_wait { waiting::with_readiness(response, self.judge.clone()) } else { response })
+    }
+
+    async fn is_shared(&self, uri: &str) -> bool {
+        let path = uri.split('?').next().unwrap_or_default();
+        let live = self.client.raw(path).await.ok().and_then(|it| serde_json::from_str(&it).ok());
+        live.is_some_and(|it| (self.is_shared)(&it))
     }
 }
 

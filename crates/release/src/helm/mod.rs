@@ -24,6 +24,7 @@ use self::{
     gateway::Gateway,
 };
 pub use self::{
+    gateway::Shared,
     program::Program,
     waiting::{Judge, Readiness},
 };
@@ -57,6 +58,7 @@ pub struct Job {
     pub client: Client,
     pub judge: Judge,
     pub guard: Guard,
+    pub is_shared: Shared,
 }
 
 /// Gets the rendered objects without the hooks. Its error ends Helm before the first write.
@@ -76,7 +78,8 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
     let directory = tempfile::Builder::new().permissions(private).tempdir().map_err(failed)?;
     let place = directory.path();
     let target = Target::present(&job.release);
-    let gateway = Gateway::open(job.client.clone(), target, job.judge.clone()).await;
+    let gateway =
+        Gateway::open(job.client.clone(), target, job.judge.clone(), job.is_shared.clone()).await;
     let gateway = gateway.map_err(failed)?;
     prepare(place, job, &gateway).map_err(failed)?;
     let limit = crate::timeout(&job.release, job.action).saturating_mul(MOST_STEPS);

@@ -19,13 +19,12 @@ use super::{
     item::Item,
     marks::{self, Treatment, treatment},
     memory::{LastApply, Memory, SyncState, drift, sync_state},
-    removal::remaining_on,
     resolve::refused,
     rivals::Rivals,
     takeover::{Takeover, take_over},
 };
 use crate::controllers::rules::{IgnoreRules, Owner, ownership::named, preserving};
-use crate::{engine::context::Shared, reports::Reports, state::cache::Object, tenancy::Identity};
+use crate::{engine::context::Shared, state::cache::Object, tenancy::Identity};
 
 /// The field manager of everything that comes from Git.
 pub(super) const MANAGER: &str = "kogge-kustomization";
@@ -66,7 +65,6 @@ pub(super) struct Done {
 pub(super) struct Applier<'a> {
     pub controller: &'a KustomizationController,
     pub hub: &'a Shared,
-    pub reports: &'a Reports,
     pub memory: &'a Memory,
     pub changes: &'a PendingChanges,
     pub me: &'a ObjectKey,
@@ -112,7 +110,6 @@ impl Applier<'_> {
         self.check_owners(&items, done).await?;
         for item in &items {
             if let Need::Apply(mode) = self.need(item) {
-                self.await_removal(item, mode)?;
                 self.try_out(item, mode, &items).await?;
             }
         }
@@ -211,21 +208,6 @@ impl Applier<'_> {
         let mut trial = item.value.clone();
         trial["metadata"]["name"] = TRIAL.into();
         self.send(item, &trial, true).await.is_ok()
-    }
-
-    /// Clusters that still run the deleted object would refuse the new one as a change.
-    fn await_removal(&self, item: &Item, mode: Mode) -> Result<(), Refused> {
-        if !mode.force || self.hub.cache.get(&item.key).is_some() {
-            return Ok(());
-        }
-        let clusters = remaining_on(self.reports, &item.key);
-        if clusters.is_empty() {
-            return Ok(());
-        }
-        let place = &item.place;
-        let message =
-            format!("{place} is created again once these clusters have deleted it: {clusters}");
-        Err(Refused::Recreates(message))
     }
 
     /// Applies one object if it needs that.

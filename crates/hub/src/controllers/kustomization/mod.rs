@@ -58,7 +58,7 @@ use self::{
 };
 use super::rules::{
     IgnoreRules,
-    ownership::{Creations, kustomization_of as owner},
+    ownership::kustomization_of as owner,
     placeable::{self, Before},
 };
 use super::source;
@@ -88,7 +88,6 @@ pub(crate) struct KustomizationController {
     git: Git,
     policies: Policies,
     reports: Reports,
-    creations: Creations,
     memory: Memory,
     changes: PendingChanges,
     triggers: Triggers,
@@ -103,7 +102,6 @@ impl KustomizationController {
             git,
             policies,
             reports,
-            creations: Creations::default(),
             memory: Memory::default(),
             changes: PendingChanges::default(),
             triggers: Triggers::default(),
@@ -185,7 +183,6 @@ impl KustomizationController {
         Applier {
             controller: self,
             hub: &self.hub,
-            reports: &self.reports,
             memory: &self.memory,
             changes: &self.changes,
             me,
@@ -326,7 +323,7 @@ impl Controller for KustomizationController {
             locks::lock(&self.waiting).remove(key);
             self.triggers.await_health(key, &[]);
             self.memory.forget_all(key);
-            self.creations.release(key);
+            self.hub.creations.release(key);
             self.changes.clear(key);
             return Ok(None);
         };
@@ -359,7 +356,7 @@ impl Controller for KustomizationController {
         let unplaceable = placeable::check(key, owned, &before, allow);
         let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
         self.report_attempt(key, &it, &owner, (&attempt, &request)).await?;
-        self.creations.release(key);
+        self.hub.creations.release(key);
         if attempt.used_approval {
             self.remove_approval(key).await?;
         }

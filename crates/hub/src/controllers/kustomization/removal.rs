@@ -253,7 +253,7 @@ fn orphaned(identity: &Identity, plan: &Pruned) -> String {
 }
 
 /// Lists the reachable clusters that still run an object.
-pub(super) fn remaining_on(reports: &Reports, key: &ObjectKey) -> String {
+fn remaining_on(reports: &Reports, key: &ObjectKey) -> String {
     let runs = |it: &ObjectReport| it.status.is_some() || it.outcome == Some(Outcome::Applied);
     let clusters = reports.object(key).into_iter().filter(|(_, it)| runs(it)).map(|it| it.0);
     let reached = clusters.filter(|it| reports.ready(it).is_some_and(|ready| ready.is_ok()));

@@ -19,7 +19,7 @@ use super::{
     owner,
 };
 use crate::{
-    controllers::rules::ownership::{conflict, fingerprint, other_kind, overwrites},
+    controllers::rules::ownership::{conflict, fingerprint, other_kind, overwrites, reserve},
     state::policies::{self, Policies},
 };
 
@@ -45,8 +45,8 @@ impl<'a> Rivals<'a> {
 
     /// Returns the first conflict of the objects that the attempt would write.
     pub async fn check_writes(&mut self, written: &[&Item]) -> Result<(), String> {
-        let KustomizationController { hub, policies, creations, memory, .. } = self.controller;
-        creations.reserve((&hub.cache, policies), self.me, written.iter().map(|it| &it.value))?;
+        let KustomizationController { hub, policies, memory, .. } = self.controller;
+        reserve(hub, policies, self.me, written.iter().map(|it| &it.value))?;
         for item in written {
             let Some(live) = hub.cache.value(&item.key) else { continue };
             let merges =

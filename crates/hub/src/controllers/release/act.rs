@@ -77,8 +77,15 @@ impl ReleaseController {
         };
         let request = kogge_apiserver::request_id::generate();
         tracing::info!(object = %subject.key, request = &*request, "queued a run of helm");
+        let is_uninstall = matches!(done.action, Action::Uninstall | Action::UninstallFailed);
+        let (is_shared, keeps_objects) =
+            self.shared(subject, storage.latest.as_ref(), is_uninstall);
+        let mut release = subject.it.clone();
+        // Helm would wait for the end of the objects that stay.
+        release.spec.uninstall.disable_wait |= keeps_objects;
         let job = Job {
-            release: subject.it.clone(),
+            release,
+            is_shared,
             action: done.action,
             wanted: done.wanted.clone(),
             chart: Vec::new(),

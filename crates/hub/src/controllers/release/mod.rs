@@ -34,7 +34,7 @@ use self::{
     inputs::Inputs,
     runs::{Progress, Runs},
 };
-use super::{charts::Charts, rules::ownership::Creations};
+use super::charts::Charts;
 use crate::{
     engine::{
         context::Shared,
@@ -59,7 +59,6 @@ pub(crate) struct ReleaseController {
     charts: Charts,
     policies: Policies,
     reports: Reports,
-    creations: Arc<Creations>,
     runs: Runs,
     waits: Mutex<BTreeMap<ObjectKey, Wait>>,
 }
@@ -101,8 +100,7 @@ impl ReleaseController {
         queue: Arc<OnceLock<Handle>>,
     ) -> Self {
         let runs = Runs::new(queue, hub.written.server().metrics());
-        let (creations, waits) = Default::default();
-        Self { hub, git, charts, policies, reports, creations, runs, waits }
+        Self { hub, git, charts, policies, reports, runs, waits: Mutex::default() }
     }
 
     fn subject(&self, key: &ObjectKey) -> Option<Subject> {
@@ -192,7 +190,7 @@ impl ReleaseController {
             self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
         }
         self.write(subject, &plan).await?;
-        self.creations.release(&subject.key);
+        self.hub.creations.release(&subject.key);
         self.runs.remove(&subject.key);
         Ok(Some(Duration::ZERO))
     }
@@ -226,7 +224,7 @@ impl Controller for ReleaseController {
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let Some(mut subject) = self.subject(key) else {
             self.runs.remove(key);
-            self.creations.release(key);
+            self.hub.creations.release(key);
             locks::lock(&self.waits).remove(key);
             return Ok(None);
         };

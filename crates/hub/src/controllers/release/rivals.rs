@@ -1,18 +1,26 @@
-//! Keeps a release from taking objects of another HelmRelease or of a Kustomization.
+//! Keeps a release from taking or deleting objects of another HelmRelease or of a Kustomization.
 //! `rules/ownership` has the rule. The check runs after Helm has rendered the chart, and before its
 //! first write. So a conflict adds no revision, and starts no remediation. A rollback renders
 //! nothing, and waits until its conflict has ended.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
 
 use kogge_api::flux::HelmRelease;
 use kogge_client::{ObjectKey, object};
-use kogge_release::{Obstacle, Storage, Target, helm::Guard};
+use kogge_release::{
+    Obstacle, Storage, Stored, Target,
+    helm::{Guard, Shared},
+};
 use serde_json::Value;
 
 use super::{ReleaseController, Stop, Subject};
 use crate::{
-    controllers::rules::ownership::{conflict, fingerprint, other_kind, release_of},
+    controllers::rules::ownership::{
+        conflict, fingerprint, kustomization_of, lists, other_kind, release_of, reserve,
+    },
     engine::context::Context,
     state::{cache::Object, policies::Policies},
 };
@@ -20,13 +28,36 @@ use crate::{
 impl ReleaseController {
     pub(super) fn guard(&self, subject: &Subject) -> Guard {
         let (hub, policies) = (self.hub.clone(), self.policies.clone());
-        let (creations, me) = (self.creations.clone(), subject.key.clone());
+        let me = subject.key.clone();
         let namespace = subject.it.target_namespace().to_owned();
         Arc::new(move |rendered| {
             let manifests = located(&hub, rendered, &namespace);
-            creations.reserve((&hub.cache, &policies), &me, manifests.values())?;
+            reserve(&hub, &policies, &me, manifests.values())?;
             check(&hub, &policies, &me, &manifests)
         })
+    }
+
+    /// Returns the test for objects of the release that another owner has too, and whether there
+    /// is one. Only an uninstall gets the second result, since it reads all releases.
+    pub(super) fn shared(
+        &self,
+        subject: &Subject,
+        latest: Option<&Stored>,
+        is_uninstall: bool,
+    ) -> (Shared, bool) {
+        let own = latest.map(|it| located(&self.hub, it.objects(), &it.namespace));
+        let own: BTreeSet<ObjectKey> = own.unwrap_or_default().into_keys().collect();
+        let live = own.iter().filter(|_| is_uninstall).filter_map(|it| self.hub.cache.value(it));
+        let live: Vec<Value> = live.collect();
+        let (hub, me, others) = (self.hub.clone(), subject.key.clone(), OnceLock::new());
+        let is_shared: Shared = Arc::new(move |live| {
+            let key = ObjectKey::of(live);
+            own.contains(&key)
+                && (kustomization_of(live).is_some_and(|it| lists(&hub.cache, &it, live))
+                    || others.get_or_init(|| released_by_others(&hub, &me)).contains(&key))
+        });
+        let has_any = live.iter().any(|it| is_shared(it));
+        (is_shared, has_any)
     }
 
     pub(super) async fn check_rollback(&self, subject: &Subject, version: i64) -> Result<(), Stop> {
@@ -66,6 +97,11 @@ fn check(
         }
     }
     Ok(())
+}
+
+fn released_by_others(hub: &Context, me: &ObjectKey) -> BTreeSet<ObjectKey> {
+    let others = hub.cache.all(&me.group, &me.kind).into_iter().filter(|it| it.0 != *me);
+    others.filter_map(|it| released_by(hub, &it.0)).flat_map(BTreeMap::into_keys).collect()
 }
 
 /// The manifests in the latest revision of a HelmRelease. `None` if it is deleted.

@@ -3,17 +3,17 @@
 //!
 //! Two owners of one kind share a field manager, so their manifests must be equal: [`fingerprint`].
 //! A Kustomization and a release may add fields to each other's objects, but change none:
-//! [`other_kind`]. [`Creations`] covers objects that do not exist yet.
-
-use std::{collections::BTreeMap, sync::Mutex};
+//! [`other_kind`]. [`reserve`] covers objects that do not exist yet.
 
 use kogge_api::flux::{HAS_SECRETS, OWNER_NAME, OWNER_NAMESPACE};
 use kogge_client::{ObjectKey, object};
-use kogge_model::locks;
 use kogge_sync::{canonical, inventory::Id};
 use serde_json::{Value, json};
 
-use crate::state::{cache::Cache, flux::DEFINITION, policies::Policies};
+use crate::{
+    engine::context::Context,
+    state::{cache::Cache, flux::DEFINITION, policies::Policies},
+};
 
 /// Labels and annotations that name the owner of an object, or that its tool adds.
 const MARKS: [&str; 9] = [
@@ -60,14 +60,18 @@ fn content(manifest: &Value) -> Value {
     content
 }
 
-/// Whether `owner` has a live object in its inventory, and the manifest would change its fields.
-pub(crate) fn overwrites(cache: &Cache, owner: &ObjectKey, manifest: &Value, live: &Value) -> bool {
+/// Whether `owner` has a live object in its inventory.
+pub(crate) fn lists(cache: &Cache, owner: &ObjectKey, live: &Value) -> bool {
     let id = Id::of(live).to_string();
-    let lists = |it: Value| {
+    cache.value(owner).is_some_and(|it| {
         let entries = object::items(&it, "/status/inventory/entries");
         !object::is_deleting(&it) && entries.iter().any(|it| it["id"] == id)
-    };
-    cache.value(owner).is_some_and(lists) && contradicts(manifest, live)
+    })
+}
+
+/// Whether `owner` has a live object in its inventory, and the manifest would change its fields.
+pub(crate) fn overwrites(cache: &Cache, owner: &ObjectKey, manifest: &Value, live: &Value) -> bool {
+    lists(cache, owner, live) && contradicts(manifest, live)
 }
 
 /// The owner of another kind than `me` whose fields a manifest would change.
@@ -125,39 +129,18 @@ pub(crate) fn named(key: &ObjectKey) -> String {
     format!("{} {}/{}", key.kind, key.namespace, key.name)
 }
 
-/// The objects that running applies are about to create: their fingerprints, by owner.
-#[derive(Default)]
-pub(crate) struct Creations(Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, String>>>);
-
-impl Creations {
-    /// Reserves those of the manifests that the hub lacks, or returns the conflict with another
-    /// reservation. The caller checks the existing objects afterwards, so it misses none.
-    pub fn reserve<'a>(
-        &self,
-        (cache, policies): (&Cache, &Policies),
-        me: &ObjectKey,
-        manifests: impl Iterator<Item = &'a Value>,
-    ) -> Result<(), String> {
-        let mut all = locks::lock(&self.0);
-        all.remove(me);
-        let new =
-            manifests.map(|it| (ObjectKey::of(it), it)).filter(|it| cache.get(&it.0).is_none());
-        let own: BTreeMap<_, _> = new.map(|(key, it)| (key, fingerprint(it, policies))).collect();
-        for (other, reserved) in &*all {
-            let is_other =
-                |it: &(&ObjectKey, &String)| reserved.get(it.0).is_some_and(|x| x != it.1);
-            if let Some((key, _)) = own.iter().find(is_other) {
-                return Err(conflict(key, me, other));
-            }
-        }
-        all.insert(me.clone(), own);
-        Ok(())
-    }
-
-    /// Call it when the cache has the created objects.
-    pub fn release(&self, me: &ObjectKey) {
-        locks::lock(&self.0).remove(me);
-    }
+/// Reserves those of the manifests that the hub lacks, or returns the conflict with another
+/// reservation. The caller checks the existing objects afterwards, so it misses none.
+pub(crate) fn reserve<'a>(
+    hub: &Context,
+    policies: &Policies,
+    me: &ObjectKey,
+    manifests: impl Iterator<Item = &'a Value>,
+) -> Result<(), String> {
+    let all = manifests.map(|it| (ObjectKey::of(it), it));
+    let new = all.filter(|it| hub.cache.get(&it.0).is_none());
+    let own = new.map(|(key, it)| (key, fingerprint(it, policies)));
+    hub.creations.reserve(me, own).map_err(|it| conflict(&it.0, me, &it.1))
 }
 
 #[cfg(test)]
@@ -167,21 +150,6 @@ mod tests {
     fn map(owner: &str, data: &Value) -> Value {
         json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data,
             "metadata": {"name": "a", "namespace": "shop", "labels": {OWNER_NAME: owner}}})
-    }
-
-    #[test]
-    fn only_equal_objects_are_created_at_the_same_time() {
-        let (creations, cache, policies) = <(Creations, Cache, Policies)>::default();
-        let key = |name| ObjectKey::new("", "Kustomization", "infra", name);
-        let reserve = |name, value: &str| {
-            let manifest = map(name, &json!({"a": value}));
-            creations.reserve((&cache, &policies), &key(name), [&manifest].into_iter())
-        };
-        assert_eq!(reserve("one", "1"), Ok(()));
-        let message = reserve("two", "2").unwrap_err();
-        assert!(message.starts_with("Kustomization infra/two and Kustomization infra/one both"));
-        creations.release(&key("one"));
-        assert_eq!((reserve("two", "2"), reserve("one", "2")), (Ok(()), Ok(())));
     }
 
     #[test]

@@ -92,6 +92,7 @@ fn no_owner_takes_an_object_that_another_one_renders() {
             encrypted_file_of_a_config_map_is_refused,
             releases::release_takes_no_object_of_another_owner,
             releases::rollback_takes_no_object_of_another_owner,
+            releases::release_deletes_no_object_of_another_owner,
             releases::later_cluster_needs_the_install_hooks,
             releases::release_with_an_object_that_no_cluster_can_get_is_not_ready,
         ],

@@ -61,6 +61,31 @@ pub fn rollback_takes_no_object_of_another_owner(fleet: &Fleet) {
     assert_eq!(fleet.field("-n films cm/web", ".data.value"), "2");
 }
 
+pub fn release_deletes_no_object_of_another_owner(fleet: &Fleet) {
+    let web = config_map("songs", "web", "1");
+    if !chart(fleet, "songs", &["{{ if .Values.web }}\n", &web, "{{ end }}\n"].concat()) {
+        return;
+    }
+    let install = |name, has_it, revision| {
+        release(fleet, "songs", name, &format!("web: {has_it}"));
+        fleet.shows(
+            &format!("hr/{name}"),
+            &format!("succeeded for release songs/{name}.v{revision}"),
+        );
+    };
+    let uid = || fleet.field("-n songs cm/web", ".metadata.uid");
+    install("stays", true, 1);
+    let before = uid();
+    install("drops", true, 1);
+    install("drops", false, 2);
+    assert_eq!(uid(), before);
+    install("goes", true, 1);
+    fleet.hub.line("delete hr/goes -n kogge-system --timeout=60s").ok();
+    assert_eq!(uid(), before);
+    fleet.hub.line("delete hr/stays -n kogge-system --timeout=60s").ok();
+    fleet.hub.line("get cm/web -n songs").fails("NotFound");
+}
+
 pub fn later_cluster_needs_the_install_hooks(fleet: &Fleet) {
     let hook = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: prepare, annotations: \
         {helm.sh/hook: 'pre-install,pre-upgrade', helm.sh/hook-delete-policy: hook-succeeded}}\n\

@@ -1,0 +1,55 @@
+//! The objects that running applies of Kustomizations and HelmReleases are about to create.
+
+use std::{collections::BTreeMap, sync::Mutex};
+
+use kogge_client::ObjectKey;
+use kogge_model::locks;
+
+/// The fingerprint of each object, by owner.
+#[derive(Default)]
+pub(crate) struct Creations(Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, String>>>);
+
+impl Creations {
+    /// Replaces the reservations of an owner. It reads `objects` under its lock. The error has an
+    /// object, and the other owner that has reserved it with another fingerprint.
+    pub fn reserve(
+        &self,
+        me: &ObjectKey,
+        objects: impl Iterator<Item = (ObjectKey, String)>,
+    ) -> Result<(), Box<(ObjectKey, ObjectKey)>> {
+        let mut all = locks::lock(&self.0);
+        all.remove(me);
+        let own: BTreeMap<_, _> = objects.collect();
+        for (other, reserved) in &*all {
+            let differs = |it: &(_, &String)| reserved.get(it.0).is_some_and(|x| x != it.1);
+            if let Some((key, _)) = own.iter().find(differs) {
+                return Err(Box::new((key.clone(), other.clone())));
+            }
+        }
+        all.insert(me.clone(), own);
+        Ok(())
+    }
+
+    /// Call it when the cache has the created objects.
+    pub fn release(&self, me: &ObjectKey) {
+        locks::lock(&self.0).remove(me);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_equal_objects_are_created_at_the_same_time() {
+        let creations = Creations::default();
+        let key = |kind| ObjectKey::new("", kind, "infra", "a");
+        let reserve = |owner, hash: &str| {
+            creations.reserve(&key(owner), [(key("Secret"), hash.to_owned())].into_iter())
+        };
+        assert_eq!(reserve("Kustomization", "1"), Ok(()));
+        assert_eq!(reserve("HelmRelease", "2"), Err((key("Secret"), key("Kustomization")).into()));
+        creations.release(&key("Kustomization"));
+        assert_eq!((reserve("HelmRelease", "2"), reserve("Kustomization", "2")), (Ok(()), Ok(())));
+    }
+}

@@ -57,10 +57,16 @@ pub(super) fn review(
         check_rights(request, &policy.spec.resource_selectors, &power, server)?;
     }
     warnings.extend(policy.warnings(&policies.clusters()));
-    let workloads = cache.templates().into_iter().filter(|it| overrides::may_affect(&policy, it));
-    // Few objects have the field, and only they are parsed.
+    let is_visible = |it: &ObjectKey| server.is_some_and(|server| may_get(server, request, it));
     let workloads =
-        workloads.filter_map(|it| cache.get(&it)).filter(|it| it.mentions("initContainers"));
+        cache.keys(|it| matches!((&*it.0, &*it.1), ("", "Pod") | ("apps" | "batch", _)));
+    let workloads = workloads.iter().filter(|it| overrides::may_affect(&policy, it));
+    // Few objects have the field, and only they are parsed.
+    let workloads = workloads.filter_map(|key| {
+        cache.get(key).filter(|it| {
+            it.mentions("initContainers") && cache.may_be_template(key) && is_visible(key)
+        })
+    });
     let skipped = workloads.filter_map(|it| policy.skipped_init_containers(&it.value()));
     warnings.extend(skipped.take(MAX_WORKLOADS));
     if let Some(namespace) = policy.namespace.filter(|it| policies.is_reserved(it)) {
@@ -77,6 +83,21 @@ pub(super) fn advise(request: &AdmissionRequest, policies: &Policies) -> Vec<Str
     let (overrides, workload) = (policies.overrides(), &request.object);
     let candidates = overrides.candidates(&ObjectKey::of(workload)).into_iter();
     candidates.filter_map(|it| it.skipped_init_containers(workload)).collect()
+}
+
+fn may_get(server: &ApiServer, request: &AdmissionRequest, key: &ObjectKey) -> bool {
+    let registry = server.registry();
+    registry.find_kind(&key.group, "v1", &key.kind).is_some_and(|kind| {
+        let get = RequestInfo {
+            is_resource: true,
+            verb: "get".to_owned(),
+            group: key.group.clone(),
+            resource: kind.plural.clone(),
+            namespace: Some(key.namespace.clone()),
+            ..RequestInfo::default()
+        };
+        server.allows(&request.user, &get)
+    })
 }
 
 /// Turning a policy off changes its objects, so it needs the same rights as writing it.

@@ -12,7 +12,7 @@ use kogge_client::{
 use kogge_sync::{
     admission,
     cluster_fields::{self, Ownership, Scaler},
-    env, pod, steered,
+    env, pod, retention, steered,
 };
 use serde_json::{Value, json};
 
@@ -63,7 +63,7 @@ pub(crate) enum EffectResult {
     Left {
         meta: Meta,
     },
-    /// A namespace or a definition was not deleted, because other objects would go with it.
+    /// The object was not deleted, because other objects would go with it, or a pod uses it.
     InUse {
         message: String,
     },
@@ -168,7 +168,12 @@ async fn try_apply(
         object["metadata"]["annotations"][PRESERVED_ANNOTATION] = "true".into();
     }
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
-    let object = leave_to_cluster(client, &resource, object, &ownership).await?;
+    let mut object = leave_to_cluster(client, &resource, object, &ownership).await?;
+    if retention::is_marked(&object)
+        && let Some(live) = present(client.get(&resource, &key.namespace, &key.name).await)?
+    {
+        retention::keep_claims(&mut object, &live);
+    }
     // The set must not get its own `whenScaled` back while it is still at zero.
     if matches!(live, Live::Present(it) if is_stopped(it)) && object["spec"]["replicas"].is_null() {
         removal::resume(client, &resource, key).await?;

@@ -185,6 +185,9 @@ pub enum Report {
     Status {
         key: ObjectKey,
         generation: i64,
+        /// The desired replicas of a StatefulSet. Older agents send none.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        replicas: Option<u32>,
         status: Value,
     },
     /// The cluster no longer has the object, or keeps it only for its data.

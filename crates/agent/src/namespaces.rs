@@ -53,7 +53,7 @@ impl Namespaces {
 
     /// Returns the reason if the agent must not manage this object.
     pub(crate) fn refusal(&self, key: &ObjectKey) -> Option<String> {
-        let is_namespace = key.group.is_empty() && key.kind == "Namespace";
+        let is_namespace = key.is_namespace();
         let namespace = if is_namespace { &key.name } else { &key.namespace };
         let is_covered = self.0.is_empty() || namespace.is_empty() || self.0.contains(namespace);
         (!is_covered).then(|| {

@@ -50,7 +50,7 @@ pub(crate) struct TrackedObject {
     pub data: Option<Data>,
     /// The object has a finalizer or owns a volume claim, so it stays in spite of [`Data::Purged`].
     pub is_spared: bool,
-    /// The reason why a namespace or a definition stays, or why a deletion failed.
+    /// The reason why an object that is in use stays, or why a deletion failed.
     pub obstacle: Option<Box<str>>,
     /// The hub has received the end of the last removal.
     pub is_removal_reported: bool,
@@ -77,6 +77,9 @@ pub(crate) struct TrackedObject {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Removal {
     Delete(Propagation),
+    /// The object is only missing from the set. It stays while a pod uses it, since a restarted hub
+    /// does not remember the ConfigMaps and Secrets of orphaned pods.
+    Prune,
     /// kogge stops managing the object, which keeps running.
     Release,
     /// The object stays with its data, and a StatefulSet is scaled to zero. It is still kogge's if
@@ -89,7 +92,7 @@ pub(crate) enum Removal {
 impl Removal {
     /// The removal of an object that is missing from a complete set.
     pub fn of_missing(is_preserved: bool) -> Self {
-        if is_preserved { Self::Release } else { Self::Delete(Propagation::Background) }
+        if is_preserved { Self::Release } else { Self::Prune }
     }
 }
 
@@ -109,6 +112,8 @@ pub(crate) struct Meta {
     /// The resourceVersion, which puts events in order. 0 if it is not a number.
     pub version: u64,
     pub generation: i64,
+    /// The desired replicas of a StatefulSet. Its status does not count the pods that were refused.
+    pub replicas: Option<u32>,
     /// It has kogge's field manager.
     pub owned: bool,
     /// Somebody restored it with the field managers of an object that kogge had applied.
@@ -197,6 +202,9 @@ impl Meta {
             uid: object::uid(live).to_owned(),
             version: version(live),
             generation: object::number(live, "/metadata/generation").unwrap_or(0),
+            replicas: object::number(live, "/spec/replicas")
+                .filter(|_| live["kind"] == "StatefulSet")
+                .and_then(|it| it.try_into().ok()),
             owned: fields.is_some(),
             is_copy: fields.is_some() && !ownership::is_applied(live),
             is_shared: steered::is_shared(live),
@@ -289,7 +297,7 @@ impl TrackedObject {
             && self.owned().is_some_and(is_done)
     }
 
-    /// The object is a namespace or a definition that stays for the objects in it.
+    /// The object stays for the objects in it, or for a pod that uses it.
     pub fn is_in_use(&self) -> bool {
         self.desired.is_none() && self.in_conflict && self.obstacle.is_some()
     }

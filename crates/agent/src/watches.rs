@@ -128,8 +128,8 @@ async fn follow(
     let scope = Scope {
         label_selector: format!("{MANAGED_LABEL}=true"),
         metadata_only: !kogge_sync::status::is_reported(&resource.group, &resource.kind),
-        // The restart policy of a pod decides whether it has finished.
-        without_spec: resource.kind != "Pod",
+        // The agent reads the restart policy of a pod, and the replicas of a StatefulSet.
+        without_spec: !["Pod", "StatefulSet"].contains(&&*resource.kind),
         ..Scope::default()
     };
     let mut events = namespaces.watch(client, resource, &scope);

@@ -115,6 +115,15 @@ impl ObjectKey {
         let group = text("/apiVersion").split_once('/').map_or("", |(group, _)| group);
         Self::new(group, text("/kind"), text("/metadata/namespace"), text("/metadata/name"))
     }
+
+    pub fn is_namespace(&self) -> bool {
+        self.group.is_empty() && self.kind == "Namespace"
+    }
+
+    /// Whether the object is a CustomResourceDefinition.
+    pub fn is_definition(&self) -> bool {
+        self.group == "apiextensions.k8s.io" && self.kind == "CustomResourceDefinition"
+    }
 }
 
 /// Writes the key like arguments of kubectl: `deployment.apps/web -n shop`.

@@ -21,6 +21,7 @@ pub mod ownership;
 pub mod pod;
 pub mod pointer;
 pub mod prune;
+pub mod retention;
 pub mod status;
 pub mod steered;
 pub mod strip;

@@ -23,6 +23,7 @@ pub(crate) async fn remove(
         Removal::Release => try_release(client, key, meta).await,
         Removal::Leave => try_stop(client, key, meta).await,
         Removal::Purge => try_purge(client, key, meta).await,
+        Removal::Prune => try_prune(client, key, meta).await,
         Removal::Delete(propagation) => try_delete(client, key, meta, propagation).await,
     };
     match done {
@@ -88,6 +89,13 @@ async fn try_delete(
     };
     client.delete(&resource, &key.namespace, &key.name, &options).await?;
     Ok(EffectResult::Deleted { uid: meta.uid.clone() })
+}
+
+async fn try_prune(client: &Client, key: &ObjectKey, meta: &Meta) -> Result<EffectResult, Error> {
+    match users::pod_with(client, key).await? {
+        Some(message) => Ok(EffectResult::InUse { message }),
+        None => try_delete(client, key, meta, Propagation::Background).await,
+    }
 }
 
 async fn try_purge(client: &Client, key: &ObjectKey, meta: &Meta) -> Result<EffectResult, Error> {

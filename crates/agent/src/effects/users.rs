@@ -1,10 +1,13 @@
 //! Finds the objects that a deletion would take along: those in a namespace, those of a
-//! definition, and the volume claims of an owner.
+//! definition, and the volume claims of an owner. Finds the pods that it would break.
 
 use std::collections::BTreeSet;
 
 use kogge_client::{Client, Error, Fault, ObjectKey, Resource, object};
-use kogge_sync::ownership::{is_applied, may_hold_data};
+use kogge_sync::{
+    ownership::{is_applied, may_hold_data},
+    pod::has_finished,
+};
 use serde_json::Value;
 
 use super::present;
@@ -31,6 +34,23 @@ pub(super) async fn of(
         }
         _ => None,
     })
+}
+
+/// Returns the reason why a ConfigMap, a Secret or a ServiceAccount must stay.
+pub(super) async fn pod_with(client: &Client, key: &ObjectKey) -> Result<Option<String>, Error> {
+    if !key.group.is_empty() || !["ConfigMap", "Secret", "ServiceAccount"].contains(&&*key.kind) {
+        return Ok(None);
+    }
+    let pods = match living(client, &Resource::pods(), &key.namespace).await {
+        Err(error) if error.is_forbidden() => return Ok(None),
+        listed => listed?,
+    };
+    let uses = |pod: &&Value| {
+        let all = kogge_placement::dependencies::of(pod);
+        !has_finished(pod) && all.iter().any(|it| it.kind == key.kind && it.name == key.name)
+    };
+    let user = pods.iter().find(uses).map(object::name);
+    Ok(user.map(|it| format!("{key} is kept because pod {it} uses it")))
 }
 
 /// Searches all kinds that the cluster serves. Objects without data do not count if kogge or the

@@ -178,7 +178,7 @@ mod tests {
     }
 
     fn status(generation: i64) -> Report {
-        Report::Status { key: web(), generation, status: serde_json::json!({}) }
+        Report::Status { key: web(), generation, replicas: None, status: serde_json::json!({}) }
     }
 
     fn autoscaler(reason: &str) -> Report {
@@ -243,7 +243,7 @@ mod tests {
         for number in 0..40 {
             let key = ObjectKey::new("", "ConfigMap", "shop", &format!("large-{number}"));
             let status = "x".repeat(1 << 20).into();
-            outbox.put(Report::Status { key, generation: 1, status });
+            outbox.put(Report::Status { key, generation: 1, replicas: None, status });
         }
         let (mut posts, mut sent) = (0, 0);
         while !outbox.is_empty() {

@@ -145,7 +145,12 @@ fn agent_reports() -> Vec<Report> {
     let drift = Drift { key: web(), at, what, stays: true };
     vec![
         Report::Applied { key: web(), hash: "1234".into(), generation: 7, outcome, scaled: true },
-        Report::Status { key: web(), generation: 7, status: json!({"replicas": 2}) },
+        Report::Status {
+            key: web(),
+            generation: 7,
+            replicas: None,
+            status: json!({"replicas": 2}),
+        },
         Report::Removed { key: web() },
         Report::Drift(drift),
         Report::DeletionsHeld { count: 1, of: 2 },

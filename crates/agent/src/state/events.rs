@@ -5,7 +5,7 @@ use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
 };
 
-use kogge_client::{ObjectKey, object};
+use kogge_client::ObjectKey;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -66,7 +66,7 @@ impl State {
         let key = ObjectKey::of(object);
         let meta = Meta::of(object);
         let tracked = self.objects.entry(key.clone()).or_default();
-        let version = meta.version;
+        let (version, spec) = (meta.version, (meta.generation, meta.replicas));
         // A deletion also ends a pod, before its work is done.
         if !meta.deleting {
             tracked.has_finished = kogge_sync::pod::has_finished(object);
@@ -75,8 +75,7 @@ impl State {
         self.record_version((&key.group, &key.kind), version);
         let Some(tracked) = self.objects.get_mut(&key) else { return };
         if tracked.desired.is_some() {
-            let generation = object::number(object, "/metadata/generation").unwrap_or(0);
-            report_status(&*self.link, &key, tracked, generation, object.get("status"));
+            report_status(&*self.link, &key, tracked, spec, object.get("status"));
             drift::record_taken_fields(tracked, object);
         }
         self.enqueue(&key);
@@ -162,7 +161,7 @@ pub(super) fn report_status(
     link: &dyn HubLink,
     key: &ObjectKey,
     tracked: &mut TrackedObject,
-    generation: i64,
+    (generation, replicas): (i64, Option<u32>),
     status: Option<&Value>,
 ) {
     // The hub may still have the status of an earlier object of this name.
@@ -173,6 +172,7 @@ pub(super) fn report_status(
     let hash = hasher.finish();
     if tracked.reported_status != hash {
         tracked.reported_status = hash;
-        link.report(Report::Status { key: key.clone(), generation, status: status.clone() });
+        let (key, status) = (key.clone(), status.clone());
+        link.report(Report::Status { key, generation, replicas, status });
     }
 }

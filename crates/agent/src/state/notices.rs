@@ -21,20 +21,14 @@ const LASTING_FAILURES: u32 = 6;
 
 #[derive(Default)]
 pub(super) struct Board {
-    notices: BTreeMap<(NoticeKind, ObjectKey), String>,
-    kinds: BTreeMap<ObjectKey, NoticeKind>,
+    notices: BTreeMap<ObjectKey, (NoticeKind, String)>,
     is_reported: bool,
 }
 
 impl Board {
     fn set(&mut self, key: &ObjectKey, notice: Option<(NoticeKind, String)>) {
-        let before = self.kinds.remove(key);
-        let before = before.and_then(|it| Some((it, self.notices.remove(&(it, key.clone()))?)));
-        self.is_reported &= before == notice;
-        if let Some((kind, detail)) = notice {
-            self.kinds.insert(key.clone(), kind);
-            self.notices.insert((kind, key.clone()), detail);
-        }
+        self.is_reported &= self.notices.remove(key) == notice;
+        self.notices.extend(notice.map(|it| (key.clone(), it)));
     }
 }
 
@@ -63,7 +57,7 @@ impl State {
         }
         self.board.is_reported = true;
         let mut report = Notices::default();
-        for ((kind, key), detail) in &self.board.notices {
+        for (key, (kind, detail)) in &self.board.notices {
             let total = report.totals.entry(*kind).or_default();
             *total += 1;
             if *total <= MAX_NOTICES {

@@ -9,7 +9,7 @@ use crate::{
     effects::{ApplyResult, EffectResult, FailureKind},
     heal_backoff::HealBackoff,
     link::{Outcome, Report},
-    tracked_object::{Applied, Content, Live, TrackedObject},
+    tracked_object::{Applied, Content, Live, Meta, TrackedObject},
 };
 
 impl State {
@@ -87,11 +87,11 @@ impl State {
         let before = tracked.applied.replace(now);
         let is_new = before.as_ref().is_none_or(|it| it.hash != hash);
         let is_changed = is_new || before.is_some_and(|it| it.scaler != scaler);
-        let (generation, version) = (meta.generation, meta.version);
+        let Meta { generation, replicas, version, .. } = meta;
         let is_latest = tracked.newest <= version;
         tracked.observe(Live::Present(meta), version);
         if is_latest && tracked.desired.is_some() {
-            report_status(&*self.link, key, tracked, generation, status.as_ref());
+            report_status(&*self.link, key, tracked, (generation, replicas), status.as_ref());
         }
         let is_younger =
             generation < std::mem::replace(&mut tracked.applied_generation, generation);

@@ -300,8 +300,11 @@ impl Dispatch {
 /// The templates that get an event about a drifted object. Every template of a namespace also
 /// claims the Namespace. If that is a template itself, only it gets the event.
 fn drifted_templates(drifted: &ObjectKey, templates: Vec<ObjectKey>) -> Vec<ObjectKey> {
-    let is_namespace = drifted.group.is_empty() && drifted.kind == "Namespace";
-    if is_namespace && templates.contains(drifted) { vec![drifted.clone()] } else { templates }
+    if drifted.is_namespace() && templates.contains(drifted) {
+        vec![drifted.clone()]
+    } else {
+        templates
+    }
 }
 
 #[cfg(test)]

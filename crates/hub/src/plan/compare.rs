@@ -15,7 +15,6 @@ use super::{
     reader::{Reader, is_secret},
     render::Rendered,
     sandbox::Sandbox,
-    scope::is_namespace,
 };
 use crate::{
     reports::notices::removal,
@@ -68,7 +67,7 @@ fn take_left(
     };
     let left: Vec<ObjectKey> = changes.extract_if(.., is_left).map(|it| it.object).collect();
     changes.retain(|it| {
-        let is_namespace = it.action == Action::Delete && is_namespace(&it.object);
+        let is_namespace = it.action == Action::Delete && it.object.is_namespace();
         !(is_namespace && left.iter().any(|key| key.namespace == it.object.name))
     });
     let remark = |key: &ObjectKey| {

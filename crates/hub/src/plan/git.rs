@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_client::{ObjectKey, object};
 use kogge_plan::{Plan, Remark, Revision};
 
-use super::{PlanError, reader::Reader, sandbox::Sandbox, scope::is_definition};
+use super::{PlanError, reader::Reader, sandbox::Sandbox};
 use crate::{
     controllers::{
         kustomization::{self, KustomizationController, Obstacle},
@@ -148,7 +148,7 @@ impl<'a> GitSync<'a> {
         for change in changes {
             if change.key.group == kustomization::GROUP && change.changes_more_than_status() {
                 self.queue.insert(change.key.clone());
-            } else if is_definition(&change.key) {
+            } else if change.key.is_definition() {
                 let definition = hub.cache.value(&change.key).unwrap_or_default();
                 let [group, kind] =
                     ["/spec/group", "/spec/names/kind"].map(|it| object::text(&definition, it));

@@ -19,11 +19,7 @@ use kogge_sync::ownership::{is_applied, may_hold_data, own_entry};
 use serde_json::Value;
 use tokio::{runtime::Handle, time::timeout};
 
-use super::{
-    compare::fields,
-    reader::Reader,
-    scope::{is_definition, is_namespace},
-};
+use super::{compare::fields, reader::Reader};
 use crate::{engine::context::Shared, reports::notices::removal, state::kinds::cluster_key};
 
 const CONCURRENCY: usize = 16;
@@ -109,8 +105,8 @@ fn compare(
             warn(format!("left on {cluster}, since it may hold data; {}", removal(cluster, key)));
         } else if is_preserved(object) {
             changes.push(Change::new(Action::Release, key.clone()));
-        } else if !(is_namespace(key) && kept.contains(&key.name)) {
-            if is_definition(key) {
+        } else if !(key.is_namespace() && kept.contains(&key.name)) {
+            if key.is_definition() {
                 warn(format!("it stays on {cluster} while objects of its kind exist there"));
             }
             changes.push(Change::new(Action::Delete, key.clone()));

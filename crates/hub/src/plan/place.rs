@@ -7,7 +7,7 @@ use kogge_client::{Error, ObjectKey, object};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::{sandbox::Sandbox, scope::is_definition};
+use super::sandbox::Sandbox;
 use crate::{
     controllers::{placement::PlacementController, rebalancer::RebalancerController},
     engine::{context::Context, runner::Controller},
@@ -52,7 +52,7 @@ impl Placer {
             let Some(key) = queue.pop_first() else { continue };
             sandbox.run(self.placement.reconcile(&key)).await?;
             let has_changed = |it: &ObjectKey| sandbox.originals.contains_key(it);
-            if is_definition(&key) && (has_changed(&key) || has_changed(&bindings::key_for(&key))) {
+            if key.is_definition() && (has_changed(&key) || has_changed(&bindings::key_for(&key))) {
                 sandbox.run(report_kind(&hub, &key)).await?;
             }
         }

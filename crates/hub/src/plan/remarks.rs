@@ -12,7 +12,6 @@ use super::{
     reader::Reader,
     render::Rendered,
     sandbox::{HubState, Sandbox},
-    scope::{is_definition, is_namespace},
 };
 use crate::{
     controllers::placement::{Observed, observe, preview},
@@ -39,7 +38,7 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
         |it: &ObjectKey| sandbox.applied.contains(it) || sandbox.originals.contains_key(it);
     for key in sandbox.templates().iter().filter(|it| reader.sees_placement(it)) {
         let (seen, runs) =
-            (observed(&reader.copy, key), claimed.contains(key) || is_namespace(key));
+            (observed(&reader.copy, key), claimed.contains(key) || key.is_namespace());
         let is_old =
             |it: &String| placement(&observed(&reader.live, key), runs).as_ref() == Some(it);
         let message = placement(&seen, runs).filter(|it| is_written(key) || !is_old(it));
@@ -135,7 +134,7 @@ fn definitions(plan: &Plan) -> Vec<Remark> {
     let mut remarks = Vec::new();
     for equal in &plan.clusters {
         let deleted = equal.changes.iter().filter(|it| it.action == Action::Delete);
-        for change in deleted.filter(|it| is_definition(&it.object)) {
+        for change in deleted.filter(|it| it.object.is_definition()) {
             let clusters = list(&equal.names);
             let message = format!("it stays on {clusters} while objects of its kind exist there");
             remarks.push(Remark::new(&change.object, message));

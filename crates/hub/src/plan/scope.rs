@@ -27,15 +27,7 @@ impl Scope {
     }
 }
 
-pub(super) fn is_namespace(key: &ObjectKey) -> bool {
-    key.group.is_empty() && key.kind == "Namespace"
-}
-
-pub(super) fn is_definition(key: &ObjectKey) -> bool {
-    key.group == "apiextensions.k8s.io" && key.kind == "CustomResourceDefinition"
-}
-
 /// A Namespace belongs to itself, as in Kubernetes' RBAC.
 pub(super) fn namespace(key: &ObjectKey) -> &str {
-    if is_namespace(key) { &key.name } else { &key.namespace }
+    if key.is_namespace() { &key.name } else { &key.namespace }
 }

@@ -43,6 +43,8 @@ pub(crate) struct ObjectReport {
     pub scaled: bool,
     /// The generation of the cluster's object when `status` was read.
     pub generation: i64,
+    /// The desired replicas of a StatefulSet in that generation.
+    pub replicas: Option<u32>,
     pub status: Option<Value>,
     /// The fault of the object's pods.
     pub fault: Option<Fault>,

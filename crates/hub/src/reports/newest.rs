@@ -51,7 +51,7 @@ impl Newest {
                 report.outcome = Some(outcome);
                 ReportEvent::Object { cluster, key }
             }
-            Report::Status { key, generation, status } => {
+            Report::Status { key, generation, replicas, status } => {
                 let is_custom = !is_aggregated(&key.group, &key.kind);
                 let longest = if is_custom { LONGEST_CUSTOM_STATUS } else { LONGEST_STATUS };
                 let status = compact(status, longest);
@@ -60,7 +60,7 @@ impl Newest {
                 if generation < report.generation {
                     report.applied_generation = report.applied_generation.min(generation);
                 }
-                report.generation = generation;
+                (report.generation, report.replicas) = (generation, replicas);
                 report.status = Some(status).filter(|it| !it.is_null());
                 ReportEvent::Object { cluster, key }
             }

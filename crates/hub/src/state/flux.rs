@@ -44,8 +44,7 @@ pub(crate) fn definition_of(group: &str, kind: &str) -> Option<&'static str> {
 
 /// The group and the kind that this object can replace, if it is such a definition.
 pub(crate) fn defined_by(key: &ObjectKey) -> Option<(&'static str, &'static str)> {
-    let is_definition = key.group == DEFINITION_GROUP && key.kind == DEFINITION;
-    let (kind, name) = OPTIONAL.iter().find(|it| is_definition && it.1 == key.name)?;
+    let (kind, name) = OPTIONAL.iter().find(|it| key.is_definition() && it.1 == key.name)?;
     Some((name.split_once('.')?.1, kind))
 }
 

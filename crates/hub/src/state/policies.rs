@@ -77,8 +77,7 @@ impl Policies {
         if changed.group == "cluster.karmada.io" && changed.kind == "Cluster" {
             return self.read_cluster(cache, changed);
         }
-        let is_namespace = changed.group.is_empty() && changed.kind == "Namespace";
-        if is_namespace && self.read_namespace(cache, changed) {
+        if changed.is_namespace() && self.read_namespace(cache, changed) {
             self.read_overrides(cache);
             self.read_policies(cache);
             return true;

@@ -196,6 +196,7 @@ impl<'a> Copies<'a> {
         let share = |all: &BTreeMap<String, u32>| all.get(cluster).copied().or(replicas);
         Variant {
             replicas: replicas.filter(|_| bindings::is_divided(binding)),
+            total: binding.replicas.filter(|_| bindings::is_divided(binding)),
             completions: self.completions.as_ref().map(|it| share(it).unwrap_or(0)),
             labels,
             autoscaled: autoscaled.contains(cluster),

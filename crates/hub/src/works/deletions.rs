@@ -56,14 +56,6 @@ impl Deletion {
     }
 }
 
-/// A cluster may refuse to delete these kinds for good, so a new object does not wait for that.
-fn is_container(key: &ObjectKey) -> bool {
-    matches!(
-        (key.group.as_str(), key.kind.as_str()),
-        ("", "Namespace") | ("apiextensions.k8s.io", "CustomResourceDefinition")
-    )
-}
-
 /// Returns the unfinished deletions of an object, in their stored form.
 fn pending(inner: &Inner, key: &ObjectKey) -> Deletions {
     let of = |(name, works): (&String, &ClusterWorks)| {
@@ -91,7 +83,12 @@ impl Works {
     /// read that. `placed` returns the clusters of its binding.
     pub fn record_deletion(&self, key: &ObjectKey, last: &Value, placed: impl Fn() -> Vec<String>) {
         let mut inner = self.lock();
-        if is_container(key) || inner.preserved.contains(key) {
+        let (uid, propagation) = (object::uid(last), propagation(last));
+        if propagation == Propagation::Orphan {
+            inner.orphaning.insert(key.clone(), uid.to_owned());
+        }
+        // A cluster may refuse to delete these kinds for good, so a new object does not wait for that.
+        if key.is_namespace() || key.is_definition() || inner.preserved.contains(key) {
             return;
         }
         let is_early = !inner.all_rendered;
@@ -99,7 +96,6 @@ impl Works {
         for name in &placed {
             inner.clusters.entry(name.clone()).or_default();
         }
-        let (uid, propagation) = (object::uid(last), propagation(last));
         for (name, works) in &mut inner.clusters {
             let runs = match works.winner(key) {
                 Some(work) if work.handling.is_preserved() => continue,
@@ -115,6 +111,17 @@ impl Works {
                 deletion.propagation = propagation;
             }
         }
+    }
+
+    /// Whether a deleted template has left its pods running. That lasts until it exists again.
+    pub fn leaves_pods(&self, key: &ObjectKey, template: Option<&Value>) -> bool {
+        let orphaning = &mut self.lock().orphaning;
+        let Some(template) = template else { return orphaning.contains_key(key) };
+        // The caller may have read the template just before its deletion began.
+        if orphaning.get(key).is_some_and(|it| it != object::uid(template)) {
+            orphaning.remove(key);
+        }
+        false
     }
 
     /// Records that a cluster no longer has an object. Returns whether that ends a deletion.

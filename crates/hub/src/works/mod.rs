@@ -62,6 +62,8 @@ struct Inner {
     stagings: BTreeMap<ObjectKey, Arc<Staging>>,
     /// Templates whose copies stay after their deletion.
     preserved: BTreeSet<ObjectKey>,
+    /// The uids of the templates that were deleted without their pods.
+    orphaning: BTreeMap<ObjectKey, String>,
     /// Every binding has been rendered once.
     all_rendered: bool,
     /// Counts how often a cluster has joined. The count identifies a join, so that a set that was

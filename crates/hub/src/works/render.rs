@@ -25,6 +25,8 @@ pub(crate) type Labels = BTreeMap<String, String>;
 pub(crate) struct Variant {
     /// The cluster's share of divided replicas. For a Job, the pods that run at a time.
     pub replicas: Option<u32>,
+    /// The replicas of the template, if they are divided.
+    pub total: Option<u32>,
     /// The cluster's share of the completions of a Job.
     pub completions: Option<u32>,
     /// The preserved state from which the copy continues.
@@ -47,6 +49,9 @@ pub(crate) fn render(template: &Value, mode: Mode, variant: &Variant) -> Arc<Wor
     if let Some(replicas) = variant.replicas.filter(|_| !kogge_sync::pod::is_pod(template)) {
         let field = if object["kind"] == "Job" { "parallelism" } else { "replicas" };
         object["spec"][field] = replicas.into();
+    }
+    if let Some(total) = variant.total {
+        kogge_sync::retention::mark(&mut object, total);
     }
     let mut initial = Vec::new();
     if let Some(completions) = variant.completions {

@@ -1,7 +1,6 @@
 //! Reads the input for the claims of a template, and stores the claims.
 
 mod admitted;
-mod deletions;
 mod frozen;
 mod ignored;
 mod render;
@@ -14,7 +13,7 @@ use kogge_client::{ObjectKey, object};
 use kogge_model::locks;
 use serde_json::Value;
 
-use self::{deletions::Deletions, frozen::Freezer};
+use self::frozen::Freezer;
 use crate::{
     engine::{
         context::Shared,
@@ -45,22 +44,13 @@ pub(crate) struct WorksController {
     needs: Mutex<Links>,
     /// The workload of each HorizontalPodAutoscaler.
     autoscalers: Mutex<Links>,
-    deletions: Deletions,
     freezer: Freezer,
 }
 
 impl WorksController {
     pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
         let (needs, autoscalers) = (Mutex::default(), Mutex::default());
-        Self {
-            hub,
-            policies,
-            reports,
-            needs,
-            autoscalers,
-            deletions: Deletions::default(),
-            freezer: Freezer::default(),
-        }
+        Self { hub, policies, reports, needs, autoscalers, freezer: Freezer::default() }
     }
 
     /// Records the namespace and the dependencies of a template. Call it before they are read, so
@@ -167,7 +157,7 @@ fn namespace_of(key: &ObjectKey) -> Option<ObjectKey> {
 }
 
 fn is_default(key: &ObjectKey) -> bool {
-    key.group.is_empty() && key.kind == "Namespace" && key.name == "default"
+    key.is_namespace() && key.name == "default"
 }
 
 /// The workload whose replicas a HorizontalPodAutoscaler sets.
@@ -187,16 +177,13 @@ impl Controller for WorksController {
     const PAUSED_IN_RECOVERY: bool = true;
     const FOLLOWS_REQUESTS: bool = true;
 
-    /// Updates the workloads of autoscalers, and the deleted templates.
+    /// Updates the workloads of autoscalers.
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        if change.is_status_only() || !bindings::may_be_template(key) {
+        if change.is_status_only() || !is_autoscaler(key) || !bindings::may_be_template(key) {
             return Vec::new();
         }
-        if let Some(latest) = change.object.as_ref().or(change.previous.as_ref()) {
-            self.deletions.record(key, &latest.value());
-        }
-        if is_autoscaler(key) { self.record_autoscaler(change) } else { Vec::new() }
+        self.record_autoscaler(change)
     }
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
@@ -250,8 +237,7 @@ impl Controller for WorksController {
         let dependencies =
             template.as_ref().filter(|_| places_dependencies).map(bindings::dependencies);
         let dependencies = dependencies.unwrap_or_default();
-        let propagation = self.deletions.propagation(key, template.as_ref(), binding.is_some());
-        let leaves_pods = propagation == Propagation::Orphan;
+        let leaves_pods = self.hub.works.leaves_pods(key, template.as_ref());
         let kept = self.record_dependencies(key, &dependencies, leaves_pods);
         let mut rendered = match (&template, &binding) {
             (Some(template), Some(binding)) => self.claims(template, binding, &dependencies),
@@ -267,6 +253,7 @@ impl Controller for WorksController {
         let again = wanted.awaits_old_copy.then_some(REMOVAL_INTERVAL);
         let again = again.or(wanted.awaits_quota().then_some(QUOTA_INTERVAL));
         // A template that is being deleted waits for its finalizers on the hub only.
+        let propagation = if leaves_pods { Propagation::Orphan } else { Propagation::Background };
         let deleted = template.is_none().then_some(propagation);
         self.hub.works.restore_kept(key, &status.unwrap_or_default().kept_objects, &wanted);
         self.hub.works.set(key, wanted, deleted);

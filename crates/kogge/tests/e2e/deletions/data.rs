@@ -83,6 +83,32 @@ fn changed_policy_leaves_the_data_and_names_it() {
 }
 
 #[test]
+fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
+    let Some((hub, _up, _dir)) = fleet() else { return };
+    let weights = |first: u32, second: u32| {
+        let weight =
+            |name, it| format!("{{targetCluster: {{clusterNames: [{name}]}}, weight: {it}}}");
+        policy(&format!(
+            "{{replicaScheduling: {{replicaSchedulingType: Divided, replicaDivisionPreference: Weighted, \
+             weightPreference: {{staticWeightList: [{}, {}]}}}}}}",
+            weight("member1", first),
+            weight("member2", second)
+        ))
+    };
+    let (member, other) = (install(&hub, &weights(1, 1)), hub.member("member2"));
+    hub.line("scale sts/db -n shop --replicas=4").ok();
+    member.shows("get sts db -n shop", "2/2");
+    let claim = member.uid("pvc/v-db-1");
+    hub.send("apply", &weights(1, 3));
+    other.shows("get sts db -n shop", "3/3");
+    member.loses("pod/db-1");
+    hub.line("scale sts/db -n shop --replicas=3").ok();
+    other.loses("pvc/v-db-2");
+    member.line("get pvc/v-db-1 -n shop").ok();
+    assert_eq!(member.uid("pvc/v-db-1"), claim);
+}
+
+#[test]
 fn custom_resource_fails_over_only_on_request_and_keeps_its_claim() {
     let Some((hub, _up, _dir)) = fleet() else { return };
     let groups = "{clusterAffinities: [{affinityName: a, clusterNames: [member1]}, \

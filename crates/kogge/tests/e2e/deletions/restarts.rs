@@ -49,6 +49,32 @@ fn meaning_of_deletions_survives_an_absent_agent_and_a_killed_hub() {
     wait_until(SOON, "the records are deleted", || (records(&hub) == 0).then_some(()));
 }
 
+#[test]
+fn config_map_of_orphaned_pods_survives_a_restart_of_the_hub() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let member = Member::start(dir.path(), "eu", &hub.kubectl);
+    let cluster = &member.kubectl;
+    let _agent = agent(&dir.path().join("agent"), &cluster.kubeconfig, &hub.local_token("eu"));
+    let policy = object(
+        "policy.karmada.io/v1alpha1 PropagationPolicy app",
+        "spec: {propagateDeps: true, resourceSelectors: [{apiVersion: apps/v1, kind: Deployment}]}",
+    );
+    let pods = PODS.replace("image: a", "image: a, envFrom: [{configMapRef: {name: settings}}]");
+    let web = object("apps/v1 Deployment web", &format!("spec: {{{pods}}}"));
+    let settings = object("v1 ConfigMap settings", "data: {}");
+    hub.kubectl.send("apply", &[NAMESPACE, &policy, &settings, &web].concat());
+    cluster.shows("get deploy web -n shop", "1/1");
+    hub.kubectl.line("delete deploy/web -n shop --cascade=orphan").ok();
+    cluster.loses("deploy/web");
+    hub.process.kill().unwrap();
+    hub.restart();
+    hub.kubectl.reports("eu", "DataLeft", "configmap/settings -n shop is kept because pod web-");
+    cluster.line("get cm/settings -n shop").ok();
+    cluster.line("delete rs --all -n shop").ok();
+    cluster.loses("cm/settings");
+}
+
 fn records(hub: &Hub) -> usize {
     hub.kubectl.line("get cm -n kube-system").ok().matches("kogge-deletion-").count()
 }

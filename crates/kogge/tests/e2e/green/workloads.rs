@@ -46,3 +46,32 @@ fn workload_that_an_autoscaler_has_put_to_zero_is_rolled_out() {
     let health = "-o jsonpath={.status.aggregatedStatus[*].health}";
     hub.shows(&format!("get resourcebinding web-deployment -n shop {health}"), "Healthy Healthy");
 }
+
+const SET: &str = "
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db, namespace: shop}
+spec:
+  selector: {matchLabels: {app: db}}
+  template: {metadata: {labels: {app: db}}, spec: {containers: [{name: db, image: db}]}}
+";
+
+/// Its name is taken, so the set cannot create this pod.
+const IN_THE_WAY: &str = "
+apiVersion: v1
+kind: Pod
+metadata: {name: db-1, namespace: shop}
+spec: {containers: [{name: a, image: a}]}
+";
+
+#[test]
+fn stateful_set_is_not_ready_while_its_cluster_refuses_the_pods_of_an_autoscaler() {
+    let Some((hub, _fleet)) = start() else { return };
+    hub.send("apply", SET);
+    hub.line("rollout status sts/db -n shop --timeout=60s").ok();
+    let member = hub.member("member1");
+    member.send("create", IN_THE_WAY);
+    member.line("scale sts/db -n shop --replicas=2").ok();
+    hub.shows("get rb db-statefulset -n shop -o json", "1 of 2 created");
+    hub.shows("rollout status sts/db -n shop --watch=false", "Waiting");
+}

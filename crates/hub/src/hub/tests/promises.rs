@@ -56,6 +56,11 @@ fn copy(cluster: &'static str, live: &Value) -> Place {
     (cluster, ObjectKey::of(live), object::uid(live).to_owned())
 }
 
+/// The objects of a cluster that has left the fleet keep running, without this label.
+fn is_managed(live: &Value) -> bool {
+    object::label(live, kogge_agent::MANAGED_LABEL).is_some()
+}
+
 impl Promises {
     fn check(&mut self, promise: &'static str, holds: bool, facts: impl FnOnce() -> String) {
         *self.checked.entry(promise).or_default() += 1;
@@ -79,6 +84,14 @@ impl Promises {
         self.doomed.retain(|it| UNSTORED < it.1.elapsed());
     }
 
+    /// A recovery forgets the pending deletions of all clusters, and a removal those of its cluster.
+    pub fn forget_deletions(&mut self, clusters: &[&str]) {
+        self.doomed.retain(|it| !clusters.contains(&it.0.0));
+        self.protected.retain(|place, it| {
+            !matches!(it, Protection::Orphaned) || !clusters.contains(&place.0)
+        });
+    }
+
     /// Deletes a template as a user.
     pub async fn delete(
         &mut self,
@@ -95,7 +108,7 @@ impl Promises {
         let mut copies = Vec::new();
         for cluster in CLUSTERS.into_iter().filter(|it| rig.is_desired(it, &key)) {
             let live = rig.cluster(cluster).get(&key).await.filter(|it| objects::life(it) == life);
-            copies.extend(live.map(|it| (cluster, it)));
+            copies.extend(live.filter(is_managed).map(|it| (cluster, it)));
         }
         hub.delete(&key, propagation).await?;
         self.requested.insert(name, life);
@@ -179,7 +192,7 @@ impl Promises {
         for (cluster, key) in
             forbidden.flat_map(|it| ["web", "set", "key"].map(|name| (it, key(name))))
         {
-            let live = rig.cluster(cluster).get(&key).await;
+            let live = rig.cluster(cluster).get(&key).await.filter(is_managed);
             let runs = live.is_some_and(|it| key.name != "set" || it["spec"]["replicas"] != 0);
             // After a failover the old copy runs until the new one is healthy.
             let binding = hub.get(&bindings::key_for(&key)).await.unwrap_or_default();

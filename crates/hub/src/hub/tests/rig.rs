@@ -16,14 +16,20 @@ use kogge_agent::link::{Desired, HubLink, Report};
 use kogge_apiserver::{ApiServer, Authorization, Config, User};
 use kogge_client::{Apply, Client, DeleteOptions, ObjectKey, Resource, object};
 use kogge_store::{
-    Embedded, Entry, HistoryError, Op, Page, RangeQuery, Revision, Store, TxnError, Watch,
+    Change, Embedded, Entry, Expect, HistoryError, Op, Page, RangeQuery, Revision, Store, TxnError,
+    Watch,
 };
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 
 use super::objects;
-use crate::{Hub, Options, reports::Reports, works::Works};
+use crate::{
+    Hub, Options,
+    reports::Reports,
+    state::{kinds::cluster_key, recovery},
+    works::Works,
+};
 
 pub const CLUSTERS: [&str; 3] = ["asia", "eu", "us"];
 
@@ -38,6 +44,7 @@ fn now() -> Timestamp {
 /// One process's view of the hub's store.
 struct Disk {
     store: Arc<Embedded>,
+    id: uuid::Uuid,
     /// One of this many writes fails. None does at 0.
     period: AtomicU64,
     writes: AtomicU64,
@@ -46,7 +53,7 @@ struct Disk {
 
 impl Store for Disk {
     fn id(&self) -> uuid::Uuid {
-        self.store.id()
+        self.id
     }
 
     fn txn(&self, ops: Vec<Op>) -> BoxFuture<'_, Result<Revision, TxnError>> {
@@ -172,6 +179,7 @@ impl Api {
 
 pub struct Rig {
     store: Arc<Embedded>,
+    id: uuid::Uuid,
     pub dir: TempDir,
     hub: Option<(Hub, Api, Arc<Disk>)>,
     address: watch::Sender<Option<(Works, Reports)>>,
@@ -184,12 +192,14 @@ impl Rig {
         START.set(Some(Instant::now()));
         let mut rig = Self {
             store: Arc::new(Embedded::in_memory()),
+            id: uuid::Uuid::new_v4(),
             dir: tempfile::tempdir().unwrap(),
             hub: None,
             address: watch::Sender::new(None),
             clusters: BTreeMap::new(),
             agents: BTreeMap::new(),
         };
+        std::fs::create_dir(rig.dir.path().join("hub")).unwrap();
         rig.toggle_hub().await;
         for name in CLUSTERS {
             let config = Config {
@@ -227,9 +237,11 @@ impl Rig {
         self.hub.as_ref().is_some_and(|it| it.0.context.works.get(cluster, key).is_some())
     }
 
-    /// Whether the hub runs, and its writes succeed.
+    /// Whether the hub runs outside a recovery, and its writes succeed.
     pub fn is_working(&self) -> bool {
-        self.hub.as_ref().is_some_and(|it| it.2.period.load(Relaxed) == 0)
+        self.hub
+            .as_ref()
+            .is_some_and(|it| it.2.period.load(Relaxed) == 0 && !it.0.context.recovery.is_active())
     }
 
     /// Whether all agents run, and this process of the hub retries no failed write.
@@ -252,6 +264,7 @@ impl Rig {
         if self.hub.take().is_none() {
             let disk = Disk {
                 store: self.store.clone(),
+                id: self.id,
                 period: 0.into(),
                 writes: 0.into(),
                 has_failed: false.into(),
@@ -263,6 +276,44 @@ impl Rig {
             let api = Api::of(hub.server());
             self.hub = Some((hub, api, disk));
         }
+    }
+
+    pub fn copy_store(&self) -> Vec<Entry> {
+        let all = RangeQuery { prefix: String::new(), after: None, limit: 0, at: None };
+        self.store.range(&all).unwrap().entries
+    }
+
+    /// Replaces the running hub by one in recovery, with an earlier copy of its store.
+    pub async fn recover(&mut self, copy: Vec<Entry>) {
+        self.toggle_hub().await;
+        self.store = Arc::new(Embedded::in_memory());
+        for Entry { key, value, .. } in copy {
+            let put = Op { key, expect: Expect::Absent, change: Change::Put(value) };
+            self.store.txn(vec![put]).await.unwrap();
+        }
+        let mark = recovery::Recovering { since: now(), why: "restored".into(), epoch: 0 };
+        recovery::mark(&self.dir.path().join("hub"), &mark).unwrap();
+        self.toggle_hub().await;
+    }
+
+    /// Returns whether the hub was in recovery.
+    pub fn end_recovery(&self) -> bool {
+        let recovery = self.hub.as_ref().map(|it| &it.0.context.recovery);
+        recovery.filter(|it| it.is_active()).map(|it| it.end(now()).unwrap()).is_some()
+    }
+
+    /// Removes a cluster from the fleet, and joins it again. Only a running agent can release it.
+    pub async fn rejoin(&mut self, cluster: &'static str, absence: Duration) {
+        let (hub, runs) = (self.hub().unwrap(), self.agents.contains_key(cluster));
+        hub.delete(&cluster_key(cluster), "Background").await.unwrap();
+        super::pass(Duration::from_millis(2)).await;
+        self.agents.remove(cluster);
+        if runs {
+            kogge_agent::unmark(&self.cluster(cluster).0).await.unwrap();
+        }
+        super::pass(absence).await;
+        hub.apply(&objects::cluster(cluster, "gold", false)).await.unwrap();
+        self.toggle_agent(cluster);
     }
 
     /// Kills an agent, or starts it.
@@ -294,6 +345,7 @@ impl Rig {
         if self.hub.is_none() {
             self.toggle_hub().await;
         }
+        self.end_recovery();
         for name in CLUSTERS {
             if !self.agents.contains_key(name) {
                 self.toggle_agent(name);

@@ -21,6 +21,8 @@ pub struct Story {
     /// Counts up for lives, versions and names.
     counter: usize,
     backup: Option<String>,
+    /// An earlier copy of the hub's store.
+    store: Vec<kogge_store::Entry>,
 }
 
 fn some_clusters(dice: &mut Dice) -> Vec<&'static str> {
@@ -65,7 +67,14 @@ impl Story {
     }
 
     pub async fn step(&mut self, rig: &mut Rig, promises: &mut Promises, dice: &mut Dice) {
-        let (choice, cluster) = (dice.below(26), dice.pick(&CLUSTERS));
+        let (choice, cluster) = (dice.below(28), dice.pick(&CLUSTERS));
+        if self.store.is_empty() || dice.below(6) == 0 {
+            self.log.push("copy the store".to_owned());
+            self.store = rig.copy_store();
+        }
+        if dice.below(2) == 0 && rig.end_recovery() {
+            self.log.push("end the recovery".to_owned());
+        }
         match (choice, rig.hub()) {
             (0..=2, _) => {
                 self.log.push(format!("stop or start the agent of {cluster}"));
@@ -87,6 +96,16 @@ impl Story {
                 self.log.push(format!("one of {period} writes fails"));
                 promises.excuse_recent_deletions();
                 rig.fail_writes(period);
+            }
+            (26, _) => {
+                self.log.push("recover the hub from the copy".to_owned());
+                promises.forget_deletions(&CLUSTERS);
+                rig.recover(self.store.clone()).await;
+            }
+            (27, _) if rig.is_working() => {
+                self.log.push(format!("remove {cluster}, and join it again"));
+                promises.forget_deletions(&[cluster]);
+                rig.rejoin(cluster, Duration::from_millis(dice.pick(&[100, 3_000]))).await;
             }
             (choice, Some(hub)) => {
                 if self.act(choice, (rig, &hub), promises, dice).await.is_none() {

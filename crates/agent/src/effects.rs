@@ -1,6 +1,7 @@
 //! Writes to the cluster: applies one object. `removal` removes one, and `users` finds the objects
-//! that its deletion would take along.
+//! that its deletion would take along. `claims` keeps those of a StatefulSet that shrinks.
 
+mod claims;
 mod removal;
 mod users;
 
@@ -169,10 +170,8 @@ async fn try_apply(
     }
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
     let mut object = leave_to_cluster(client, &resource, object, &ownership).await?;
-    if retention::is_marked(&object)
-        && let Some(live) = present(client.get(&resource, &key.namespace, &key.name).await)?
-    {
-        retention::keep_claims(&mut object, &live);
+    if retention::has_claims(&object) {
+        claims::keep(client, &resource, &mut object).await?;
     }
     // The set must not get its own `whenScaled` back while it is still at zero.
     if matches!(live, Live::Present(it) if is_stopped(it)) && object["spec"]["replicas"].is_null() {

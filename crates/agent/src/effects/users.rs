@@ -49,8 +49,28 @@ pub(super) async fn pod_with(client: &Client, key: &ObjectKey) -> Result<Option<
         let all = kogge_placement::dependencies::of(pod);
         !has_finished(pod) && all.iter().any(|it| it.kind == key.kind && it.name == key.name)
     };
-    let user = pods.iter().find(uses).map(object::name);
-    Ok(user.map(|it| format!("{key} is kept because pod {it} uses it")))
+    for pod in pods.iter().filter(uses) {
+        if !is_of_other_workload(client, pod).await? {
+            return Ok(Some(format!("{key} is kept because pod {} uses it", object::name(pod))));
+        }
+    }
+    Ok(None)
+}
+
+/// An orphaned pod has no owner, or a ReplicaSet or a Job without one.
+async fn is_of_other_workload(client: &Client, pod: &Value) -> Result<bool, Error> {
+    let mut top = pod.clone();
+    for _ in 0..MAX_OWNERS {
+        let Some(owner) = top.pointer("/metadata/ownerReferences/0") else { break };
+        let is_between = owner["kind"] == "ReplicaSet" || owner["kind"] == "Job";
+        match find_owner(client, owner, object::namespace(pod)).await {
+            Ok(Some(it)) if is_between => top = it,
+            Ok(Some(it)) => return Ok(!is_applied(&it)),
+            Err(error) if !error.is_forbidden() => return Err(error),
+            _ => break,
+        }
+    }
+    Ok(false)
 }
 
 /// Searches all kinds that the cluster serves. Objects without data do not count if kogge or the

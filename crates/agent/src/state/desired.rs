@@ -48,6 +48,12 @@ impl State {
 
     fn put(&mut self, work: Arc<Work>, request: Option<Arc<str>>) {
         self.watches.ensure(&work.api_version, &work.key.kind);
+        let may_leave_claims = |it| kogge_sync::retention::is_marked(&it);
+        if work.key.kind == "StatefulSet"
+            && serde_json::from_slice(&work.manifest).is_ok_and(may_leave_claims)
+        {
+            self.watches.ensure("v1", "PersistentVolumeClaim");
+        }
         if let Some(pass) = &mut self.pass {
             pass.insert(work.key.clone());
         }

@@ -109,7 +109,7 @@ impl State {
         };
         let is_released = self.objects.get(key).is_some_and(|it| it.removal() == Removal::Release);
         key.group.is_empty()
-            && key.kind == "Namespace"
+            && key.is_namespace()
             && !is_released
             && self.objects.iter().any(|(of, it)| of.namespace == key.name && waits(of, it))
     }

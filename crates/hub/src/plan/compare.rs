@@ -7,6 +7,7 @@ use kogge_api::{flux::has_secrets, work::TargetCluster};
 use kogge_client::ObjectKey;
 use kogge_plan::{Action, Change, Field, Move, Plan, Remark};
 use kogge_sync::ownership::may_hold_data;
+use kogge_sync::retention;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -46,6 +47,7 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
         let changes = keys.into_iter().filter_map(|it| comparison.on_cluster(name, it, states));
         let mut changes: Vec<Change> = changes.collect();
         plan.warnings.extend(take_left(reader, name, states[0], &mut changes));
+        plan.warnings.extend(changes.iter().flat_map(|it| kept_claims(name, &it.object, states)));
         plan.add_cluster(name, changes);
     }
     plan.incomplete |= comparison.incomplete;
@@ -79,6 +81,25 @@ fn take_left(
         )
     };
     left.iter().map(remark).collect()
+}
+
+/// Returns a warning for each claim that a StatefulSet keeps in spite of its `whenScaled`.
+fn kept_claims(
+    cluster: &str,
+    key: &ObjectKey,
+    [before, after, _]: [&ClusterSnapshot; 3],
+) -> Vec<Remark> {
+    let manifest = |it: &ClusterSnapshot| {
+        serde_json::from_slice(&it.get(key).filter(|_| key.kind == "StatefulSet")?.manifest).ok()
+    };
+    let both = manifest(after).filter(retention::is_marked).zip(manifest(before));
+    let claims = both.map(|(mut new, old)| retention::keep_claims(&mut new, &old));
+    let remark = |name: &String| {
+        let claim = ObjectKey::new("", "PersistentVolumeClaim", &key.namespace, name);
+        let removal = removal(cluster, &claim);
+        Remark::new(&claim, format!("it stays on {cluster} without its replica; {removal}"))
+    };
+    claims.iter().flatten().map(remark).collect()
 }
 
 fn moved(old: &Value, new: &Value) -> Option<Move> {

@@ -77,6 +77,15 @@ pub(crate) struct Placed<'a> {
     pub takes_over: bool,
 }
 
+impl Placed<'_> {
+    /// The replicas of the template. A binding changes them together with its shares.
+    pub fn total(&self) -> Option<u32> {
+        let divided = self.binding.replicas.filter(|_| bindings::is_divided(self.binding));
+        (self.template["kind"] == "StatefulSet")
+            .then(|| divided.or_else(|| bindings::replicas(self.template)))?
+    }
+}
+
 impl TemplateClaims {
     /// Whether a staged revision waits for room in a quota.
     pub fn awaits_quota(&self) -> bool {
@@ -196,7 +205,7 @@ impl<'a> Copies<'a> {
         let share = |all: &BTreeMap<String, u32>| all.get(cluster).copied().or(replicas);
         Variant {
             replicas: replicas.filter(|_| bindings::is_divided(binding)),
-            total: binding.replicas.filter(|_| bindings::is_divided(binding)),
+            total: self.placed.total(),
             completions: self.completions.as_ref().map(|it| share(it).unwrap_or(0)),
             labels,
             autoscaled: autoscaled.contains(cluster),

@@ -108,10 +108,13 @@ impl OverrideInput<'_> {
         if applied.is_empty() {
             return Ok(None);
         }
-        let object = self.finish(&work.key, object).map_err(|why| {
+        let mut object = self.finish(&work.key, object).map_err(|why| {
             let names: Vec<String> = applied.iter().map(ToString::to_string).collect();
             format!("{}: {why}", names.join(", "))
         })?;
+        if let Some(total) = self.placed.total() {
+            kogge_sync::retention::mark(&mut object, total);
+        }
         let mut handling = work.handling.clone();
         handling.initial.retain(|it| it != "replicas");
         handling.initial.extend(render::initial_replicas(&object, autoscaled));

@@ -25,7 +25,7 @@ pub(crate) type Labels = BTreeMap<String, String>;
 pub(crate) struct Variant {
     /// The cluster's share of divided replicas. For a Job, the pods that run at a time.
     pub replicas: Option<u32>,
-    /// The replicas of the template, if they are divided.
+    /// The replicas of the template.
     pub total: Option<u32>,
     /// The cluster's share of the completions of a Job.
     pub completions: Option<u32>,

@@ -84,7 +84,7 @@ fn changed_policy_leaves_the_data_and_names_it() {
 
 #[test]
 fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
+    let Some((hub, _up, dir)) = fleet() else { return };
     let weights = |first: u32, second: u32| {
         let weight =
             |name, it| format!("{{targetCluster: {{clusterNames: [{name}]}}, weight: {it}}}");
@@ -99,12 +99,26 @@ fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
     hub.line("scale sts/db -n shop --replicas=4").ok();
     member.shows("get sts db -n shop", "2/2");
     let claim = member.uid("pvc/v-db-1");
+    let (file, command) =
+        (dir.path().join("policy.yaml"), "member1 delete persistentvolumeclaim/v-db-1");
+    std::fs::write(&file, weights(1, 3)).unwrap();
+    assert!(hub.kogge(&format!("plan -f {}", file.display())).out.contains(command));
     hub.send("apply", &weights(1, 3));
+    hub.reports("member1", "DataLeft", command);
     other.shows("get sts db -n shop", "3/3");
     member.loses("pod/db-1");
     hub.line("scale sts/db -n shop --replicas=3").ok();
     other.loses("pvc/v-db-2");
     member.line("get pvc/v-db-1 -n shop").ok();
+
+    hub.send("apply", &on("member1"));
+    member.shows("get sts db -n shop", "3/3");
+    assert!(!member.line("get pvc/v-db-1 -n shop -o json").ok().contains("kogge.dev/managed"));
+    let fewer = "spec: {resourceSelectors: [{apiVersion: apps/v1, kind: StatefulSet}], overrideRules: \
+                 [{overriders: {plaintext: [{path: /spec/replicas, operator: add, value: 1}]}}]}";
+    hub.send("apply", &object(&format!("{VERSION} OverridePolicy small"), fewer));
+    member.loses("pod/db-1");
+    hub.reports("member1", "DataLeft", "v-db-2");
     assert_eq!(member.uid("pvc/v-db-1"), claim);
 }
 

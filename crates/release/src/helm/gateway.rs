@@ -126,7 +126,7 @@ impl Route {
         let body = Limited::new(body, LARGEST_REQUEST).collect().await;
         let body = body.map_err(|_| StatusCode::PAYLOAD_TOO_LARGE)?.to_bytes();
         let uri = in_storage(&self.target, &parts.method, &parts.uri, &body);
-        if parts.method == Method::DELETE && self.is_shared(&uri).await {
+        if parts.method == Method::DELETE && self.is_shared(&uri).await? {
             // Helm takes the object for deleted.
             return Err(StatusCode::NOT_FOUND);
         }
@@ -143,10 +143,13 @@ impl Route {
         Ok(if is_wait { waiting::with_readiness(response, self.judge.clone()) } else { response })
     }
 
-    async fn is_shared(&self, uri: &str) -> bool {
-        let path = uri.split('?').next().unwrap_or_default();
-        let live = self.client.raw(path).await.ok().and_then(|it| serde_json::from_str(&it).ok());
-        live.is_some_and(|it| (self.is_shared)(&it))
+    async fn is_shared(&self, uri: &str) -> Result<bool, StatusCode> {
+        match self.client.raw(uri.split('?').next().unwrap_or_default()).await {
+            Ok(live) => Ok(serde_json::from_str(&live).is_ok_and(|it| (self.is_shared)(&it))),
+            // The deletion then gets the API server's own answer.
+            Err(error) if error.is_not_found() || error.is_forbidden() => Ok(false),
+            Err(_) => Err(StatusCode::BAD_GATEWAY),
+        }
     }
 }
 

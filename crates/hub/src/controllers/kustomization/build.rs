@@ -22,6 +22,7 @@ use super::{
     source_of,
     spec::{inputs, render_options, unsupported},
 };
+use crate::controllers::rules::ownership::inventory_of;
 use crate::engine::sources::{SourceFiles, Unavailable};
 
 /// Objects wait this long for a Kustomization that can no longer be built. A permanently broken one
@@ -103,12 +104,15 @@ impl KustomizationController {
         if departed.is_empty() {
             return elsewhere;
         }
+        let leaves = |key: &ObjectKey| departed.iter().any(|it| is_entry_of(it, key));
+        let releases = self.hub.cache.all(kogge_release::GROUP, "HelmRelease").into_iter();
+        let releases = releases.filter(|it| !leaves(&it.0)).map(|it| it.1.value());
+        elsewhere.released.extend(releases.flat_map(|it| inventory_of(&it)));
         for (key, other) in self.hub.cache.all(GROUP, "Kustomization") {
             let Ok(other) = serde_json::from_slice::<Kustomization>(&other.bytes) else { continue };
             // A Kustomization that also left Git takes over nothing, and no object waits until it
             // can be built.
-            let leaves = departed.iter().any(|it| is_entry_of(it, &key));
-            if key == *me || leaves || other.metadata.deletion_timestamp.is_some() {
+            if key == *me || leaves(&key) || other.metadata.deletion_timestamp.is_some() {
                 continue;
             }
             let departed = self.takeable(it, &other, departed).await;

@@ -24,6 +24,8 @@ pub(super) struct Elsewhere {
     /// A Kustomization of the same source that cannot be built just now. It may have any of the
     /// objects.
     pub unknown: Option<ObjectKey>,
+    /// The ids of the objects that a HelmRelease has too.
+    pub released: BTreeSet<String>,
 }
 
 /// The fate of an object that left Git.
@@ -39,7 +41,7 @@ pub(super) enum Fate {
 
 pub(super) fn fate(id: &str, live: Option<&Value>, me: &ObjectKey, elsewhere: &Elsewhere) -> Fate {
     let is_mine = |it: &Value| !marks::is_kept(it) && owner(it).as_ref() == Some(me);
-    if !live.is_some_and(is_mine) {
+    if !live.is_some_and(is_mine) || elsewhere.released.contains(id) {
         return Fate::Ignored;
     }
     match (elsewhere.found.get(id), &elsewhere.unknown) {
@@ -297,7 +299,7 @@ mod tests {
         protected["annotations"] = json!({"kustomize.toolkit.fluxcd.io/prune": "Disabled"});
         check(&protected, &nowhere, &Fate::Ignored);
         let found = [("shop_web__ConfigMap".to_owned(), key("two"))].into();
-        let moved = Elsewhere { found, unknown: Some(key("three")) };
+        let moved = Elsewhere { found, unknown: Some(key("three")), ..Elsewhere::default() };
         check(&labels("one"), &moved, &Fate::HandedOver(key("two")));
         let unknown = Elsewhere { unknown: Some(key("three")), ..Elsewhere::default() };
         check(&labels("one"), &unknown, &Fate::Waits(key("three")));

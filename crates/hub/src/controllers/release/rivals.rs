@@ -14,16 +14,20 @@ use kogge_release::{
     Obstacle, Storage, Stored, Target,
     helm::{Guard, Shared},
 };
+use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::{ReleaseController, Stop, Subject};
 use crate::{
     controllers::rules::ownership::{
-        conflict, fingerprint, kustomization_of, lists, other_kind, release_of, reserve,
+        conflict, fingerprint, inventory_of, other_kind, release_of, reserve,
     },
     engine::context::Context,
     state::{cache::Object, policies::Policies},
 };
+
+/// The start of the names of Helm's Secrets.
+const REVISION: &str = "sh.helm.release.v1.";
 
 impl ReleaseController {
     pub(super) fn guard(&self, subject: &Subject) -> Guard {
@@ -45,18 +49,17 @@ impl ReleaseController {
         latest: Option<&Stored>,
         is_uninstall: bool,
     ) -> (Shared, bool) {
-        let own = latest.map(|it| located(&self.hub, it.objects(), &it.namespace));
-        let own: BTreeSet<ObjectKey> = own.unwrap_or_default().into_keys().collect();
-        let live = own.iter().filter(|_| is_uninstall).filter_map(|it| self.hub.cache.value(it));
-        let live: Vec<Value> = live.collect();
         let (hub, me, others) = (self.hub.clone(), subject.key.clone(), OnceLock::new());
         let is_shared: Shared = Arc::new(move |live| {
-            let key = ObjectKey::of(live);
-            own.contains(&key)
-                && (kustomization_of(live).is_some_and(|it| lists(&hub.cache, &it, live))
-                    || others.get_or_init(|| released_by_others(&hub, &me)).contains(&key))
+            // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
+            let (key, id) = (ObjectKey::of(live), Id::of(live).to_string());
+            object::annotation(live, "helm.sh/hook").is_none()
+                && !key.name.starts_with(REVISION)
+                && others.get_or_init(|| objects_of_others(&hub, &me)).contains(&id)
         });
-        let has_any = live.iter().any(|it| is_shared(it));
+        let own = latest.filter(|_| is_uninstall);
+        let own = own.map(|it| located(&self.hub, it.objects(), &it.namespace)).unwrap_or_default();
+        let has_any = own.values().any(|it| is_shared(it));
         (is_shared, has_any)
     }
 
@@ -99,16 +102,24 @@ fn check(
     Ok(())
 }
 
-fn released_by_others(hub: &Context, me: &ObjectKey) -> BTreeSet<ObjectKey> {
-    let others = hub.cache.all(&me.group, &me.kind).into_iter().filter(|it| it.0 != *me);
-    others.filter_map(|it| released_by(hub, &it.0)).flat_map(BTreeMap::into_keys).collect()
+/// The ids in the inventories of all other owners, and in the latest revisions of releases. After a
+/// failed upgrade a release may have the objects of both.
+fn objects_of_others(hub: &Context, me: &ObjectKey) -> BTreeSet<String> {
+    let mut owners = hub.cache.all(&me.group, &me.kind);
+    owners.retain(|it| it.0 != *me);
+    let latest = owners.iter().filter_map(|it| released_by(hub, &it.0));
+    let mut ids: BTreeSet<_> =
+        latest.flat_map(BTreeMap::into_values).map(|it| Id::of(&it).to_string()).collect();
+    owners.extend(hub.cache.all("kustomize.toolkit.fluxcd.io", "Kustomization"));
+    ids.extend(owners.iter().flat_map(|it| inventory_of(&it.1.value())));
+    ids
 }
 
 /// The manifests in the latest revision of a HelmRelease. `None` if it is deleted.
 fn released_by(hub: &Context, key: &ObjectKey) -> Option<BTreeMap<ObjectKey, Value>> {
     let release = hub.cache.value(key).filter(|it| !object::is_deleting(it))?;
     let target = Target::present(&serde_json::from_value::<HelmRelease>(release).ok()?);
-    let prefix = format!("sh.helm.release.v1.{}.v", target.name);
+    let prefix = format!("{REVISION}{}.v", target.name);
     let is_revision = |name: &str| name[prefix.len()..].bytes().all(|it| it.is_ascii_digit());
     let secrets = ObjectKey::new("", "Secret", &target.storage, &prefix);
     let secrets: Vec<Value> =

@@ -60,18 +60,18 @@ fn content(manifest: &Value) -> Value {
     content
 }
 
-/// Whether `owner` has a live object in its inventory.
-pub(crate) fn lists(cache: &Cache, owner: &ObjectKey, live: &Value) -> bool {
-    let id = Id::of(live).to_string();
-    cache.value(owner).is_some_and(|it| {
-        let entries = object::items(&it, "/status/inventory/entries");
-        !object::is_deleting(&it) && entries.iter().any(|it| it["id"] == id)
-    })
+/// The ids of the objects of a Kustomization or a HelmRelease. None if it is being deleted.
+pub(crate) fn inventory_of(owner: &Value) -> Vec<String> {
+    let entries = object::items(owner, "/status/inventory/entries").iter();
+    let entries = entries.filter(|_| !object::is_deleting(owner));
+    entries.map(|it| object::text(it, "/id").to_owned()).collect()
 }
 
 /// Whether `owner` has a live object in its inventory, and the manifest would change its fields.
 pub(crate) fn overwrites(cache: &Cache, owner: &ObjectKey, manifest: &Value, live: &Value) -> bool {
-    lists(cache, owner, live) && contradicts(manifest, live)
+    let id = Id::of(live).to_string();
+    cache.value(owner).is_some_and(|it| inventory_of(&it).contains(&id))
+        && contradicts(manifest, live)
 }
 
 /// The owner of another kind than `me` whose fields a manifest would change.

@@ -63,23 +63,33 @@ pub fn rollback_takes_no_object_of_another_owner(fleet: &Fleet) {
 
 pub fn release_deletes_no_object_of_another_owner(fleet: &Fleet) {
     let web = config_map("songs", "web", "1");
-    if !chart(fleet, "songs", &["{{ if .Values.web }}\n", &web, "{{ end }}\n"].concat()) {
+    let invalid = config_map("songs", "In_Valid", "1");
+    let parts =
+        ["{{ if .Values.web }}\n", &web, "{{ else if .Values.bad }}\n", &invalid, "{{ end }}\n"];
+    if !chart(fleet, "songs", &parts.concat()) {
         return;
     }
-    let install = |name, has_it, revision| {
-        release(fleet, "songs", name, &format!("web: {has_it}"));
-        fleet.shows(
-            &format!("hr/{name}"),
-            &format!("succeeded for release songs/{name}.v{revision}"),
-        );
+    let install = |name| {
+        release(fleet, "songs", name, "web: true");
+        fleet.shows(&format!("hr/{name}"), &format!("succeeded for release songs/{name}.v1"));
     };
     let uid = || fleet.field("-n songs cm/web", ".metadata.uid");
-    install("stays", true, 1);
+    install("stays");
     let before = uid();
-    install("drops", true, 1);
-    install("drops", false, 2);
+    install("drops");
+    let fails = r#"{"spec":{"values":{"web":false,"bad":true},"upgrade":null}}"#;
+    fleet.hub.line(&format!("patch hr/drops -n kogge-system --type=merge -p {fails}")).ok();
+    fleet.shows("hr/drops", "Ready=False UpgradeFailed");
+    let mended = r#"{"spec":{"values":{"bad":false}}}"#;
+    fleet.hub.line(&format!("patch hr/drops -n kogge-system --type=merge -p {mended}")).ok();
+    fleet.shows("hr/drops", "Ready=True UpgradeSucceeded");
     assert_eq!(uid(), before);
-    install("goes", true, 1);
+    fleet.repository("tunes", &[("tunes/a.yaml", &web)]);
+    fleet.follow("tunes", "tunes");
+    fleet.shows("kustomization/tunes", "Ready=True");
+    fleet.hub.line("delete kustomization/tunes -n kogge-system --timeout=60s").ok();
+    assert_eq!(uid(), before);
+    install("goes");
     fleet.hub.line("delete hr/goes -n kogge-system --timeout=60s").ok();
     assert_eq!(uid(), before);
     fleet.hub.line("delete hr/stays -n kogge-system --timeout=60s").ok();

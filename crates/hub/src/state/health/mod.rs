@@ -131,7 +131,7 @@ impl StoredRules {
         let mut compiled = locks::lock(&self.0);
         if compiled.0 != stored.revision {
             // Admission refuses such a ConfigMap, but an older release may have stored it.
-            let rules = FleetRules::compile(&stored.value()).unwrap_or_else(|error| {
+            let rules = FleetRules::read(&stored.value(), false).unwrap_or_else(|error| {
                 tracing::warn!(object = %config_map(), error, "could not read the health rules");
                 FleetRules::default()
             });
@@ -144,6 +144,11 @@ impl StoredRules {
 impl FleetRules {
     /// Reads the ConfigMap. An error starts with the faulty field.
     pub fn compile(config_map: &Value) -> Result<Self, String> {
+        Self::read(config_map, true)
+    }
+
+    /// A stored entry with an unknown name must not turn the other entries off.
+    fn read(config_map: &Value, checks_names: bool) -> Result<Self, String> {
         let mut keys = config_map["data"].as_object().into_iter().flat_map(|it| it.keys());
         if let Some(other) = keys.find(|it| *it != KEY) {
             return Err(format!("data.{other}: the only key is {KEY}"));
@@ -171,7 +176,9 @@ impl FleetRules {
             }
             let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
             let checks = all.add(&field, (&it.api_version, &it.kind), sources)?;
-            checks.check_names(&VARIABLES).map_err(|error| format!("{field}: {error}"))?;
+            if checks_names {
+                checks.check_names(&VARIABLES).map_err(|error| format!("{field}: {error}"))?;
+            }
         }
         Ok(Self(Arc::new(all)))
     }

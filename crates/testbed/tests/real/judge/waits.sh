@@ -19,8 +19,9 @@ client() {
         [ "$kind" != Job ] || version=batch/v1
         [ "$limit" != 0 ] || limit=15
         kubectl -n "$NAMESPACE" delete secret "sh.helm.release.v1.$name.v1" --ignore-not-found
+        # Without --wait-for-jobs Helm accepts a running Job, which may fail before the next look.
         helm install "$name" probe -n "$NAMESPACE" --set "kind=$kind,version=$version" \
-            --disable-openapi-validation --wait --timeout "${limit}s" ;;
+            --disable-openapi-validation --wait --wait-for-jobs --timeout "${limit}s" ;;
     esac >>waits.log 2>&1
 }
 

@@ -13,6 +13,8 @@ pub(crate) const CLAIM: &str = "kogge-writer";
 /// A file with the key and the id of the folder's unfinished upload. A bucket keeps the parts of a
 /// killed upload, and bills them, until a client aborts it by that id.
 pub(crate) const UPLOAD_NOTE: &str = "kogge-upload";
+/// A file at the top of a location. Velero objects only to folders there.
+pub(crate) const WRITE_TEST: &str = "kogge-write-test";
 /// The suffix of an encrypted file.
 pub(crate) const AGE: &str = ".age";
 

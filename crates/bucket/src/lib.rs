@@ -36,3 +36,6 @@ pub use self::{
     store::Chunks,
     write::{Item, Writer},
 };
+
+/// The annotation of a BackupStorageLocation that becomes available only after a test write.
+pub const TEST_WRITE: &str = "kogge.dev/test-write";

@@ -10,7 +10,7 @@ use crate::{
     error::{Error, Result},
     folder::Folder,
     gzip,
-    layout::{BACKUPS, File, RESTORES, TOP_FOLDERS, is_name},
+    layout::{BACKUPS, File, RESTORES, TOP_FOLDERS, WRITE_TEST, is_name},
     read::Stored,
     settings::{Secrets, Settings},
     write::Writer,
@@ -58,6 +58,16 @@ impl Location {
         let reason =
             format!("it has the foreign folder {first:?}; give the location a prefix of its own");
         Err(Error::invalid(format!("the location {self}"), reason))
+    }
+
+    /// Writes a small file and removes it, unless the location is read-only.
+    pub async fn test_write(&self) -> Result<()> {
+        if !self.is_read_only() {
+            self.0.store.put(WRITE_TEST, "kogge".into()).await?;
+            // Credentials may lack the right to delete, and a backup does not need it.
+            drop(self.0.store.remove(WRITE_TEST).await);
+        }
+        Ok(())
     }
 
     /// The names of all backups, complete or not, in order.

@@ -1,6 +1,6 @@
 //! The provider `aws`, with the config keys of Velero's plugin for AWS.
 
-use std::{fs, time::Duration};
+use std::{fs, sync::Arc, time::Duration};
 
 use jiff::SignedDuration;
 use object_store::{
@@ -17,7 +17,7 @@ use super::{
 use crate::{
     error::{Error, Result},
     layout::is_name,
-    store::{Http, S3},
+    store::{Connection, Http, Locate, S3},
 };
 
 /// The key of `config` with the longest time that a request may make no progress.
@@ -29,7 +29,7 @@ pub(super) struct Bucket<'a> {
     pub prefix: Path,
     pub ca: Option<String>,
     pub credential: Option<&'a [u8]>,
-    /// A URL has the defaults of AWS's command line: a region, and paths for other servers.
+    /// A URL has the default of AWS's command line: paths for other servers.
     pub is_url: bool,
 }
 
@@ -41,14 +41,12 @@ impl Bucket<'_> {
             return Err(Error::invalid(field, "it must be the name of a bucket, without a prefix"));
         }
         let profile = Profile::read(config.take("profile"), self.credential, env)?;
-        let address = self.address(&mut config, &profile, env)?;
+        let (region, locate) = self.address(&mut config, &profile, env)?;
+        let http = self.http(&mut config, env)?;
         let builder = AmazonS3Builder::new()
             .with_bucket_name(self.name)
-            .with_region(address.region)
             // In this mode object_store appends keys to the endpoint as it is.
             .with_virtual_hosted_style_request(true)
-            .with_endpoint(address.url)
-            .with_http_connector(self.http(&mut config, env)?)
             // Several servers lack the request that deletes many keys.
             .with_disable_bulk_delete(true)
             .with_retry(retries());
@@ -57,20 +55,23 @@ impl Bucket<'_> {
         if config.take("signatureVersion").is_some_and(|it| it != "4") {
             return Err(config.unsupported("signatureVersion", "only version 4 is"));
         }
+        // Velero signs its download URLs for that address. Clients of kogge download through the hub.
+        config.take("publicUrl");
         config.refuse_rest()?;
         let credentials = profile.credentials(may_use_instance == Some(true), env)?;
         let builder =
             credentials.into_iter().fold(builder, |it, (key, to)| it.with_config(key, to));
-        let client = builder.build().map_err(|it| Error::invalid("the location", it))?;
-        Ok(S3 { client, bucket: self.name.to_owned(), prefix: self.prefix.clone(), tags })
+        let connection = Arc::new(Connection::new(builder, http, locate, region.as_deref())?);
+        Ok(S3 { connection, bucket: self.name.to_owned(), prefix: self.prefix.clone(), tags })
     }
 
+    /// Returns the region if it is set.
     pub fn address(
         &self,
         config: &mut Config,
         profile: &Profile,
         env: Variables<'_>,
-    ) -> Result<Address> {
+    ) -> Result<(Option<String>, Locate)> {
         let server = (config.take("s3Url"))
             .or_else(|| env("AWS_ENDPOINT_URL_S3"))
             .or_else(|| env("AWS_ENDPOINT_URL"))
@@ -78,34 +79,20 @@ impl Bucket<'_> {
         let region = (config.take("region"))
             .or_else(|| env("AWS_REGION"))
             .or_else(|| env("AWS_DEFAULT_REGION"))
-            .or_else(|| profile.get("region"))
-            .or_else(|| (self.is_url || server.is_some()).then(|| "us-east-1".to_owned()))
-            .filter(|it| is_name(it))
-            .ok_or_else(|| config.invalid("region", "it must name the region of the bucket"))?;
+            .or_else(|| profile.get("region"));
+        if region.as_deref().is_some_and(|it| !is_name(it)) {
+            return Err(config.invalid("region", "it must name the region of the bucket"));
+        }
         let in_path =
             config.take_bool("s3ForcePathStyle")?.unwrap_or(self.is_url && server.is_some());
-        let china = if region.starts_with("cn-") { ".cn" } else { "" };
-        let server = server.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com{china}"));
         let reason = "it must be an http or https URL without a user or a query";
-        let url = self.url(&server, in_path).ok_or_else(|| config.invalid("s3Url", reason))?;
-        Ok(Address { region, url })
-    }
-
-    /// The URL of the bucket. Its name is part of the host if it can be, as in AWS's SDK.
-    fn url(&self, server: &str, in_path: bool) -> Option<String> {
-        let mut url = Url::parse(server).ok().filter(|it| {
-            matches!(it.scheme(), "http" | "https")
-                && !it.authority().contains('@')
-                && it.query().or(it.fragment()).is_none()
-        })?;
-        let is_label = !self.name.contains(|it: char| it.is_ascii_uppercase() || "._".contains(it));
-        match url.domain().filter(|_| is_label && !in_path).map(|it| format!("{}.{it}", self.name))
-        {
-            Some(host) => url.set_host(Some(&host)).ok()?,
-            None => drop(url.path_segments_mut().ok()?.pop_if_empty().push(self.name)),
-        }
-        let url = url.as_str().trim_end_matches('/');
-        url.parse::<http::Uri>().ok().map(|_| url.to_owned())
+        let (name, invalid) = (self.name.to_owned(), config.invalid("s3Url", reason));
+        let locate = move |region: &str| {
+            let china = if region.starts_with("cn-") { ".cn" } else { "" };
+            let aws = format!("https://s3.{region}.amazonaws.com{china}");
+            url(&name, server.as_ref().unwrap_or(&aws), in_path).ok_or_else(|| invalid.clone())
+        };
+        Ok((region, Box::new(locate)))
     }
 
     fn http(&self, config: &mut Config, env: Variables<'_>) -> Result<Http> {
@@ -124,9 +111,20 @@ impl Bucket<'_> {
     }
 }
 
-pub(super) struct Address {
-    pub region: String,
-    pub url: String,
+/// The URL of a bucket. Its name is part of the host if it can be, as in AWS's SDK.
+fn url(name: &str, server: &str, in_path: bool) -> Option<String> {
+    let mut url = Url::parse(server).ok().filter(|it| {
+        matches!(it.scheme(), "http" | "https")
+            && !it.authority().contains('@')
+            && it.query().or(it.fragment()).is_none()
+    })?;
+    let is_label = !name.contains(|it: char| it.is_ascii_uppercase() || "._".contains(it));
+    match url.domain().filter(|_| is_label && !in_path).map(|it| format!("{name}.{it}")) {
+        Some(host) => url.set_host(Some(&host)).ok()?,
+        None => drop(url.path_segments_mut().ok()?.pop_if_empty().push(name)),
+    }
+    let url = url.as_str().trim_end_matches('/');
+    url.parse::<http::Uri>().ok().map(|_| url.to_owned())
 }
 
 fn duration(text: &str) -> Option<Duration> {
@@ -158,9 +156,12 @@ fn with_checksum(builder: AmazonS3Builder, config: &mut Config) -> Result<Amazon
     const FIELD: &str = "checksumAlgorithm";
     match config.take(FIELD).as_deref() {
         None => Ok(builder),
-        Some("SHA256") => Ok(builder.with_checksum_algorithm(Checksum::SHA256)),
+        // The library lacks the three weaker ones.
+        Some("SHA256" | "SHA1" | "CRC32" | "CRC32C") => {
+            Ok(builder.with_checksum_algorithm(Checksum::SHA256))
+        }
         Some("CRC64NVME") => Ok(builder.with_checksum_algorithm(Checksum::CRC64NVME)),
-        Some(_) => Err(config.unsupported(FIELD, "use SHA256 or CRC64NVME, or leave it empty")),
+        Some(_) => Err(config.invalid(FIELD, "use CRC32, CRC32C, CRC64NVME, SHA1 or SHA256")),
     }
 }
 

@@ -48,7 +48,6 @@ impl Config {
     pub fn refuse_rest(&self) -> Result<()> {
         let Some(key) = self.keys.keys().next() else { return Ok(()) };
         let reason = match key.as_str() {
-            "publicUrl" => "clients download files through the hub",
             "customerKeyEncryptionFile" | "customerKeyEncryptionSecret" => {
                 "use kmsKeyId, or encrypt with kogge.dev/recipients"
             }

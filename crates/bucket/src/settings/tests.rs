@@ -25,7 +25,6 @@ fn from_spec(spec: &Value) -> Result<Settings> {
 #[test]
 fn a_bad_config_key_is_named() {
     for (key, value, expected) in [
-        ("region", "", "spec.config.region is not valid"),
         ("region", "a/b", "spec.config.region is not valid"),
         ("s3Url", "storage.test:9000", "spec.config.s3Url is not valid"),
         ("s3Url", "https://me:hunter2@storage.test", "spec.config.s3Url is not valid"),
@@ -34,9 +33,8 @@ fn a_bad_config_key_is_named() {
         ("serverSideEncryption", "rot13", "serverSideEncryption is not valid"),
         ("kmsKeyId", "a\nb", "the location is not valid"),
         ("caCert", "text", "no certificate in PEM format"),
-        ("checksumAlgorithm", "SHA1", "checksumAlgorithm is not supported"),
+        ("checksumAlgorithm", "MD4", "checksumAlgorithm is not valid"),
         ("signatureVersion", "1", "signatureVersion is not supported"),
-        ("publicUrl", "https://storage.test", "publicUrl is not supported"),
         ("customerKeyEncryptionFile", "/key", "use kmsKeyId"),
         ("regoin", "a", "spec.config.regoin is not supported"),
         ("kogge.dev/timeout", "0s", "a duration such as 30s"),
@@ -107,7 +105,8 @@ fn the_bucket_is_in_the_host_or_in_the_path_as_with_aws() {
             Bucket { name, prefix: Prefix::default(), ca: None, credential: None, is_url: false };
         let mut config = Config::new("", [(key.into(), value.into())].into());
         let profile = Profile::read(None, None, &env).unwrap();
-        assert_eq!(bucket.address(&mut config, &profile, &env).unwrap().url, expected);
+        let (region, locate) = bucket.address(&mut config, &profile, &env).unwrap();
+        assert_eq!(locate(&region.unwrap()).unwrap(), expected);
     }
 }
 

@@ -13,20 +13,23 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream;
-use http::{Method, request, response};
+use http::{HeaderMap, Method, StatusCode, request, response};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
 use kogge_fetch::{Access, Client, Options, Tls};
 use object_store::{
     ClientOptions,
     client::{
-        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
-        HttpResponseBody, HttpService,
+        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
+        HttpResponse, HttpResponseBody, HttpService,
     },
 };
 use tokio::sync::{mpsc, oneshot};
 
-use crate::error::{Error, Result};
+use crate::{
+    error::{Error, Result},
+    layout::is_name,
+};
 
 const CHUNK: u64 = 128 << 10;
 /// A server that sends a byte now and then must not hold a request forever.
@@ -47,15 +50,27 @@ impl Http {
         Ok(Self(if is_insecure { client.without_verification() } else { client }))
     }
 
+    /// Asks for the region of a bucket. S3 names it even to a caller without credentials.
+    pub(super) async fn region(&self, url: &str) -> Option<String> {
+        let request = http::Request::head(url).body(HttpRequestBody::empty()).ok()?;
+        region_of(self.call(request).await.ok()?.headers()).map(str::to_owned)
+    }
+
     fn send(&self, head: &request::Parts, body: &[u8]) -> Sent<(response::Parts, Box<dyn Read>)> {
         let headers = head.headers.iter();
         let headers = headers.filter_map(|(name, it)| Some((name.as_str(), it.to_str().ok()?)));
         let body = [Method::PUT, Method::POST].contains(&head.method).then_some(body);
+        let is_question = head.method == Method::HEAD;
         let (url, headers) = (head.uri.to_string(), headers.collect::<Vec<_>>());
         let sent = self.0.send(head.method.as_str(), &url, &headers, body);
         let (head, body) = sent.map_err(|it| unsent(&it))?.into_inner().into_parts();
         if head.status.is_success() {
             return Ok((head, Box::new(body.into_reader())));
+        }
+        let is_moved = head.status == StatusCode::MOVED_PERMANENTLY && !is_question;
+        if let Some(region) = region_of(&head.headers).filter(|_| is_moved) {
+            let text = format!("the bucket is in {region}; set that as the location's region");
+            return Err(HttpError::new_boxed(HttpErrorKind::Unknown, text.into()));
         }
         let summary = summary(body.into_reader());
         Ok((head, Box::new(io::Cursor::new(summary))))
@@ -94,6 +109,11 @@ impl HttpService for Http {
         let body = StreamBody::new(stream::poll_fn(move |it| chunks.poll_recv(it)));
         Ok(HttpResponse::from_parts(head, HttpResponseBody::new(body)))
     }
+}
+
+fn region_of(headers: &HeaderMap) -> Option<&str> {
+    let is_region = |it: &&str| is_name(it) && !it.contains('.');
+    headers.get("x-amz-bucket-region")?.to_str().ok().filter(is_region)
 }
 
 /// Ends with the body, at an error, or when the receiver is dropped.

@@ -3,6 +3,7 @@
 //! Keys are relative to the location, and their segments are checked names. A file is either absent
 //! or whole, and it is durable when its write returns.
 
+mod connection;
 mod directory;
 mod http;
 mod s3;
@@ -13,7 +14,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 
-pub(crate) use self::{directory::Directory, http::Http, s3::S3};
+pub(crate) use self::{
+    connection::{Connection, Locate},
+    directory::Directory,
+    http::Http,
+    s3::S3,
+};
 use crate::error::Result;
 
 /// The bytes of a file.

@@ -1,6 +1,6 @@
 //! A location in an S3 bucket.
 
-use std::{error::Error as _, iter};
+use std::{error::Error as _, iter, sync::Arc};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -8,12 +8,11 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::{
     Error::{AlreadyExists, NotFound},
     ObjectStore as _, ObjectStoreExt as _, PutMode, PutMultipartOptions, PutOptions, TagSet,
-    aws::AmazonS3,
     multipart::{MultipartStore as _, PartId},
     path::Path,
 };
 
-use super::{Chunks, Listing, Store, Upload};
+use super::{Chunks, Connection, Listing, Store, Upload};
 use crate::{
     error::{Error, Result},
     layout::UPLOAD_NOTE,
@@ -21,7 +20,7 @@ use crate::{
 
 #[derive(Clone)]
 pub(crate) struct S3 {
-    pub client: AmazonS3,
+    pub connection: Arc<Connection>,
     pub bucket: String,
     pub prefix: Path,
     pub tags: TagSet,
@@ -37,9 +36,23 @@ impl S3 {
         Error::unavailable(format!("{verb} s3://{}/{path}", self.bucket), reason(error))
     }
 
-    async fn write(&self, path: &Path, bytes: Bytes, mode: PutMode) -> object_store::Result<()> {
-        let options = PutOptions { mode, tags: self.tags.clone(), ..PutOptions::default() };
-        self.client.put_opts(path, bytes.into(), options).await.map(drop)
+    /// Returns the server's answer.
+    async fn write(
+        &self,
+        path: &Path,
+        bytes: Bytes,
+        mode: PutMode,
+    ) -> Result<object_store::Result<()>> {
+        let put = async || {
+            let options =
+                PutOptions { mode: mode.clone(), tags: self.tags.clone(), ..PutOptions::default() };
+            let client = self.connection.client().await?;
+            Ok(client.put_opts(path, bytes.clone().into(), options).await.map(drop))
+        };
+        match put().await? {
+            Err(error) if self.connection.learns_from(&reason(&error)) => put().await,
+            answer => Ok(answer),
+        }
     }
 
     async fn abort_upload(&self, folder: &str) -> Result<()> {
@@ -48,7 +61,7 @@ impl S3 {
         let note = String::from_utf8_lossy(&note.concat()).into_owned();
         let Some((file, id)) = note.split_once('\n') else { return Ok(()) };
         let Ok(path) = self.path(&format!("{folder}/{file}")) else { return Ok(()) };
-        match self.client.abort_multipart(&path, &id.to_owned()).await {
+        match self.connection.client().await?.abort_multipart(&path, &id.to_owned()).await {
             Ok(()) | Err(NotFound { .. }) => Ok(()),
             Err(error) => Err(self.failed("abort the upload of", &path, &error)),
         }
@@ -59,7 +72,7 @@ impl S3 {
 impl Store for S3 {
     async fn list(&self, folder: &str) -> Result<Listing> {
         let path = self.path(folder)?;
-        let listed = self.client.list_with_delimiter(Some(&path)).await;
+        let listed = self.connection.client().await?.list_with_delimiter(Some(&path)).await;
         let listed = listed.map_err(|it| self.failed("list", &path, &it))?;
         let name = |it: &Path| it.filename().filter(|_| *it != path).map(str::to_owned);
         let files = listed.objects.iter().filter_map(|it| Some((name(&it.location)?, it.size)));
@@ -69,7 +82,7 @@ impl Store for S3 {
 
     async fn get(&self, key: &str) -> Result<Option<Chunks>> {
         let (s3, path) = (self.clone(), self.path(key)?);
-        match self.client.get(&path).await {
+        match self.connection.client().await?.get(&path).await {
             // This stream resumes an interrupted download.
             Ok(it) => {
                 Ok(Some(it.into_stream().map_err(move |it| s3.failed("read", &path, &it)).boxed()))
@@ -81,16 +94,20 @@ impl Store for S3 {
 
     async fn put(&self, key: &str, bytes: Bytes) -> Result<()> {
         let path = self.path(key)?;
-        let written = self.write(&path, bytes, PutMode::Overwrite).await;
+        let written = self.write(&path, bytes, PutMode::Overwrite).await?;
         written.map_err(|it| self.failed("write", &path, &it))
     }
 
     async fn put_if_absent(&self, key: &str, bytes: Bytes) -> Result<()> {
         let path = self.path(key)?;
-        match self.write(&path, bytes.clone(), PutMode::Create).await {
+        match self.write(&path, bytes.clone(), PutMode::Create).await? {
             Ok(()) | Err(AlreadyExists { .. }) => Ok(()),
             // Some servers have no conditional writes.
-            Err(error) if reason(&error).contains("501 Not Implemented") => {
+            Err(error)
+                if ["501 Not Implemented", "400 Bad Request"]
+                    .iter()
+                    .any(|it| reason(&error).contains(it)) =>
+            {
                 if self.get(key).await?.is_none() {
                     self.put(key, bytes).await?;
                 }
@@ -103,13 +120,13 @@ impl Store for S3 {
     async fn upload(&self, key: &str) -> Result<Box<dyn Upload>> {
         let path = self.path(key)?;
         let options = PutMultipartOptions::from(self.tags.clone());
-        let created = self.client.create_multipart_opts(&path, options).await;
+        let created = self.connection.client().await?.create_multipart_opts(&path, options).await;
         let id = created.map_err(|it| self.failed("write", &path, &it))?;
         let (folder, file) = key.rsplit_once('/').unwrap_or(("", key));
         let note = format!("{folder}/{UPLOAD_NOTE}");
         if let Err(error) = self.put(&note, format!("{file}\n{id}").into()).await {
             // The first error is the one to report.
-            drop(self.client.abort_multipart(&path, &id).await);
+            drop(self.connection.client().await?.abort_multipart(&path, &id).await);
             return Err(error);
         }
         Ok(Box::new(Multipart { s3: self.clone(), path, note, id, parts: Vec::new() }))
@@ -117,7 +134,7 @@ impl Store for S3 {
 
     async fn remove(&self, key: &str) -> Result<()> {
         let path = self.path(key)?;
-        match self.client.delete(&path).await {
+        match self.connection.client().await?.delete(&path).await {
             Ok(()) | Err(NotFound { .. }) => Ok(()),
             Err(error) => Err(self.failed("remove", &path, &error)),
         }
@@ -146,14 +163,14 @@ struct Multipart {
 impl Upload for Multipart {
     async fn append(&mut self, part: Bytes) -> Result<()> {
         let Self { s3, path, id, parts, .. } = self;
-        let sent = s3.client.put_part(path, id, parts.len(), part.into()).await;
+        let sent = s3.connection.client().await?.put_part(path, id, parts.len(), part.into()).await;
         parts.push(sent.map_err(|it| s3.failed("write", path, &it))?);
         Ok(())
     }
 
     async fn complete(self: Box<Self>) -> Result<()> {
         let Self { s3, path, note, id, parts } = *self;
-        let completed = s3.client.complete_multipart(&path, &id, parts).await;
+        let completed = s3.connection.client().await?.complete_multipart(&path, &id, parts).await;
         completed.map_err(|it| s3.failed("join the parts of", &path, &it))?;
         // Credentials may lack the right to delete. The note does no harm in a complete backup.
         drop(s3.remove(&note).await);

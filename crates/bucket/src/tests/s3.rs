@@ -41,6 +41,7 @@ impl Bucket {
 
     fn configured(&self, mut config: Value) -> Location {
         config["s3Url"] = self.proxy.url().into();
+        config["region"] = config["region"].as_str().unwrap_or("us-east-1").into();
         let storage = json!({"bucket": self.name, "prefix": "a/b c"});
         let spec = json!({"provider": "aws", "objectStorage": storage, "config": config});
         let credential = format!("{CREDENTIALS}aws_session_token = test-token\n").into_bytes();
@@ -87,6 +88,27 @@ async fn a_large_backup_goes_up_in_parts_and_its_marker_is_written_last_and_remo
     bucket.proxy.heal();
     location.delete_backup("b").await.unwrap();
     assert_eq!(bucket.content(), (0, 0));
+}
+
+#[tokio::test]
+async fn locations_of_velero_work_with_the_demands_of_their_servers() {
+    let Some(bucket) = Bucket::new("demands") else { return };
+    let velero = json!({"checksumAlgorithm": "CRC32", "publicUrl": "https://storage.test"});
+    for (method, fault, config) in [
+        ("PUT", Fault::NeedsChecksum, json!({})),
+        ("PUT", Fault::NeedsChecksum, velero),
+        ("PUT", Fault::Unconditional, json!({})),
+        ("", Fault::InRegion("eu-west-3"), json!({"region": ""})),
+    ] {
+        bucket.proxy.heal();
+        bucket.proxy.play(method, "", fault);
+        let location = bucket.configured(config);
+        small(&location).await.unwrap();
+        location.delete_backup("b").await.unwrap();
+        location.test_write().await.unwrap();
+        assert_eq!(bucket.content(), (0, 0), "{fault:?}");
+    }
+    assert_fails(bucket.location().validate().await, "the bucket is in eu-west-3");
 }
 
 #[tokio::test]

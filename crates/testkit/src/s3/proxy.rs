@@ -21,6 +21,12 @@ pub enum Fault {
     Full,
     /// Answers 501, as a server does for a header that it does not support.
     NotImplemented,
+    /// Answers 400 to a request without a checksum, as a bucket with Object Lock does.
+    NeedsChecksum,
+    /// Answers 400 to a conditional write.
+    Unconditional,
+    /// Answers 301 unless the request is signed for this region.
+    InRegion(&'static str),
     /// Delays the request.
     Slow(Duration),
     /// Holds the request until the proxy heals, and then drops it.
@@ -157,6 +163,15 @@ impl Shared {
             Some(Fault::Busy) => answer("503 Service Unavailable", &error("SlowDown", "")),
             Some(Fault::Full) => answer("507 Insufficient Storage", &error("StorageFull", "")),
             Some(Fault::NotImplemented) => answer("501 Not Implemented", ""),
+            Some(Fault::NeedsChecksum) if !head.contains("x-amz-checksum-") => {
+                answer("400 Bad Request", &error("InvalidRequest: Content-MD5 is required", ""))
+            }
+            Some(Fault::Unconditional) if head.contains("if-none-match") => {
+                answer("400 Bad Request", "")
+            }
+            Some(Fault::InRegion(it)) if !head.contains(&format!("/{it}/s3/")) => {
+                answer(&format!("301 Moved Permanently\r\nx-amz-bucket-region: {it}"), "")
+            }
             Some(Fault::Lose) => answer("200 OK", ""),
             Some(Fault::Stall) => {
                 hold();
@@ -166,7 +181,7 @@ impl Shared {
                 thread::sleep(delay);
                 self.forward(&head, &body)?
             }
-            Some(Fault::Cut | Fault::Freeze) | None => self.forward(&head, &body)?,
+            _ => self.forward(&head, &body)?,
         };
         if matches!(fault, Some(Fault::Cut | Fault::Freeze)) {
             let start = response.windows(4).position(|it| it == b"\r\n\r\n").map_or(0, |it| it + 4);

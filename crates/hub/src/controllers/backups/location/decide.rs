@@ -65,6 +65,12 @@ pub(super) fn validated(
     [target.status(status)].into_iter().chain(event).collect()
 }
 
+/// A location that others have created may have credentials that only read, for restores.
+pub(super) fn needs_test_write(location: &Value) -> bool {
+    location["metadata"]["annotations"][kogge_bucket::TEST_WRITE] == "true"
+        && location["status"]["phase"] != "Available"
+}
+
 /// Creates a Backup for each new backup, and deletes the Backups whose files are gone.
 pub(super) fn sync(location: &Target, listing: &Listing, hub_id: &str) -> Vec<Effect> {
     let is_gone = |it: &&Backup| {

@@ -20,7 +20,7 @@ use kogge_model::locks;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use self::decide::{Listing, periods, sync, validated};
+use self::decide::{Listing, needs_test_write, periods, sync, validated};
 use super::{
     Backups,
     effects::Target,
@@ -75,7 +75,7 @@ impl Controller for LocationController {
         let after = |period: Option<Duration>| Instant::now().checked_add(period?);
         let is_listing = is_due(timers.listing) && periods.listing.is_some();
         if is_due(timers.check) || is_listing {
-            let result = self.visit(&target, is_listing).await;
+            let result = self.visit(&target, needs_test_write(&object), is_listing).await;
             timers.check = after(if result.is_ok() { periods.check } else { Some(periods.retry) });
             if is_due(timers.listing) {
                 timers.listing = if result.is_ok() { after(periods.listing) } else { timers.check };
@@ -104,9 +104,12 @@ impl LocationController {
     }
 
     /// Checks a location. With `is_listing`, also creates and deletes its Backups.
-    async fn visit(&self, target: &Target, is_listing: bool) -> Result<(), Failure> {
+    async fn visit(&self, target: &Target, writes: bool, is_listing: bool) -> Result<(), Failure> {
         let (hub, location) = (&self.backups.hub, self.backups.open(&target.name).await?);
         location.validate().await?;
+        if writes {
+            location.test_write().await?;
+        }
         if !is_listing {
             return Ok(());
         }

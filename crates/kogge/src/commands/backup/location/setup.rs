@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_backup::names::{API_VERSION, NAMESPACE};
-use kogge_bucket::{FILESYSTEM, KEY_SECRET, RECIPIENTS, Recipients};
+use kogge_bucket::{FILESYSTEM, KEY_SECRET, RECIPIENTS, Recipients, TEST_WRITE};
 use kogge_client::{DeleteOptions, Resource, object};
 use kogge_model::terminal::printable;
 use serde_json::{Value, json};
@@ -29,6 +29,8 @@ const VALIDATION_TIME: Duration = Duration::from_mins(3);
 
 const ON_THE_HUB: &str = "\nThe directory must exist on the hub's machine, since the hub writes the \
     backups. For a hub in a pod, mount a volume there or use a bucket: --to s3://BUCKET";
+
+const ONLY_READS: &str = "\nFor a location that only restores, add: --access-mode ReadOnly";
 
 /// The flags of a new location.
 #[derive(Debug, clap::Args)]
@@ -82,7 +84,8 @@ impl Settings {
             spec["config"][RECIPIENTS] = recipients.into();
         }
         let location = json!({"apiVersion": API_VERSION, "kind": "BackupStorageLocation",
-            "metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec});
+            "metadata": {"name": name, "namespace": NAMESPACE, "annotations": {TEST_WRITE: "true"}},
+            "spec": spec});
         Ok(Objects { location, secrets })
     }
 
@@ -144,6 +147,10 @@ async fn write_and_test(
     let patch = async |it: Value| {
         hub.client.json_patch(&Kind::Location.resource(), NAMESPACE, name, &it).await
     };
+    if old.is_some_and(|it| object::annotation(it, TEST_WRITE).is_none()) {
+        let marks = json!({"metadata": location["metadata"]});
+        hub.client.merge(&Kind::Location.resource(), NAMESPACE, name, None, &marks).await?;
+    }
     for secret in &objects.secrets {
         let (secrets, secret_name) = (Resource::secrets(), object::name(secret));
         match hub.client.create(&secrets, secret).await {
@@ -203,7 +210,8 @@ async fn available(hub: &Hub, name: &str, hint: &str) -> anyhow::Result<()> {
     });
     let status = status.await?.context("the hub did not test it in time")?;
     if status["phase"] != "Available" {
-        bail!("{}{hint}", object::text(&status, "/message"));
+        let message = object::text(&status, "/message");
+        bail!("{message}{}", if message.contains("could not write") { ONLY_READS } else { hint });
     }
     Ok(())
 }

@@ -24,6 +24,9 @@ fn encrypted_backups_in_s3_need_their_key() {
     fleet.fails("backup location keygen key", &["could not create key"]);
 
     fleet.fails(&format!("backup location add typo s3://missing {s3}"), &["could not add"]);
+    proxy.play("PUT", "", Fault::Refuse);
+    fleet.fails(&format!("backup location add shut s3://vault {s3}"), &["--access-mode ReadOnly"]);
+    proxy.heal();
     fleet.ok("backup location list", &["no location"]);
     let create = format!("backup create sealed --to=s3://vault/fleet {s3} --key-file=key");
     fleet.ok(&create, &["are encrypted"]);
@@ -83,9 +86,10 @@ fn second_run_follows_an_interrupted_restore(fleet: &Fleet, proxy: &Proxy) {
         let log = fleet.dir.path().join(log);
         Process::spawn("kogge restore", fleet.command(line), &log, Leash::Watchdog).unwrap()
     };
+    let played = proxy.played();
     proxy.play("GET", ".tar.gz", Fault::Stall);
     let mut first = start("first.log");
-    wait_until(SOON, "the hub reads the backup", || (0 < proxy.played()).then_some(()));
+    wait_until(SOON, "the hub reads the backup", || (played < proxy.played()).then_some(()));
     first.signal("INT").unwrap();
     assert_eq!(first.wait_exit(SOON).unwrap().unwrap().code(), Some(1));
     assert!(first.log().contains("run the same command again"), "{}", first.log());

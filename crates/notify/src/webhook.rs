@@ -1,6 +1,8 @@
 //! Checks that a request comes from the sender of a Receiver. Headers and signatures are those that
 //! Flux accepts.
 
+use std::borrow::Cow;
+
 use http::{HeaderMap, HeaderValue, header::CONTENT_TYPE};
 use kogge_api::flux::ReceiverSpec;
 use ring::digest::{SHA256, digest};
@@ -98,21 +100,33 @@ impl Request<'_> {
     /// The variable `req` of filters: the JSON of the body, or of a form's field `payload`. It is
     /// empty for other content types.
     pub fn payload(&self) -> Result<Value, Refusal> {
-        let given = self.headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
-        let content_type = given.and_then(|it| it.split(';').next()).unwrap_or_default();
-        match content_type.trim().to_ascii_lowercase().as_str() {
-            "application/json" => object(self.body),
-            FORM => form_urlencoded::parse(self.body)
-                .find(|it| it.0 == "payload")
-                .map_or(Ok(json!({})), |it| object(it.1.as_bytes())),
-            _ => Ok(json!({})),
+        if self.has_type("application/json") {
+            return object(self.body);
         }
+        self.form_payload().map_or(Ok(json!({})), |it| object(it.as_bytes()))
+    }
+
+    fn has_type(&self, wanted: &str) -> bool {
+        let given = self.headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
+        given
+            .and_then(|it| it.split(';').next())
+            .is_some_and(|it| it.trim().eq_ignore_ascii_case(wanted))
+    }
+
+    fn form_payload(&self) -> Option<Cow<'_, str>> {
+        let mut fields = form_urlencoded::parse(self.body).filter(|_| self.has_type(FORM));
+        fields.find(|it| it.0 == "payload").map(|it| it.1)
     }
 
     fn check_proof(&self, proof: Proof, token: &[u8]) -> Result<(), Refusal> {
         let signed = |header, prefix: &str| {
             let signature = format!("{prefix}{}", String::from_utf8_lossy(self.header(header)?));
-            is_signed(token, self.body, &signature).then_some(()).ok_or(Refusal::Mismatch(header))
+            // GitHub signs the whole form, and Gitea only its payload.
+            let is_valid = is_signed(token, self.body, &signature)
+                || self
+                    .form_payload()
+                    .is_some_and(|it| is_signed(token, it.as_bytes(), &signature));
+            is_valid.then_some(()).ok_or(Refusal::Mismatch(header))
         };
         match proof {
             Proof::Path => Ok(()),
@@ -163,6 +177,15 @@ mod tests {
         let spec = ReceiverSpec { kind: kind.into(), events, ..ReceiverSpec::default() };
         let request = Request { headers: &headers(given), body: BODY.as_bytes() };
         assert_eq!(request.check(&spec, TOKEN.as_bytes()).err(), want);
+    }
+
+    #[test]
+    fn signature_of_a_form_may_cover_only_its_payload() {
+        let spec = ReceiverSpec { kind: "github".into(), ..ReceiverSpec::default() };
+        let headers = &headers(&[("X-Hub-Signature-256", SHA256), ("Content-Type", FORM)]);
+        let check = |body| Request { headers, body }.check(&spec, TOKEN.as_bytes());
+        assert_eq!(check(b"payload=Hello%2C+World%21"), Ok(()));
+        assert!(check(b"payload=other&payload=Hello%2C+World%21").is_err());
     }
 
     #[test]

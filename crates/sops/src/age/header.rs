@@ -16,6 +16,8 @@ const STANZA: &str = "-> X25519 ";
 const BEFORE_MAC: &[u8] = b"\n--- ";
 /// A space, 32 bytes in base64, and a line break.
 const MAC_LENGTH: usize = 45;
+const LINE_LENGTH: usize = 64;
+const SEALED_KEY_LENGTH: usize = 32;
 
 pub(super) type FileKey = [u8; 16];
 
@@ -47,20 +49,58 @@ pub(super) fn read(header: &[u8], keys: &Keys) -> Result<FileKey, Unreadable> {
     let stanzas = str::from_utf8(signed).ok().and_then(|it| it.strip_prefix(VERSION));
     let mac = mac[1..].strip_suffix(b"\n").and_then(|it| STANDARD_NO_PAD.decode(it).ok());
     let (stanzas, mac) = stanzas.zip(mac).ok_or(Unreadable::Header)?;
-    let mut lines = stanzas.lines().zip(stanzas.lines().skip(1));
-    let file_key = lines.find_map(|(it, body)| open_stanza(it.strip_prefix(STANZA)?, body, keys));
+    let stanzas = stanzas.strip_suffix("---").and_then(parse).ok_or(Unreadable::Header)?;
+    let own = stanzas.iter().filter(|it| it.arguments[0] == "X25519").map(Stanza::x25519);
+    let own: Vec<_> = own.collect::<Option<_>>().ok_or(Unreadable::Header)?;
+    let file_key = own.iter().find_map(|(share, sealed)| open_stanza(share, sealed, keys));
     let file_key = file_key.ok_or(Unreadable::NoKeyFits)?;
     hmac::verify(&mac_key(&file_key), signed, &mac).map_err(|_| Unreadable::Changed)?;
     Ok(file_key)
 }
 
-fn open_stanza(share: &str, body: &str, keys: &Keys) -> Option<FileKey> {
-    let share = PublicKey::from_slice(&STANDARD_NO_PAD.decode(share).ok()?).ok()?;
-    let sealed = STANDARD_NO_PAD.decode(body).ok()?;
+struct Stanza<'a> {
+    /// At least one.
+    arguments: Vec<&'a str>,
+    body: Vec<u8>,
+}
+
+impl Stanza<'_> {
+    /// Returns the ephemeral share and the sealed file key.
+    fn x25519(&self) -> Option<(PublicKey, &[u8])> {
+        let [_, share] = self.arguments[..] else { return None };
+        let share = PublicKey::from_slice(&STANDARD_NO_PAD.decode(share).ok()?).ok()?;
+        (self.body.len() == SEALED_KEY_LENGTH).then_some((share, &self.body))
+    }
+}
+
+/// Reads the stanzas of all types, since the specification forbids any malformed one.
+fn parse(text: &str) -> Option<Vec<Stanza<'_>>> {
+    let (mut lines, mut stanzas) = (text.split_terminator('\n'), Vec::new());
+    while let Some(line) = lines.next() {
+        let arguments: Vec<&str> = line.strip_prefix("-> ")?.split(' ').collect();
+        if arguments.iter().any(|it| it.is_empty() || !it.bytes().all(|it| it.is_ascii_graphic())) {
+            return None;
+        }
+        // A body ends with its first short line, which may be empty.
+        let mut body = Vec::new();
+        loop {
+            let line = lines.next().filter(|it| it.len() <= LINE_LENGTH)?;
+            STANDARD_NO_PAD.decode_vec(line, &mut body).ok()?;
+            if line.len() < LINE_LENGTH {
+                break;
+            }
+        }
+        stanzas.push(Stanza { arguments, body });
+    }
+    let is_alone = |it: &Stanza<'_>| it.arguments[0] != "scrypt" || stanzas.len() == 1;
+    (!stanzas.is_empty() && stanzas.iter().all(is_alone)).then_some(stanzas)
+}
+
+fn open_stanza(share: &PublicKey, sealed: &[u8], keys: &Keys) -> Option<FileKey> {
     keys.pairs().find_map(|(secret, public)| {
         // `dh` refuses a shared secret of all zeros, as age requires.
         let shared = share.dh(secret).ok()?;
-        unseal(&wrapping_key(&shared[..], &share, public), [0; 12], &sealed)?.try_into().ok()
+        unseal(&wrapping_key(&shared[..], share, public), [0; 12], sealed)?.try_into().ok()
     })
 }
 

@@ -16,16 +16,18 @@ fn a_message_that_breaks_a_rule_of_age_is_refused() {
     let mut keys = Keys::default();
     keys.add(include_str!("../../tests/files/a.agekey")).unwrap();
     let (recipient, (secret, public)) = (keys.recipients()[0], keys.pairs().next().unwrap());
-    let message = |share: &[u8], shared: &[u8], file_key: &[u8], nonce| {
+    let beside = |other: &str, share: &[u8], shared: &[u8], file_key: &[u8], nonce| {
         let wrapping = derive(shared, &[share, &public[..]].concat(), X25519_INFO);
         let parts = [share, &seal(&wrapping, [0; 12], file_key)];
         let [share, sealed] = parts.map(|it| STANDARD_NO_PAD.encode(it));
-        let header = format!("age-encryption.org/v1\n-> X25519 {share}\n{sealed}\n---");
+        let header = format!("age-encryption.org/v1\n-> X25519 {share}\n{sealed}\n{other}---");
         let key = hmac::Key::new(hmac::HMAC_SHA256, &derive(file_key, &[], b"header"));
         let mac = STANDARD_NO_PAD.encode(hmac::sign(&key, header.as_bytes()));
         let chunk = seal(&derive(file_key, &[7; 16], b"payload"), nonce, b"text");
         [format!("{header} {mac}\n").as_bytes(), &[7; 16], &chunk].concat()
     };
+    let message =
+        |share: &[u8], shared: &[u8], key: &[u8], nonce| beside("", share, shared, key, nonce);
     let open = |it: &[u8]| open(&keys, recipient, &[BEGIN, &STANDARD.encode(it), END].concat());
     let shared = public.dh(secret).unwrap();
     let valid = message(&public[..], &shared[..], &[1; 16], LAST_CHUNK);
@@ -35,6 +37,17 @@ fn a_message_that_breaks_a_rule_of_age_is_refused() {
     assert_eq!(open(&message(&public[..], &shared[..], &[1; 15], LAST_CHUNK)), None);
     assert_eq!(open(&message(&public[..], &shared[..], &[1; 16], [0; 12])), None);
     assert_eq!(open(&[&valid[..], b"more"].concat()), None);
+    let full = "A".repeat(64);
+    let opens = |it: &str| open(&beside(it, &public[..], &shared[..], &[1; 16], LAST_CHUNK));
+    for valid in ["-> a\n\n", "-> a !~\nQQ\n", &format!("-> a\n{full}\n\n")] {
+        assert!(opens(valid).is_some(), "{valid:?}");
+    }
+    let (long, unended) = (format!("-> a\n{full}AAAA\n\n"), format!("-> a\n{full}\n"));
+    let lines = ["-- a\n\n", "->\n\n", "-> a  b\n\n", "-> \u{e8}\n\n", "-> a\r\n\n", "-> a\n"];
+    let bodies = ["-> a\nQQ==\n", "-> a\nQR\n", "-> a\nQQ\nQQ\n", &long, &unended];
+    for malformed in lines.iter().chain(&bodies).chain(&["-> X25519 a\n\n", "-> scrypt a 1\n\n"]) {
+        assert_eq!(opens(malformed), None, "{malformed:?}");
+    }
     for at in 0..valid.len() {
         let mut changed = valid.clone();
         changed[at] ^= 1;

@@ -5,6 +5,7 @@ mod ci;
 mod cluster;
 mod decide;
 mod dist;
+mod fuzz;
 mod go;
 mod judge;
 mod kube;
@@ -39,6 +40,7 @@ enum Task {
     Upstream(upstream::Args),
     Decide(decide::Args),
     Soak(soak::Args),
+    Fuzz(fuzz::Args),
     #[command(hide = true)]
     Retry(retry::Args),
 }
@@ -59,6 +61,7 @@ fn main() -> ExitCode {
         Task::Upstream(args) => upstream::run(&args),
         Task::Decide(args) => decide::run(&args),
         Task::Soak(args) => soak::run(&args),
+        Task::Fuzz(args) => fuzz::run(&args),
         Task::Retry(args) => retry::run(&args),
     };
     done.unwrap_or_else(|error| {

@@ -66,6 +66,7 @@ const ABOVE: &[(&str, &[&str])] = &[
         ],
     ),
     ("web", &["client", "net", "plan", "survey", "why"]),
+    ("fuzz", &["apiserver", "bucket", "git"]),
     ("testbed", &["testkit"]),
     ("testkit", &[]),
 ];

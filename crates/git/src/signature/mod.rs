@@ -53,7 +53,7 @@ impl TrustedKeys {
     }
 
     /// Returns the name of the key that made the signature.
-    fn verify(
+    pub fn verify(
         &self,
         signature: &[u8],
         data: &[u8],

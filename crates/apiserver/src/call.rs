@@ -17,6 +17,7 @@ use crate::{
     request::RequestInfo,
     request_id::RequestId,
     right::Right,
+    selector::Withheld,
     state::State,
     status::Failure,
     user::User,
@@ -45,6 +46,7 @@ pub(crate) struct Call {
     pub source: Source,
     pub permit: Option<Permit>,
     pub column: Option<LabelColumn>,
+    pub withheld: Option<Withheld>,
 }
 
 impl Call {
@@ -83,6 +85,7 @@ impl Call {
             source: Source::Store,
             permit: None,
             column: None,
+            withheld: None,
         })
     }
 

@@ -5,7 +5,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_model::locks;
+use http::Response;
+use kogge_model::{locks, rbac::share_of};
 
 use crate::{
     request::RequestInfo,
@@ -45,7 +46,8 @@ impl InFlight {
     }
 }
 
-/// A limited number of permits. One user can have a quarter of them.
+/// A limited number of permits. One user can have a quarter of them. The ServiceAccounts of a
+/// namespace count as one user.
 #[derive(Debug)]
 pub struct Permits {
     limit: usize,
@@ -58,7 +60,7 @@ impl Permits {
     }
 
     pub fn acquire(self: &Arc<Self>, user: &str) -> Option<Permit> {
-        let mut held = locks::lock(&self.held);
+        let (user, mut held) = (share_of(user), locks::lock(&self.held));
         let own = held.get(user).copied().unwrap_or_default();
         if self.limit <= held.values().sum() || self.limit.div_ceil(MAX_USER_SHARE) <= own {
             return None;
@@ -85,6 +87,14 @@ impl Drop for Permit {
             }
         }
     }
+}
+
+/// Moves a permit into the response, which stays in memory until the client has read it.
+pub(crate) fn with_permit<B>(mut response: Response<B>, permit: Option<Permit>) -> Response<B> {
+    if let Some(permit) = permit {
+        response.extensions_mut().insert(Arc::new(permit));
+    }
+    response
 }
 
 #[cfg(test)]
@@ -118,6 +128,14 @@ mod tests {
         );
         drop(held);
         check(&in_flight, &ann, (&Method::GET, pods), None);
+    }
+
+    #[test]
+    fn service_accounts_of_a_namespace_have_one_share() {
+        let permits = Permits::new(4);
+        let held = ["shop:a", "shop:b", "bank:a"]
+            .map(|it| permits.acquire(&format!("system:serviceaccount:{it}")));
+        assert_eq!(held.each_ref().map(Option::is_some), [true, false, true]);
     }
 
     #[test]

@@ -72,10 +72,11 @@ pub use self::{
     mirror::{Mirror, MirrorReader},
     registry::{Column, KindRow, OnDefinition, Registry, Resource, ScalePaths, Scope, VersionRow},
     request::RequestInfo,
+    selector::Withheld,
     server::ApiServer,
     start::StartError,
     state::{Authorization, Config},
     user::User,
     verbs::scale::selector_text,
-    view::{LabelColumn, Reading, Source, View, ViewRequest},
+    view::{Encoded, LabelColumn, Reading, Source, View, ViewRequest},
 };

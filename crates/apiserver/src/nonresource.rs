@@ -14,6 +14,12 @@ use crate::{
     status::Failure,
 };
 
+/// Whether a path must answer also while the server is overloaded.
+pub(crate) fn is_probe(path: &str) -> bool {
+    let first = path.split('/').find(|it| !it.is_empty());
+    matches!(first, Some("healthz" | "livez" | "readyz" | "version" | "metrics"))
+}
+
 pub(crate) async fn serve(
     state: &State,
     parts: &Parts,

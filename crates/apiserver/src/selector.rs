@@ -1,6 +1,6 @@
 //! Parses label and field selectors, and matches them without parsing the complete object.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{borrow::Cow, collections::BTreeMap, fmt, sync::Arc};
 
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
@@ -8,10 +8,25 @@ use serde_json::{Value, value::RawValue};
 use crate::status::Failure;
 
 /// Selects the objects of a list or watch.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Selector {
     labels: Vec<LabelTerm>,
     fields: Vec<FieldTerm>,
+    withheld: Option<Withheld>,
+}
+
+/// Leaves objects out of a list or a watch, by the value of a label.
+#[derive(Clone)]
+pub struct Withheld {
+    pub label: &'static str,
+    /// A watch calls this for each event.
+    pub has: Arc<dyn Fn(&str) -> bool + Send + Sync>,
+}
+
+impl fmt::Debug for Withheld {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.label)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,11 +84,15 @@ impl Selector {
                 return Err(Failure::bad_request(format!("field label not supported: {path}")));
             }
         }
-        Ok(Self { labels, fields })
+        Ok(Self { labels, fields, withheld: None })
+    }
+
+    pub fn without(self, withheld: Option<Withheld>) -> Self {
+        Self { withheld, ..self }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.labels.is_empty() && self.fields.is_empty()
+        self.labels.is_empty() && self.fields.is_empty() && self.withheld.is_none()
     }
 
     /// The name that the field selector requires, if any.
@@ -108,7 +127,10 @@ impl Selector {
             .labels
             .iter()
             .all(|term| term.matches(labels.get(term.key.as_str()).map(AsRef::as_ref)));
-        by_labels && self.fields_match(&metadata, bytes)
+        let is_withheld = |it: &Withheld| labels.get(it.label).is_some_and(|value| (it.has)(value));
+        by_labels
+            && !self.withheld.as_ref().is_some_and(is_withheld)
+            && self.fields_match(&metadata, bytes)
     }
 
     fn fields_match(&self, metadata: &Meta<'_>, bytes: &[u8]) -> bool {

@@ -11,14 +11,14 @@ use tokio::time::Instant;
 
 use crate::{
     audit::{self, Audit, Notes},
-    authz,
+    authz::{self, Rule},
     body::{Body, BoxError},
     call::Call,
     changes::Changes,
     delegate::Delegate,
     draining::Draining,
     impersonation,
-    in_flight::{InFlight, Permit},
+    in_flight::{InFlight, Permit, with_permit},
     metrics::Limit,
     nonresource,
     options::asks_watch,
@@ -86,6 +86,16 @@ impl ApiServer {
     /// Whether the roles of `user` allow a request.
     pub fn allows(&self, user: &User, request: &RequestInfo) -> bool {
         authz::check(&*self.state.authorizer, user, request).is_ok()
+    }
+
+    /// Whether `user` has such a rule, cluster-wide or in any namespace.
+    pub fn has_rule(&self, user: &User, is_wanted: &dyn Fn(&Rule) -> bool) -> bool {
+        self.state.authorizer.has_rule(user, is_wanted)
+    }
+
+    /// Whether a ClusterRole allows a request.
+    pub fn role_allows(&self, role: &str, request: &RequestInfo) -> bool {
+        self.state.authorizer.role_allows(role, request)
     }
 
     /// Checks whether the roles of `user` allow a method on a non-resource path. Fails with 403 if
@@ -205,10 +215,12 @@ impl ApiServer {
     {
         let started = Instant::now();
         if !info.is_resource {
+            let is_probe = nonresource::is_probe(&info.path);
+            let permit = if is_probe { None } else { self.admit(&user, &info, parts)? };
             let mut response = nonresource::serve(&self.state, parts, &info).await?;
             response::add_warnings(&mut response, &self.state.admission_warnings(&info));
             self.count(&info, None, &response, started);
-            return Ok(response);
+            return Ok(with_permit(response, permit));
         }
         let permit = self.admit(&user, &info, parts)?;
         if let Some(delegate) = self.state.delegate.get().filter(|it| it.claims(&user, &info)) {
@@ -235,15 +247,11 @@ impl ApiServer {
         let mut response = answer.unwrap_or_else(|failure| response::failure(&failure, pretty));
         response::add_warnings(&mut response, &call.warnings);
         self.count(&call.info, Some(&call.resource), &response, started);
-        if let Some(permit) = call.permit {
-            // The response stays in memory until the client has read it.
-            response.extensions_mut().insert(Arc::new(permit));
-        }
-        Ok(response)
+        Ok(with_permit(response, call.permit))
     }
 
     /// Applies the limit of concurrent requests, if the request came from a socket.
-    fn admit(
+    pub(crate) fn admit(
         &self,
         user: &User,
         info: &RequestInfo,

@@ -3,13 +3,16 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use kogge_store::Entry;
 use serde_json::Value;
 
 use crate::{
+    authz::{self, Authorizer},
     mirror::{Mirror, MirrorReader},
+    object::to_stored,
     registry::Resource,
     request::RequestInfo,
-    selector::Selector,
+    selector::{Selector, Withheld},
     status::Failure,
     user::User,
 };
@@ -40,12 +43,19 @@ pub struct ViewRequest<'a> {
     pub info: &'a RequestInfo,
     pub resource: &'a Arc<Resource>,
     pub(crate) selector: &'a Selector,
+    pub(crate) authorizer: &'a dyn Authorizer,
 }
 
 impl ViewRequest<'_> {
     /// The namespace of the request. `None` for all, and for kinds without namespaces.
     pub fn namespace(&self) -> Option<&str> {
         self.info.namespace.as_deref().filter(|_| self.resource.is_namespaced())
+    }
+
+    /// Whether the user may make this request in every namespace.
+    pub fn is_allowed_everywhere(&self) -> bool {
+        let everywhere = RequestInfo { namespace: None, ..self.info.clone() };
+        authz::check(self.authorizer, self.user, &everywhere).is_ok()
     }
 
     /// The name that the field selector of a list or watch requires.
@@ -71,6 +81,25 @@ pub struct Reading {
     /// Sent as `Warning` headers.
     pub warnings: Vec<String>,
     pub column: Option<LabelColumn>,
+    pub withheld: Option<Withheld>,
+}
+
+/// An object as a store has it. It needs a tenth of the memory of a `Value`.
+pub struct Encoded(pub(crate) Entry);
+
+impl Encoded {
+    /// An object without a resourceVersion has the revision 0.
+    pub fn new(resource: &Resource, object: &Value) -> Self {
+        let text = |name: &str| object["metadata"][name].as_str();
+        let key = resource.key(text("namespace"), text("name").unwrap_or_default()).into();
+        let value = to_stored(object, resource.api_version());
+        let revision = text("resourceVersion").and_then(|it| it.parse().ok()).unwrap_or(0);
+        Self(Entry { key, value, created: revision, modified: revision })
+    }
+
+    pub fn bytes(&self) -> usize {
+        size_of::<Self>() + self.0.key.len() + self.0.value.len()
+    }
 }
 
 impl From<Source> for Reading {
@@ -87,7 +116,7 @@ pub enum Source {
     /// Objects for this request alone. They cannot be watched.
     Computed(Vec<Value>),
     /// Like `Computed`, but a list ignores its limit, since each page would cost as much as all.
-    Unpaged(Vec<Value>),
+    Unpaged(Vec<Encoded>),
     Mirror(MirrorReader),
 }
 

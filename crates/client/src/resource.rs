@@ -2,6 +2,10 @@
 
 use std::fmt;
 
+use kogge_model::{
+    command,
+    shell::{Command, Words},
+};
 use serde::{Deserialize, Serialize};
 
 /// A kind in one version, and the name of its resource in URLs.
@@ -138,6 +142,17 @@ impl fmt::Display for ObjectKey {
             write!(f, " -n {}", self.namespace)?;
         }
         Ok(())
+    }
+}
+
+/// The arguments of kubectl and kogge for the object: `deployment.apps/web -n shop`.
+impl Words for ObjectKey {
+    fn words(&self) -> Command {
+        let object = Self { namespace: String::new(), ..self.clone() }.to_string();
+        match self.namespace.as_str() {
+            "" => object.words(),
+            namespace => command!("{} -n {}", object, namespace),
+        }
     }
 }
 

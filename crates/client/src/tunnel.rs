@@ -43,6 +43,9 @@ const PING_TIMEOUT: Duration = Duration::from_secs(15);
 /// The largest request body, as in Kubernetes.
 const MAX_BODY: usize = 3 << 20;
 
+/// Each group of the user is a header.
+const MAX_HEADERS: usize = 2000;
+
 /// Decides whether a request may leave the tunnel.
 pub type Filter = fn(&Request<Bytes>) -> bool;
 
@@ -83,7 +86,12 @@ async fn serve_stream(stream: OnUpgrade, cluster: Client, filter: Filter) -> hyp
         let cluster = cluster.clone();
         async move { Ok::<_, Infallible>(answer(request, &cluster, filter).await) }
     });
-    http1::Builder::new().serve_connection(stream.await?, answer).with_upgrades().await
+    let stream = stream.await?;
+    http1::Builder::new()
+        .max_headers(MAX_HEADERS)
+        .serve_connection(stream, answer)
+        .with_upgrades()
+        .await
 }
 
 async fn answer(

@@ -36,6 +36,7 @@ pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
 pub use hub::{Hub, Options, StartError, rehearsal::Rehearsal};
 pub use metrics::SERIES_LIMIT;
 pub use reports::peer_health::{FleetHealth, PeerHealth};
+pub use routes::table::all as routes;
 pub use state::bindings::template_of;
 pub use state::flux::{ON_CLUSTERS, is_run_by_hub, leave_to_clusters};
 pub use state::recovery::{COMMAND as RECOVERED, Recovering, mark};

@@ -8,10 +8,11 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture};
-use http::{Request, Response};
+use http::{Request, Response, request::Parts};
 use kogge_apiserver::{
     ApiServer, Body, User,
-    serve::{Draining, Extensions, ExtraRoutes, Incoming},
+    serve::{Draining, Extensions, ExtraRoutes, Incoming, Limited},
+    status::Failure,
 };
 use kogge_client::{ConnectError, Credentials};
 use kogge_web::{Connect, Console, Oidc};
@@ -90,11 +91,20 @@ impl ExtraRoutes for Routes {
         Console::owns_path(path) || self.others.as_ref().is_some_and(|it| it.owns_path(path))
     }
 
+    fn authorize(&self, user: &User, head: &Parts) -> Result<Limited, Failure> {
+        match self.others.as_ref().filter(|it| it.owns_path(head.uri.path())) {
+            Some(others) => others.authorize(user, head),
+            None if Console::is_sign_in(head) => Ok(Limited::ByServer),
+            // The console checks its sessions. Their requests to the API count for their users.
+            None => Ok(Limited::ByRoute),
+        }
+    }
+
     fn answer(
         &self,
         user: Arc<User>,
         request: Request<Incoming>,
-    ) -> BoxFuture<'static, Response<Body>> {
+    ) -> BoxFuture<'static, Result<Response<Body>, Failure>> {
         if let Some(others) = self.others.as_ref().filter(|it| it.owns_path(request.uri().path())) {
             return others.answer(user, request);
         }
@@ -110,6 +120,6 @@ impl ExtraRoutes for Routes {
             kogge_web::Body::Whole(bytes) => Body::whole(bytes),
             kogge_web::Body::Events(events) => Body::stream(events.take_until(stopped)),
         };
-        async move { console.answer(request).await.map(convert) }.boxed()
+        async move { Ok(console.answer(request).await.map(convert)) }.boxed()
     }
 }

@@ -20,6 +20,16 @@ pub struct Attributes<'a> {
     pub path: Option<&'a str>,
 }
 
+/// The name under which a user counts against limits. All ServiceAccounts of a namespace have the
+/// same one, since its users can create any number of them.
+pub fn share_of(user: &str) -> &str {
+    let namespace = user.rsplit_once(':').filter(|_| user.starts_with("system:serviceaccount:"));
+    namespace.map_or(user, |it| it.0)
+}
+
+/// The hub's ClusterRole for tenants. No policy selects a role with this prefix.
+pub const TENANT_ROLE: &str = "system:kogge:tenant";
+
 /// A `PolicyRule`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rule {

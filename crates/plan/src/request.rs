@@ -7,10 +7,11 @@ use serde_json::Value;
 /// The hub's route. It takes a [`Request`] by POST.
 pub const PATH: &str = "/kogge/v1/plan";
 
+/// `O` is the type of an object. The hub keeps them as text until it needs one.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Request {
-    Files(Files),
+pub enum Request<O = Value> {
+    Files(Files<O>),
     Revision(Revision),
     Approval(Approval),
     /// The end of the hub's recovery.
@@ -30,8 +31,8 @@ pub struct Approval {
 /// Objects that the caller would apply.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Files {
-    pub manifests: Vec<Manifest>,
+pub struct Files<O = Value> {
+    pub manifests: Vec<Manifest<O>>,
     /// The namespace of objects that specify none.
     pub namespace: String,
     /// `None` selects kubectl for objects that it has applied, and `kogge apply` for the others.
@@ -41,8 +42,8 @@ pub struct Files {
 /// An object, and its file and line as `web.yaml:12`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Manifest {
-    pub value: Value,
+pub struct Manifest<O = Value> {
+    pub value: O,
     pub place: String,
 }
 

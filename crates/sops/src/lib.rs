@@ -42,6 +42,20 @@ pub fn decrypt_object(object: &Value, keys: &Keys) -> Result<Value, Error> {
 
 /// Decrypts a file. The result has the same bytes as the output of `sops decrypt`.
 pub fn decrypt(file: &[u8], from: Format, to: Format, keys: &Keys) -> Result<Vec<u8>, Error> {
+    convert(file, [from, to], keys, false)
+}
+
+/// Like [`decrypt`], with a placeholder for each encrypted value. Kinds and names stay readable.
+pub fn mask(file: &[u8], format: Format, keys: &Keys) -> Result<Vec<u8>, Error> {
+    convert(file, [format; 2], keys, true)
+}
+
+fn convert(
+    file: &[u8],
+    [from, to]: [Format; 2],
+    keys: &Keys,
+    masks: bool,
+) -> Result<Vec<u8>, Error> {
     if file.len() > MAX_SIZE {
         return Err(Error::TooLarge(MAX_SIZE >> 20));
     }
@@ -49,7 +63,8 @@ pub fn decrypt(file: &[u8], from: Format, to: Format, keys: &Keys) -> Result<Vec
     // Each document of a YAML file has the same metadata.
     let all = documents.iter_mut().map(|it| Metadata::take(it, from));
     let metadata = all.reduce(Result::or).unwrap_or(Err(Error::NoMetadata))?;
-    let cipher = Cipher::new(&metadata, keys)?;
+    let mut cipher = Cipher::new(&metadata, keys)?;
+    cipher.masks = masks;
     if to == Format::Binary {
         return cipher.decrypt_bytes(formats::BINARY_KEY, binary_data(&documents)?);
     }

@@ -17,12 +17,18 @@ pub(crate) struct Cipher {
     /// SOPS uses nonces of 32 bytes, which ring does not support.
     key: AesGcm<Aes256, U32>,
     rule: Rule,
+    /// Values become placeholders.
+    pub masks: bool,
 }
 
 impl Cipher {
     pub fn new(metadata: &Metadata, keys: &Keys) -> Result<Self, Error> {
         let key = AesGcm::new_from_slice(&metadata.data_key(keys)?);
-        Ok(Self { key: key.map_err(|_| Error::BadMetadata("age"))?, rule: metadata.rule()? })
+        Ok(Self {
+            key: key.map_err(|_| Error::BadMetadata("age"))?,
+            rule: metadata.rule()?,
+            masks: false,
+        })
     }
 
     /// Decrypts the values and comments of a document in place.
@@ -106,9 +112,29 @@ impl Cipher {
             let bound_to = path.join(":") + ":";
             let buffer = data.as_mut_slice().into();
             self.key.decrypt_inout_detached(&nonce, bound_to.as_bytes(), buffer, &tag).ok()?;
-            Some((data, rest.split_once(']')?.0))
+            let kind = rest.split_once(']')?.0;
+            Some((if self.masks && !is_name(path) { placeholder(kind, &tag) } else { data }, kind))
         };
         open().ok_or_else(|| Error::Changed(path.join(".")))
+    }
+}
+
+/// Whether kustomize needs this value to find the target of a patch.
+fn is_name(path: &[String]) -> bool {
+    match path {
+        [field] => field == "apiVersion" || field == "kind",
+        [.., field] => field == "name" || field == "namespace",
+        [] => false,
+    }
+}
+
+/// A value of this type. A text changes with the tag, and is valid base64.
+fn placeholder(kind: &str, tag: &[u8]) -> Vec<u8> {
+    match kind {
+        "int" | "float" => "1".into(),
+        "bool" => "false".into(),
+        "time" => "1970-01-01T00:00:00Z".into(),
+        _ => format!("hidden{:02x}{:02x}{:02x}", tag[0], tag[1], tag[2]).into(),
     }
 }
 

@@ -37,6 +37,16 @@ pub trait Authorizer: Send + Sync {
 
     /// All rules for `user` in a namespace. `""` selects only cluster-wide ones.
     fn rules(&self, user: &User, namespace: &str) -> Vec<Rule>;
+
+    /// Whether `user` has such a rule, cluster-wide or in any namespace.
+    fn has_rule(&self, user: &User, is_wanted: &dyn Fn(&Rule) -> bool) -> bool {
+        self.rules(user, "").iter().any(is_wanted)
+    }
+
+    /// Whether a ClusterRole allows a request.
+    fn role_allows(&self, _role: &str, _info: &RequestInfo) -> bool {
+        false
+    }
 }
 
 /// The error 403, worded as in Kubernetes.

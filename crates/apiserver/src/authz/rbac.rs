@@ -141,6 +141,20 @@ impl Authorizer for Rbac {
         let grants = index.grants(user, namespace);
         grants.filter_map(|it| it.rules).flat_map(|it| it.iter().cloned()).collect()
     }
+
+    fn has_rule(&self, user: &User, is_wanted: &dyn Fn(&Rule) -> bool) -> bool {
+        let index = locks::read(&self.index);
+        let own = index.by_subject.iter().filter(|((_, subject), _)| match subject {
+            Subject::User(name) => *name == user.name,
+            Subject::Group(name) => user.is_in(name),
+        });
+        let mut grants = own.flat_map(|(key, names)| index.grants_of(key, names));
+        user.is_master() || grants.any(|it| it.rules.is_some_and(|it| it.iter().any(is_wanted)))
+    }
+
+    fn role_allows(&self, role: &str, info: &RequestInfo) -> bool {
+        self.role_rules("", role).is_some_and(|rules| rules.iter().any(|it| it.allows(info)))
+    }
 }
 
 impl Index {
@@ -153,16 +167,22 @@ impl Index {
         let keys = scopes.flat_map(move |scope| {
             subjects.clone().into_iter().map(move |it| (scope.to_owned(), it))
         });
-        keys.filter_map(|key| self.by_subject.get_key_value(&key)).flat_map(
-            move |((scope, subject), names)| {
-                names.iter().filter_map(move |name| {
-                    let binding = self.bindings.get(&(scope.clone(), name.clone()))?;
-                    let of = if binding.role_is_cluster { "" } else { scope };
-                    let rules = self.rules_of(of, &binding.role);
-                    Some(Grant { namespace: scope, name, binding, subject, rules })
-                })
-            },
-        )
+        keys.filter_map(|key| self.by_subject.get_key_value(&key))
+            .flat_map(|(key, names)| self.grants_of(key, names))
+    }
+
+    /// The bindings of one entry of `by_subject`.
+    fn grants_of<'a>(
+        &'a self,
+        (scope, subject): &'a (String, Subject),
+        names: &'a BTreeSet<String>,
+    ) -> impl Iterator<Item = Grant<'a>> {
+        names.iter().filter_map(move |name| {
+            let binding = self.bindings.get(&(scope.clone(), name.clone()))?;
+            let of = if binding.role_is_cluster { "" } else { scope };
+            let rules = self.rules_of(of, &binding.role);
+            Some(Grant { namespace: scope, name, binding, subject, rules })
+        })
     }
 
     fn rules_of(&self, namespace: &str, name: &str) -> Option<&Arc<[Rule]>> {

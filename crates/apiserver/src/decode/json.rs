@@ -4,10 +4,11 @@ use std::cell::RefCell;
 
 use serde::de::DeserializeSeed;
 
-use super::{Decoded, tree::Tree};
+use super::{Decoded, MAX_VALUES, check_values, tree::Tree};
 use crate::status::Failure;
 
 pub fn read(bytes: &[u8]) -> Result<Decoded, Failure> {
+    check_values("the body", bytes, MAX_VALUES)?;
     let failed = |error: serde_json::Error| {
         Failure::bad_request(format!("couldn't get version/kind; json parse error: {error}"))
     };

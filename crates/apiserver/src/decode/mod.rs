@@ -16,6 +16,34 @@ use crate::status::Failure;
 pub const SUPPORTED: &str =
     "application/json, application/yaml, application/vnd.kubernetes.protobuf";
 
+/// The maximum values of an object. A parsed value needs up to 700 bytes, however short its text
+/// is. The YAML reader has the same limit.
+pub const MAX_VALUES: usize = 250_000;
+
+/// Counts the items of all lists and maps in JSON, without parsing it. An empty one counts as one.
+pub fn count_values(json: &[u8]) -> usize {
+    let (mut count, mut is_text, mut is_escaped) = (0, false, false);
+    for byte in json {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = true,
+            b'"' => is_text = !is_text,
+            b',' | b'[' | b'{' if !is_text => count += 1,
+            _ => {}
+        }
+    }
+    count
+}
+
+/// Fails with 413 if JSON has more than `limit` values. `subject` starts the message.
+pub fn check_values(subject: &str, json: &[u8], limit: usize) -> Result<(), Failure> {
+    if json.len() <= limit || count_values(json) <= limit {
+        return Ok(());
+    }
+    let message = format!("{subject} has more than {limit} values in its lists and maps");
+    Err(Failure::new(413, "RequestEntityTooLarge", message))
+}
+
 /// The format of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Media {

@@ -24,6 +24,16 @@ fn json_is_decoded_with_paths_of_duplicate_keys() {
 }
 
 #[test]
+fn values_are_limited_in_json_and_yaml() {
+    assert_eq!(count_values(br#"{"a": [1, "\",[{"], "b": 2}"#), 4);
+    let list = format!("[{}1]", "1,".repeat(MAX_VALUES));
+    for media in ["application/json", "application/yaml"] {
+        assert_eq!(body(media, format!(r#"{{"a": {list}}}"#).as_bytes()).unwrap_err().code, 413);
+    }
+    assert!(body("application/yaml", format!("a: {list}").as_bytes()).is_err());
+}
+
+#[test]
 fn yaml_is_decoded_as_by_kubectl() {
     check(
         "application/yaml",

@@ -13,10 +13,11 @@ use crate::status::Failure;
 
 pub fn read(bytes: &[u8]) -> Result<Decoded, Failure> {
     let starts = bytes.iter().find(|it| !it.is_ascii_whitespace());
-    if starts == Some(&b'{')
-        && let Ok(decoded) = json::read(bytes)
-    {
-        return Ok(decoded);
+    if starts == Some(&b'{') {
+        match json::read(bytes) {
+            Err(failure) if failure.code == 400 => {}
+            other => return other,
+        }
     }
     let failed =
         |why: String| Failure::bad_request(format!("error converting YAML to JSON: yaml: {why}"));

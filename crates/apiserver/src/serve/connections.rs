@@ -36,6 +36,9 @@ const PING_INTERVAL: Duration = Duration::from_secs(30);
 /// The time limit for the answer to a ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// The bytes of all headers of an HTTP/2 request. An ID token with 600 groups has 32 KB.
+const MAX_HEADER_BYTES: u32 = 128 << 10;
+
 /// Accepts connections until the server drains. Then waits until all of them have ended.
 pub(super) async fn accept_all(listener: TcpListener, acceptor: TlsAcceptor, context: Context) {
     let mut stop = context.draining.clone();
@@ -120,6 +123,7 @@ async fn connection(
     let streams = limits.http2_max_streams_per_connection;
     let mut http2 = builder.http2();
     http2.timer(TokioTimer::new()).max_concurrent_streams((streams > 0).then_some(streams));
+    http2.max_header_list_size(MAX_HEADER_BYTES);
     http2.keep_alive_interval(PING_INTERVAL).keep_alive_timeout(PING_TIMEOUT);
     let mut connection =
         pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));

@@ -11,7 +11,7 @@ mod tls;
 use std::{net::SocketAddr, sync::Arc};
 
 use futures::future::BoxFuture;
-use http::{Request, Response, StatusCode, Uri};
+use http::{Request, Response, StatusCode, Uri, request::Parts};
 pub use hyper::body::Incoming;
 use tokio::{
     net::TcpListener,
@@ -33,10 +33,11 @@ use crate::{
     },
     body::Body,
     controllers::{root_ca, token_secrets},
-    in_flight::InFlight,
+    in_flight::{InFlight, Permit, with_permit},
     metrics::Limit,
     pki::Authority,
     receive,
+    request::RequestInfo,
     request_id::RequestId,
     response,
     server::ApiServer,
@@ -49,14 +50,25 @@ pub trait ExtraRoutes: Send + Sync {
     /// Whether the path belongs to these routes. The API server handles all others.
     fn owns_path(&self, path: &str) -> bool;
 
-    /// Answers a request to one of these paths. `user` is authenticated or anonymous, or the user
-    /// that the caller impersonates. The request is not authorized yet: see
-    /// [`ApiServer::authorize_path`].
+    /// Decides on a request before its body is read. `user` is authenticated or anonymous, or the
+    /// user that the caller impersonates. The hooks of the admission have accepted it.
+    fn authorize(&self, user: &User, head: &Parts) -> Result<Limited, Failure>;
+
+    /// Answers an authorized request.
     fn answer(
         &self,
         user: Arc<User>,
         request: Request<Incoming>,
-    ) -> BoxFuture<'static, Response<Body>>;
+    ) -> BoxFuture<'static, Result<Response<Body>, Failure>>;
+}
+
+/// The limit of concurrent requests that applies to a request of [`ExtraRoutes`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limited {
+    /// The limit of the Kubernetes API.
+    ByServer,
+    /// The route has a limit of its own, or holds no memory for a request.
+    ByRoute,
 }
 
 /// Replaces a short form of a URI, before the audit log and the authorization see it.
@@ -238,26 +250,48 @@ async fn route(
         Err(refusal) => return refuse(request, refusal).await,
     };
     request.extensions_mut().insert(context.draining.clone());
-    let Some(extra_routes) = context.extra_routes_of(request.uri()) else {
-        request.extensions_mut().insert(context.in_flight.clone());
+    request.extensions_mut().insert(context.in_flight.clone());
+    let Some(routes) = context.extra_routes_of(request.uri()) else {
         return Ok(context.server.handle(caller, request).await);
     };
-    let user = match context.server.impersonate(caller.clone(), request.headers()) {
-        Ok(user) => user,
+    let (head, body) = request.into_parts();
+    let admitted = admit(&context.server, &**routes, &caller, &head);
+    let request = Request::from_parts(head, body);
+    let (user, permit) = match admitted {
+        Ok(it) => it,
         Err(refusal) => return refuse(request, refusal).await,
     };
-    let Some(notes) = request.extensions().get::<Notes>().cloned() else {
-        return Ok(extra_routes.answer(user, request).await);
-    };
-    // Only the route decides whether it allows the request. A request that ends without a response
-    // may have had an effect, so it is logged as allowed.
-    let reason = context.server.reason(&user, request.method(), request.uri().path());
-    notes.decided(&caller, &user, Some(reason));
-    let answer = extra_routes.answer(user.clone(), request).await;
-    if answer.status() == StatusCode::FORBIDDEN {
+    let notes = request.extensions().get::<Notes>().cloned();
+    let answer = routes.answer(user.clone(), request).await;
+    // A route also checks the rights on the objects that the body names.
+    let code = answer.as_ref().map_or_else(|it| it.code, |it| it.status().as_u16());
+    if let Some(notes) = notes.filter(|_| code == StatusCode::FORBIDDEN) {
         notes.decided(&caller, &user, None);
     }
-    Ok(answer)
+    Ok(with_permit(answer?, permit))
+}
+
+/// Authorizes and counts a request of the extra routes. Returns the effective user.
+fn admit(
+    server: &ApiServer,
+    routes: &dyn ExtraRoutes,
+    caller: &Arc<User>,
+    head: &Parts,
+) -> Result<(Arc<User>, Option<Permit>), Failure> {
+    let user = server.impersonate(caller.clone(), &head.headers)?;
+    let info = RequestInfo::other(&head.method, head.uri.path());
+    let mut hooks = server.state.config.admission.iter();
+    let limited = hooks.try_for_each(|it| it.authorize(&user, &info));
+    let limited = limited.and_then(|()| routes.authorize(&user, head));
+    if let Some(notes) = head.extensions.get::<Notes>() {
+        let reason = || server.reason(&user, &head.method, &info.path);
+        notes.decided(caller, &user, limited.is_ok().then(reason));
+    }
+    let permit = match limited? {
+        Limited::ByServer => server.admit(&user, &info, head)?,
+        Limited::ByRoute => None,
+    };
+    Ok((user, permit))
 }
 
 async fn refuse<T>(request: Request<Incoming>, refusal: Failure) -> Result<T, Failure> {

@@ -85,5 +85,6 @@ fn selector(call: &Call) -> Result<Selector, Failure> {
         matches!(path, "metadata.name" | "metadata.namespace")
             || resource.selectable.iter().any(|it| it == path)
     };
-    Selector::parse(&call.options.label_selector, &call.options.field_selector, selectable)
+    let (labels, fields) = (&call.options.label_selector, &call.options.field_selector);
+    Ok(Selector::parse(labels, fields, selectable)?.without(call.withheld.clone()))
 }

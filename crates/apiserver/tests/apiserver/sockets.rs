@@ -3,12 +3,13 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use http::{Request, Response, StatusCode};
+use http::{Request, Response, StatusCode, request::Parts};
 use kogge_apiserver::{
     Authorization, Body, Config, User,
     audit::{self, Audit, Policy},
     pki::{Authority, Identity},
-    serve::{Extensions, ExtraRoutes, Incoming, Limits, Serving, TlsConfig, listen_with},
+    serve::{Extensions, ExtraRoutes, Incoming, Limited, Limits, Serving, TlsConfig, listen_with},
+    status::Failure,
 };
 use kogge_testkit::wait_until_async;
 use rustls::{
@@ -32,16 +33,24 @@ const SOON: Duration = Duration::from_mins(1);
 struct Echo;
 
 impl ExtraRoutes for Echo {
+    fn authorize(&self, _: &User, _: &Parts) -> Result<Limited, Failure> {
+        Ok(Limited::ByServer)
+    }
+
     fn owns_path(&self, path: &str) -> bool {
         path == "/echo"
     }
 
-    fn answer(&self, user: Arc<User>, _: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+    fn answer(
+        &self,
+        user: Arc<User>,
+        _: Request<Incoming>,
+    ) -> BoxFuture<'static, Result<Response<Body>, Failure>> {
         let mut answer = Response::new(Body::whole(user.name.clone()));
         if user.name == "nobody" {
             *answer.status_mut() = StatusCode::FORBIDDEN;
         }
-        async move { answer }.boxed()
+        async move { Ok(answer) }.boxed()
     }
 }
 

@@ -21,11 +21,13 @@ pub enum Decryption {
     /// They stay as they are. The hub never uses this.
     Keep,
     With(Keys),
+    /// Like `With`, but kustomize gets placeholders, since it could copy a value into a name.
+    Masked(Keys),
 }
 
 impl Decryption {
     pub(super) fn keys(&self) -> Option<&Keys> {
-        if let Self::With(keys) = self { Some(keys) } else { None }
+        if let Self::With(keys) | Self::Masked(keys) = self { Some(keys) } else { None }
     }
 
     /// Decrypts a file of a build. Returns `None` if it stays as it is.
@@ -36,7 +38,10 @@ impl Decryption {
         format: Format,
     ) -> Result<Option<Vec<u8>>, BuildError> {
         let Some(keys) = self.keys().filter(|_| format.marks(content)) else { return Ok(None) };
-        let decrypted = kogge_sops::decrypt(content, format, format, keys);
+        let decrypted = match self {
+            Self::Masked(_) => kogge_sops::mask(content, format, keys),
+            _ => kogge_sops::decrypt(content, format, format, keys),
+        };
         decrypted.map(Some).map_err(|it| BuildError::invalid(file, 0, failed("it", &it)))
     }
 

@@ -85,7 +85,8 @@ impl Options {
         let names = json!([self.target_namespace, self.name_prefix, self.name_suffix]);
         let components = json!([self.components, self.ignore_missing_components]);
         let fields = json!([names, self.images, self.patches, components, self.build_metadata]);
-        let keys = self.decryption.keys().map(Keys::recipients);
+        let is_masked = matches!(self.decryption, Decryption::Masked(_));
+        let keys = (self.decryption.keys().map(Keys::recipients), is_masked);
         json!([fields, keys, self.ignore, self.kustomize, self.access == Access::Machine])
             .to_string()
     }

@@ -282,7 +282,7 @@ impl ClusterApi {
         })
     }
 
-    fn is_reserved(&self, namespace: &str) -> bool {
+    pub fn is_reserved(&self, namespace: &str) -> bool {
         (self.is_reserved)(namespace) || self.state.borrow().facts.reserved.contains(namespace)
     }
 

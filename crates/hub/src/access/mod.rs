@@ -44,6 +44,20 @@ impl ClusterApis {
         self.clusters.borrow().values().cloned().collect()
     }
 
+    /// Whether a namespace is reserved in the whole fleet or on this cluster.
+    pub fn is_reserved(&self, cluster: &str, namespace: &str) -> bool {
+        self.get(cluster)
+            .map_or_else(|| (self.is_reserved)(namespace), |it| it.is_reserved(namespace))
+    }
+
+    /// The clusters on which a namespace is not reserved. `None` if it is reserved nowhere.
+    pub fn not_reserving(&self, namespace: &str) -> Option<Vec<String>> {
+        let all = self.all();
+        let open = all.iter().filter(|it| !it.is_reserved(namespace));
+        let open: Vec<String> = open.map(|it| it.name.clone()).collect();
+        (open.len() < all.len() || (self.is_reserved)(namespace)).then_some(open)
+    }
+
     /// Changes when a cluster joins or leaves.
     pub fn subscribe(&self) -> watch::Receiver<ByName> {
         self.clusters.subscribe()

@@ -13,7 +13,7 @@ use kogge_model::locks;
 
 use crate::{
     engine::context::Context,
-    pull::{BOOTSTRAPPERS, CLUSTERS, SIGNER, refusal_of},
+    pull::{AUTHORITY_PATH, BOOTSTRAPPERS, CLUSTERS, IDENTITY_PATH, SIGNER, refusal_of},
 };
 
 const GROUP: &str = "certificates.k8s.io";
@@ -55,7 +55,10 @@ fn is_agent(user: &User) -> bool {
 
 /// Refuses a request before its body is read.
 pub(super) fn authorize(hub: &Context, user: &User, request: &RequestInfo) -> Result<(), Failure> {
-    if !is_agent(user) {
+    // An agent whose cluster has left learns that on its own routes.
+    let is_own_route = request.path.starts_with("/kogge/v1/clusters/")
+        || [AUTHORITY_PATH, IDENTITY_PATH].contains(&request.path.as_str());
+    if !is_agent(user) || is_own_route {
         return Ok(());
     }
     if let Some(why) = refusal_of(hub, user) {

@@ -68,7 +68,7 @@ pub(super) async fn clusters(
     let start = |api: Arc<ClusterApi>| {
         let (cluster, source) = (api.name.clone(), archive.source(&api.name));
         let sink = ArchiveSink { faults: faults.clone(), cluster, source, denied: Notify::new() };
-        follow(Feed { api, resource: events.clone(), sink })
+        follow(Feed::new(api, events.clone(), sink, None))
     };
     apis.run_for_each(start, |name| drop(lock(faults).remove(name))).await;
 }

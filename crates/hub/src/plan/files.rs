@@ -13,7 +13,7 @@ use kogge_plan::{Files, Manifest, Plan, Remark};
 use kogge_sync::order;
 use serde_json::{Value, json};
 
-use super::{place::Placer, sandbox::Sandbox};
+use super::{RawObject, place::Placer, sandbox::Sandbox};
 use crate::state::policies;
 
 pub(super) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -30,24 +30,26 @@ pub(super) async fn apply(
     sandbox: &mut Sandbox,
     placer: &mut Placer,
     user: &User,
-    mut files: Files,
+    mut files: Files<RawObject>,
     plan: &mut Plan,
 ) -> Result<(), Error> {
-    files.manifests.sort_by_key(stage);
+    let manifests = std::mem::take(&mut files.manifests).into_iter();
+    let mut staged: Vec<_> = manifests.map(|it| (stage(&parse(&it)), it)).collect();
+    staged.sort_by_key(|it| it.0);
     let server = sandbox.state.hub.written.server().clone();
     let caller = Caller { server, user: Arc::new(user.clone()), files: &files };
     let mut results = Vec::new();
-    for manifests in files.manifests.chunk_by(|a, b| stage(a) == stage(b)) {
-        for it in manifests {
-            results.push(caller.apply(sandbox, it.value.clone()).await);
+    for manifests in staged.chunk_by(|a, b| a.0 == b.0) {
+        for (_, it) in manifests {
+            results.push(caller.apply(sandbox, parse(it)).await);
         }
         placer.settle(sandbox).await?;
     }
-    for (manifest, (mut key, mut result)) in files.manifests.iter().zip(results) {
+    for ((_, manifest), (mut key, mut result)) in staged.iter().zip(results) {
         // A refusal, and the warnings about a policy, may depend on objects that came later.
         if result.is_err() || key.group == policies::GROUP {
             let conflict = result.ok().and_then(|it| it.conflict);
-            (key, result) = caller.apply(sandbox, manifest.value.clone()).await;
+            (key, result) = caller.apply(sandbox, parse(manifest)).await;
             result = result.map(|it| Accepted { conflict: conflict.or(it.conflict), ..it });
         }
         match result {
@@ -66,15 +68,20 @@ pub(super) async fn apply(
     Ok(())
 }
 
-fn stage(manifest: &Manifest) -> (u8, u8) {
-    let key = ObjectKey::of(&manifest.value);
-    (order::phase(&manifest.value), order::stage(&key.group, &key.kind))
+/// An object that is nested too deeply becomes null, and is refused for its missing kind.
+fn parse(manifest: &Manifest<RawObject>) -> Value {
+    serde_json::from_str(manifest.value.get()).unwrap_or_default()
+}
+
+fn stage(object: &Value) -> (u8, u8) {
+    let key = ObjectKey::of(object);
+    (order::phase(object), order::stage(&key.group, &key.kind))
 }
 
 struct Caller<'a> {
     server: ApiServer,
     user: Arc<User>,
-    files: &'a Files,
+    files: &'a Files<RawObject>,
 }
 
 struct Accepted {

@@ -9,7 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_client::{ObjectKey, object};
 use kogge_plan::{Plan, Remark, Revision};
 
-use super::{PlanError, reader::Reader, sandbox::Sandbox};
+use super::{
+    PlanError,
+    reader::Reader,
+    sandbox::{HubState, Sandbox},
+};
 use crate::{
     controllers::{
         kustomization::{self, KustomizationController, Obstacle},
@@ -32,10 +36,14 @@ pub(super) struct GitSync<'a> {
 }
 
 impl<'a> GitSync<'a> {
-    pub fn new(reader: &'a Reader, git: Git) -> Self {
-        let (hub, reports) = (reader.copy.hub.clone(), reader.copy.reports.clone());
-        let controller =
-            KustomizationController::new(hub, git.clone(), reader.copy.policies.clone(), reports);
+    /// Takes the repositories of the hub, and those of the copy.
+    pub fn new(reader: &'a Reader, [live_git, git]: [Git; 2]) -> Self {
+        let controller = |state: &HubState, git| {
+            let HubState { hub, policies, reports } = state.clone();
+            KustomizationController::new(hub, git, policies, reports)
+        };
+        let live = controller(&reader.live, live_git);
+        let controller = controller(&reader.copy, git.clone()).without_secrets(live);
         Self { reader, git, controller, queue: BTreeSet::new(), seen: 0 }
     }
 

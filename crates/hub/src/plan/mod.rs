@@ -23,11 +23,15 @@ use std::{io, time::Duration};
 
 use kogge_apiserver::User;
 use kogge_plan::{Action, Plan, Request};
+use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 
 pub(crate) use self::sandbox::HubState;
 use self::{git::GitSync, place::Placer, reader::Reader, sandbox::Sandbox};
 use crate::{engine::git::Git, state::kinds::is_cluster};
+
+/// An object of a request as JSON text, which is far smaller than its parsed form.
+pub(crate) type RawObject = Box<RawValue>;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -55,11 +59,11 @@ pub(crate) fn compute(
     live: &HubState,
     git: &Git,
     user: &User,
-    request: Request,
+    request: Request<RawObject>,
 ) -> Result<Plan, PlanError> {
-    let (git, _directory) = git.fork()?;
+    let (copy, _directory) = git.fork()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-    let plan = Box::pin(run((live, Handle::current()), git, user, request));
+    let plan = Box::pin(run((live, Handle::current()), [git.clone(), copy], user, request));
     let plan = runtime.block_on(async { tokio::time::timeout(TIMEOUT, plan).await });
     runtime.shutdown_background();
     plan.map_err(|_| PlanError::Timeout)?
@@ -67,9 +71,9 @@ pub(crate) fn compute(
 
 async fn run(
     (live, runtime): (&HubState, Handle),
-    git: Git,
+    git: [Git; 2],
     user: &User,
-    request: Request,
+    request: Request<RawObject>,
 ) -> Result<Plan, PlanError> {
     let mut sandbox = Sandbox::copy(live).await?;
     let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };

@@ -1,6 +1,7 @@
 //! The parts of a plan that its caller may see. The roles of the hub count, and not those of the
 //! copy, since the planned change may grant rights.
 
+use kogge_api::flux::NOTIFICATION_GROUP;
 use kogge_apiserver::{RequestInfo, User};
 use kogge_client::ObjectKey;
 
@@ -63,6 +64,11 @@ pub(super) fn is_secret(key: &ObjectKey, path: &str) -> bool {
         (kustomization::GROUP, _) => {
             path.starts_with("spec.patches") || path.starts_with("spec.postBuild")
         }
+        (kogge_release::GROUP, _) => {
+            let is_values = path.starts_with("spec.values") && !path.starts_with("spec.valuesFrom");
+            is_values || path.starts_with("spec.postRenderers")
+        }
+        (NOTIFICATION_GROUP, _) => matches!(path, "spec.address" | "spec.proxy"),
         _ => false,
     }
 }

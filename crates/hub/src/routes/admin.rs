@@ -10,7 +10,7 @@ use super::{
     response::{Refusal, error, json_answer},
 };
 use crate::{
-    pull::{CLUSTERS, FLEET_KEY_PATH, GOSSIP_PATH, RECOVERY_PATH, adopt, cluster_of},
+    pull::{CLUSTERS, GOSSIP_PATH, adopt, cluster_of},
     state::kinds::cluster_key,
 };
 
@@ -18,31 +18,23 @@ use crate::{
 const FORCE: &str = "force=true";
 
 impl Routes {
-    /// Refuses a user whose roles do not allow the method on the path.
-    pub(super) fn authorize(
-        &self,
-        user: &User,
-        method: &Method,
-        path: &str,
-    ) -> Result<(), Refusal> {
-        let allowed = self.positions.server.authorize_path(user, method, path);
-        allowed.map(drop).map_err(|it| error(it.code, it.reason, &it.message))
-    }
-
-    /// Returns the fleet in the view of the hub or of another member. Agents of the fleet may read
-    /// it too, since it contains no secrets.
-    pub(super) async fn fleet_report(
-        &self,
-        user: &User,
-        query: Option<&str>,
-    ) -> Result<Response<Body>, Refusal> {
+    /// Agents of the fleet may read the gossip too, since it contains no secrets.
+    pub(super) fn may_read_gossip(&self, user: &User) -> Result<(), Refusal> {
         if !user.is_in(CLUSTERS) {
-            self.authorize(user, &Method::GET, GOSSIP_PATH)?;
+            self.may_use_path(user, &Method::GET, GOSSIP_PATH)?;
         }
         if let Some(cluster) = cluster_of(user).filter(|_| !user.is_master()) {
             self.check_issuer(cluster, user)?;
             self.check_member(cluster, &user.uid)?;
         }
+        Ok(())
+    }
+
+    /// Returns the fleet in the view of the hub or of another member.
+    pub(super) async fn fleet_report(
+        &self,
+        query: Option<&str>,
+    ) -> Result<Response<Body>, Refusal> {
         let from = query.and_then(|it| it.strip_prefix("from="));
         let Some(mut report) = self.gossip()?.report(from).await else {
             let from = from.unwrap_or("the hub");
@@ -62,18 +54,10 @@ impl Routes {
     }
 
     /// Returns the trusted keys of the fleet. A POST starts a rotation.
-    pub(super) async fn fleet_key(
-        &self,
-        user: &User,
-        method: &Method,
-    ) -> Result<Response<Body>, Refusal> {
-        self.authorize(user, method, FLEET_KEY_PATH)?;
+    pub(super) async fn fleet_key(&self, method: &Method) -> Result<Response<Body>, Refusal> {
         let gossip = self.gossip()?;
-        let keys = match *method {
-            Method::GET => Ok(gossip.keys()),
-            Method::POST => gossip.rotate_key().await,
-            _ => return Err(method_not_allowed()),
-        };
+        let keys =
+            if method == Method::POST { gossip.rotate_key().await } else { Ok(gossip.keys()) };
         match keys {
             Ok(keys) => Ok(json_answer(&keys)),
             Err(it @ AuthorityError::Rotating(_)) => Err(error(409, "Conflict", &it.to_string())),
@@ -85,14 +69,11 @@ impl Routes {
     /// refused while the hub may lack objects.
     pub(super) async fn recovery(
         &self,
-        user: &User,
         method: &Method,
         query: Option<&str>,
     ) -> Result<Response<Body>, Refusal> {
-        self.authorize(user, method, RECOVERY_PATH)?;
         let recovering = self.hub.recovery.get();
         match (method, &recovering) {
-            (&Method::GET, _) => Ok(json_answer(&recovering)),
             (&Method::POST, None) => Err(error(409, "Conflict", "the hub is not recovering")),
             (&Method::POST, Some(_)) => {
                 if query != Some(FORCE) {
@@ -104,7 +85,7 @@ impl Routes {
                 ended.map_err(|it| error(500, "InternalError", &it.to_string()))?;
                 Ok(json_answer(&recovering))
             }
-            _ => Err(method_not_allowed()),
+            _ => Ok(json_answer(&recovering)),
         }
     }
 
@@ -115,8 +96,4 @@ impl Routes {
             Err(it) => Err(error(500, "InternalError", &it.chain())),
         }
     }
-}
-
-fn method_not_allowed() -> Refusal {
-    error(405, "MethodNotAllowed", "only GET and POST are allowed")
 }

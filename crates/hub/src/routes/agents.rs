@@ -2,7 +2,7 @@
 //! admission to the gossip. Each agent can use only the paths of its own cluster.
 
 use futures::StreamExt as _;
-use http::{Method, Request, Response, StatusCode};
+use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use kogge_agent::remote_link::{
     Dismissal, Facts, RELAYED_BY, REQUEST_TIMEOUT, Receipt, RecoveryHints,
@@ -12,11 +12,12 @@ use kogge_apiserver::{
     serve::{Draining, Incoming},
 };
 use kogge_gossip::Name;
-use tokio::time::timeout;
+use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use super::{
-    PREFIX, Routes,
+    Routes,
     response::{Refusal, answer, error, json_answer},
+    table::AgentRoute,
 };
 use crate::{
     gossip::uid_of,
@@ -32,22 +33,25 @@ use crate::{
 const LARGEST_ADMISSION_REQUEST: usize = 4096;
 
 impl Routes {
-    pub(super) async fn serve_agent(
-        &self,
-        user: &User,
-        path: &str,
-        request: Request<Incoming>,
-    ) -> Result<Response<Body>, Refusal> {
-        let not_found = || error(404, "NotFound", &format!("path {path} does not exist"));
-        let cluster = path.strip_prefix(PREFIX).and_then(|it| it.strip_prefix("clusters/"));
-        let (name, action) = cluster.and_then(|it| it.split_once('/')).ok_or_else(not_found)?;
+    /// Refuses all callers but the agent of this cluster.
+    pub(super) fn check_agent(&self, name: &str, user: &User) -> Result<(), Refusal> {
         if user.name != user_of(name) || !user.is_in(CLUSTERS) {
             let message = format!("only the agent of {name} may do this, not {}", user.name);
             return Err(error(403, "Forbidden", &message));
         }
-        self.check_issuer(name, user)?;
+        self.check_issuer(name, user)
+    }
+
+    /// `id` is that of the agent's cluster.
+    pub(super) async fn serve_agent(
+        &self,
+        route: AgentRoute,
+        name: &str,
+        id: &str,
+        request: Request<Incoming>,
+    ) -> Result<Response<Body>, Refusal> {
         let hints = request.uri().query().map(RecoveryHints::from_query).unwrap_or_default();
-        if action == "desired" {
+        if route == AgentRoute::Desired {
             // This comes first, since the agent may show that the hub has an older state.
             self.positions.compare(name, hints.position.as_deref());
         }
@@ -56,36 +60,32 @@ impl Routes {
             return Err(error(503, "ServiceUnavailable", "the hub is starting"));
         }
         let draining = request.extensions().get::<Draining>().cloned();
-        let id = user.uid.as_str();
-        match (request.method(), action) {
-            (&Method::GET, "desired") => {
+        if route != AgentRoute::Desired {
+            self.check_member(name, id)?;
+        }
+        match route {
+            AgentRoute::Desired => {
                 self.adopt_if_unregistered(name, id, hints.facts).await?;
                 Ok(self.desired(name, id, draining))
             }
-            (&Method::POST, "reports") => {
-                self.check_member(name, id)?;
+            AgentRoute::Reports => {
                 let relay = relay(request.uri().query());
                 self.receive_reports(name, relay.as_deref(), request.into_body()).await
             }
-            (&Method::POST, "gossip") => {
-                self.check_member(name, id)?;
-                self.admit(name, id, request.into_body()).await
-            }
-            (&Method::GET, "tunnel") => {
-                self.check_member(name, id)?;
-                self.accept_tunnel(name, id, request)
-            }
-            (&Method::POST, "handover") => {
-                self.check_member(name, id)?;
+            AgentRoute::Gossip => self.admit(name, id, request.into_body()).await,
+            AgentRoute::Tunnel => self.accept_tunnel(name, id, request),
+            AgentRoute::Handover => {
+                let not_found =
+                    || error(404, "NotFound", &format!("cluster {name} does not exist"));
                 self.hub.apis.get(name).ok_or_else(not_found)?.begin_handover();
                 Ok(json_answer(&Receipt::default()))
             }
-            _ => Err(not_found()),
         }
     }
 
     /// Admits a cluster to the gossip.
     async fn admit(&self, name: &str, id: &str, body: Incoming) -> Result<Response<Body>, Refusal> {
+        let _permit = self.begin_post(name)?;
         let bad = |message: String| error(400, "BadRequest", &message);
         let bytes = Limited::new(body, LARGEST_ADMISSION_REQUEST).collect().await;
         let bytes = bytes.map_err(|it| bad(it.to_string()))?.to_bytes();
@@ -150,16 +150,19 @@ impl Routes {
         answer(StatusCode::OK, "application/json", body)
     }
 
+    /// Limits the bodies of one cluster that the hub reads at a time.
+    fn begin_post(&self, name: &str) -> Result<OwnedSemaphorePermit, Refusal> {
+        let message = "the hub is still reading other reports of this cluster";
+        self.intake.begin_post(name).ok_or_else(|| error(429, "TooManyRequests", message))
+    }
+
     async fn receive_reports(
         &self,
         name: &str,
         relay: Option<&str>,
         body: Incoming,
     ) -> Result<Response<Body>, Refusal> {
-        let Some(_permit) = self.intake.begin_post(name) else {
-            let message = "the hub is still reading other reports of this cluster";
-            return Err(error(429, "TooManyRequests", message));
-        };
+        let _permit = self.begin_post(name)?;
         // The agent has the same time limit, and sends the reports again.
         let read = timeout(REQUEST_TIMEOUT, Limited::new(body, LARGEST_POST).collect()).await;
         let bytes =

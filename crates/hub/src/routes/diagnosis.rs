@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use http::{Method, Response};
+use http::Response;
 use kogge_api::fleet::{Cluster, SyncMode};
-use kogge_apiserver::{Body, User};
+use kogge_apiserver::Body;
 use tokio::time::timeout;
 
 use super::{
@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     controllers::cluster::secret_key,
-    diagnosis::{self, Diagnosis, Measured, PATH, Validity},
+    diagnosis::{self, Diagnosis, Measured, Validity},
     state::kinds::{cluster_key, secret_data},
 };
 
@@ -23,16 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 const CLOCK_PATH: &str = "/api/v1/nodes/kogge-doctor";
 
 impl Routes {
-    pub(super) async fn diagnosis(
-        &self,
-        user: &User,
-        method: &Method,
-        name: &str,
-    ) -> Result<Response<Body>, Refusal> {
-        self.authorize(user, method, &format!("{PATH}{name}"))?;
-        if method != Method::GET {
-            return Err(error(405, "MethodNotAllowed", "only GET is allowed"));
-        }
+    pub(super) async fn diagnosis(&self, name: &str) -> Result<Response<Body>, Refusal> {
         let cluster = self.hub.cache.value(&cluster_key(name));
         let cluster = cluster.and_then(|it| serde_json::from_value::<Cluster>(it).ok());
         let Some((cluster, api)) = cluster.zip(self.hub.apis.get(name)) else {

@@ -1,8 +1,8 @@
 //! The hub's HTTP API beside the Kubernetes API, under `/kogge/v1/`.
 //!
-//! `agents` serves the agents that dial the hub, `admin` users and administrators. The paths are in
-//! [`crate::pull`]. `events`, `node_history`, `placement` and `plan` serve users by their rights on
-//! objects. `targets` serves the result of `discovery` to Prometheus.
+//! `table` lists and authorizes the routes. `agents` serves the agents that dial the hub, `admin`
+//! users and administrators. `events`, `node_history`, `placement` and `plan` serve users by their
+//! rights on objects. `targets` serves the result of `discovery` to Prometheus.
 
 mod admin;
 mod agents;
@@ -14,25 +14,28 @@ mod placement;
 mod plan;
 mod response;
 mod rights;
+pub(crate) mod table;
 mod targets;
 mod tunnel;
 
 use std::sync::Arc;
 
 use futures::{FutureExt as _, future::BoxFuture};
-use http::{Method, Request, Response, StatusCode};
+use http::{Request, Response, StatusCode, request::Parts};
 use kogge_apiserver::{
     Body, User,
-    serve::{Extensions, ExtraRoutes, Incoming},
+    serve::{Extensions, ExtraRoutes, Incoming, Limited},
 };
 
-use self::response::{Refusal, answer, error};
+use self::{
+    response::{Refusal, answer, error},
+    table::Route,
+};
 use crate::{
     engine::{context::Shared, git::Git},
     gossip::{FleetGossip, GossipCell},
     pull::{
-        AUTHORITY_PATH, AgentCertificates, FLEET_KEY_PATH, GOSSIP_PATH, IDENTITY_PATH,
-        RECOVERY_PATH, intake::Intake, origin::ForeignAgents, position::Positions,
+        AgentCertificates, intake::Intake, origin::ForeignAgents, position::Positions,
         streams::Streams, token::BootstrapTokens,
     },
     reports::Reports,
@@ -94,13 +97,17 @@ impl ExtraRoutes for Routes {
         path.starts_with(PREFIX)
     }
 
+    fn authorize(&self, user: &User, head: &Parts) -> Result<Limited, Refusal> {
+        self.check(user, head)
+    }
+
     fn answer(
         &self,
         user: Arc<User>,
         request: Request<Incoming>,
-    ) -> BoxFuture<'static, Response<Body>> {
+    ) -> BoxFuture<'static, Result<Response<Body>, Refusal>> {
         let routes = self.clone();
-        async move { routes.route(&user, request).await.unwrap_or_else(|refusal| *refusal) }.boxed()
+        async move { routes.route(&user, request).await }.boxed()
     }
 }
 
@@ -110,33 +117,27 @@ impl Routes {
         user: &User,
         request: Request<Incoming>,
     ) -> Result<Response<Body>, Refusal> {
-        let path = request.uri().path().to_owned();
-        let (method, query) = (request.method(), request.uri().query());
-        if let Some(name) = node_history::autoscaler_of(&path) {
-            return self.node_history(user, method, name, query);
-        }
-        if let Some(cluster) = path.strip_prefix(crate::diagnosis::PATH) {
-            return self.diagnosis(user, method, cluster).await;
-        }
-        if let Some(role) = targets::role_of(&path) {
-            return self.targets(user, role, request.into_parts().0).await;
-        }
-        match path.as_str() {
-            AUTHORITY_PATH if method == Method::GET => {
+        let uri = request.uri().clone();
+        let ((route, _, name), query) = (table::find(uri.path())?, uri.query());
+        match route {
+            Route::Authority => {
                 let pem = Body::whole(self.positions.authority.certificate_pem().to_owned());
                 Ok(answer(StatusCode::OK, "application/x-pem-file", pem))
             }
-            IDENTITY_PATH if method == Method::GET => {
+            Route::Identity => {
                 let id = Body::whole(self.hub.works.store_id().to_owned());
                 Ok(answer(StatusCode::OK, "text/plain", id))
             }
-            GOSSIP_PATH if method == Method::GET => self.fleet_report(user, query).await,
-            FLEET_KEY_PATH => self.fleet_key(user, method).await,
-            RECOVERY_PATH => self.recovery(user, method, query).await,
-            placement::PATH => self.preview_placement(user, request).await,
-            kogge_archive::PATH => self.search_events(user, method, query).await,
-            kogge_plan::PATH => self.plan(user, request).await,
-            _ => self.serve_agent(user, &path, request).await,
+            Route::Gossip => self.fleet_report(query).await,
+            Route::FleetKey => self.fleet_key(request.method()).await,
+            Route::Recovery => self.recovery(request.method(), query).await,
+            Route::Diagnosis => self.diagnosis(name).await,
+            Route::Events => self.search_events(user, query.unwrap_or_default()).await,
+            Route::NodeHistory => self.node_history(name, query),
+            Route::Targets => self.targets(user, name, request.into_parts().0).await,
+            Route::Placement => self.preview_placement(user, request.into_body()).await,
+            Route::Plan => self.plan(user, request.into_body()).await,
+            Route::Agent(route) => self.serve_agent(route, name, &user.uid, request).await,
         }
     }
 

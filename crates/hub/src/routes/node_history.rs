@@ -2,35 +2,31 @@
 
 use std::collections::BTreeSet;
 
-use http::{Method, Response};
+use http::Response;
 use kogge_apiserver::{Body, User};
 use kogge_client::{ObjectKey, object};
 
 use super::{
-    PREFIX, Routes,
+    Routes,
     response::{Refusal, error, json_answer},
 };
 use crate::state::kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND};
 
-/// The name of the autoscaler, if the path belongs to this route.
-pub(super) fn autoscaler_of(path: &str) -> Option<&str> {
-    path.strip_prefix(PREFIX)?.strip_prefix("clusterautoscalers/")?.strip_suffix("/history")
+fn key(name: &str) -> ObjectKey {
+    ObjectKey::new(AUTOSCALER_GROUP, AUTOSCALER_KIND, "", name)
 }
 
 impl Routes {
+    pub(super) fn may_read_history(&self, user: &User, name: &str) -> Result<(), Refusal> {
+        self.require(user, "get", "clusterautoscalers", &key(name))
+    }
+
     pub(super) fn node_history(
         &self,
-        user: &User,
-        method: &Method,
         name: &str,
         query: Option<&str>,
     ) -> Result<Response<Body>, Refusal> {
-        let key = ObjectKey::new(AUTOSCALER_GROUP, AUTOSCALER_KIND, "", name);
-        self.require(user, "get", "clusterautoscalers", &key)?;
-        if method != Method::GET {
-            return Err(error(405, "MethodNotAllowed", "only GET is allowed"));
-        }
-        let Some(autoscaler) = self.hub.cache.value(&key) else {
+        let Some(autoscaler) = self.hub.cache.value(&key(name)) else {
             let message = format!("clusterautoscalers.{AUTOSCALER_GROUP} {name:?} not found");
             return Err(error(404, "NotFound", &message));
         };

@@ -1,6 +1,7 @@
 //! `POST /kogge/v1/placement`: the clusters that a template would get. The route writes nothing.
 //!
-//! The body names the object, so the route reads it after authentication and before authorization.
+//! The body names the object. So the caller needs a right in some namespace before the body is
+//! read, and the rights on that object afterwards.
 
 use std::{
     collections::BTreeMap,
@@ -8,10 +9,11 @@ use std::{
     time::Duration,
 };
 
-use http::{Method, Request, Response};
+use http::Response;
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use kogge_apiserver::{
     Body, Resource, User,
+    decode::{MAX_VALUES, check_values},
     schema::{
         Schema, builtin,
         intake::{Kind, intake},
@@ -19,7 +21,6 @@ use kogge_apiserver::{
     },
     serve::Incoming,
     status::Cause,
-    user::AUTHENTICATED,
 };
 use kogge_client::{ObjectKey, object};
 use kogge_placement::Policy;
@@ -40,7 +41,7 @@ use crate::{
 pub(super) const PATH: &str = "/kogge/v1/placement";
 
 /// The limit of kube-apiserver.
-const LARGEST_BODY: usize = 3 << 20;
+pub(super) const LARGEST_BODY: usize = 3 << 20;
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
 const POLICY: Kind =
@@ -59,18 +60,21 @@ struct Input {
 }
 
 impl Routes {
+    pub(super) fn may_preview(&self, user: &User) -> Result<(), Refusal> {
+        let kinds = ["resourcebindings", "clusterresourcebindings"].map(|it| (bindings::GROUP, it));
+        if self.may_get_any(user, &kinds) {
+            return Ok(());
+        }
+        let message = format!("User {:?} cannot get resourcebindings in any namespace", user.name);
+        Err(error(403, "Forbidden", &message))
+    }
+
     pub(super) async fn preview_placement(
         &self,
         user: &User,
-        request: Request<Incoming>,
+        body: Incoming,
     ) -> Result<Response<Body>, Refusal> {
-        if !user.is_in(AUTHENTICATED) {
-            return Err(error(403, "Forbidden", "anonymous users cannot preview a placement"));
-        }
-        if request.method() != Method::POST {
-            return Err(error(405, "MethodNotAllowed", "only POST is allowed"));
-        }
-        let Input { template, policy } = read(request.into_body(), LARGEST_BODY).await?;
+        let Input { template, policy } = read(body, LARGEST_BODY, MAX_VALUES).await?;
         let (key, resource) = self.identify(&template)?;
         self.authorize_preview(user, &key, &resource.plural, policy.is_some())?;
         let template = self.read_template(template, &key, &resource)?;
@@ -180,8 +184,12 @@ impl Routes {
     }
 }
 
-/// Reads a body of JSON with at most `limit` bytes.
-pub(super) async fn read<T: DeserializeOwned>(body: Incoming, limit: usize) -> Result<T, Refusal> {
+/// Reads a body of JSON with at most `limit` bytes and `values` values.
+pub(super) async fn read<T: DeserializeOwned>(
+    body: Incoming,
+    limit: usize,
+    values: usize,
+) -> Result<T, Refusal> {
     let read = timeout(BODY_TIMEOUT, Limited::new(body, limit).collect()).await;
     let bytes = match read {
         Ok(Ok(it)) => it.to_bytes(),
@@ -192,6 +200,7 @@ pub(super) async fn read<T: DeserializeOwned>(body: Incoming, limit: usize) -> R
         Ok(Err(it)) => return Err(error(400, "BadRequest", &it.to_string())),
         Err(_) => return Err(error(408, "Timeout", "the body did not arrive in time")),
     };
+    check_values("the body", &bytes, values)?;
     serde_json::from_slice(&bytes)
         .map_err(|it| error(400, "BadRequest", &format!("could not read the body: {it}")))
 }

@@ -7,10 +7,17 @@ use std::{
     time::Duration,
 };
 
-use http::{Method, Request, Response};
-use kogge_apiserver::{Body, User, serve::Incoming, user::AUTHENTICATED};
+use http::{Method, Response};
+use kogge_api::rollout;
+use kogge_apiserver::{
+    Body, User,
+    authz::Rule,
+    decode::{MAX_VALUES, check_values},
+    serve::Incoming,
+};
 use kogge_client::chain;
-use kogge_model::locks;
+use kogge_model::{locks, rbac::share_of};
+use kogge_plan::Request;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     task::spawn_blocking,
@@ -19,18 +26,32 @@ use tokio::{
 
 use super::{
     Routes,
-    placement::read,
+    placement::{LARGEST_BODY as LARGEST_OBJECT, read},
     response::{Refusal, error, json_answer},
 };
 use crate::{
-    plan::{HubState, PlanError, compute},
+    controllers::kustomization,
+    plan::{HubState, PlanError, RawObject, compute},
     pull::RECOVERY_PATH,
+    state::kinds::CLUSTER_GROUP,
 };
 
 /// The number of plans that run at a time. Each one needs a core and a copy of the hub's indexes.
 const CONCURRENCY: usize = 2;
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
 const LARGEST_BODY: usize = 32 << 20;
+/// About 20,000 Deployments.
+const MOST_VALUES: usize = 2_000_000;
+const MOST_OBJECTS: usize = 50_000;
+
+/// A user who may get one of these kinds may plan its revisions or its approvals.
+const PLANNED: [(&str, &str); 5] = [
+    (kustomization::GROUP, "kustomizations"),
+    (CLUSTER_GROUP, "clusters"),
+    ("federation.k8s.io", "federations"),
+    (rollout::GROUP, "stagedrollouts"),
+    (rollout::GROUP, "clusterstagedrollouts"),
+];
 
 /// Limits the running plans. A user gets one slot at a time, so that one is left for the others.
 pub(super) struct Slots {
@@ -44,7 +65,7 @@ impl Slots {
     }
 
     async fn acquire(&self, user: &str) -> Option<[OwnedSemaphorePermit; 2]> {
-        let own = self.of_user(user).acquire_owned().await.ok()?;
+        let own = self.of_user(share_of(user)).acquire_owned().await.ok()?;
         Some([own, self.all.clone().acquire_owned().await.ok()?])
     }
 
@@ -57,23 +78,38 @@ impl Slots {
 }
 
 impl Routes {
+    /// Refuses a user for whom no plan could succeed. Requests name their namespaces only in the
+    /// body, so a right in any namespace counts.
+    pub(super) fn may_plan(&self, user: &User) -> Result<(), Refusal> {
+        let applies = |it: &Rule| {
+            !it.resources.is_empty() && it.verbs.iter().any(|it| it == "patch" || it == "*")
+        };
+        if self.positions.server.has_rule(user, &applies)
+            || self.may_get_any(user, &PLANNED)
+            || self.may_use_path(user, &Method::POST, RECOVERY_PATH).is_ok()
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "User {:?} cannot patch any object, nor get a Kustomization or an object to approve, \
+             so no plan is possible",
+            user.name
+        );
+        Err(error(403, "Forbidden", &message))
+    }
+
     pub(super) async fn plan(
         &self,
         user: &User,
-        request: Request<Incoming>,
+        body: Incoming,
     ) -> Result<Response<Body>, Refusal> {
-        if !user.is_in(AUTHENTICATED) {
-            return Err(error(403, "Forbidden", "anonymous users cannot request a plan"));
-        }
-        if request.method() != Method::POST {
-            return Err(error(405, "MethodNotAllowed", "only POST is allowed"));
-        }
         let Ok(Some(permit)) = timeout(LONGEST_WAIT, self.plans.acquire(&user.name)).await else {
             return Err(error(429, "TooManyRequests", "other plans are running; try again"));
         };
-        let request = read(request.into_body(), LARGEST_BODY).await?;
-        if matches!(request, kogge_plan::Request::Recovery) {
-            self.authorize(user, &Method::POST, RECOVERY_PATH)?;
+        let request = read(body, LARGEST_BODY, MOST_VALUES).await?;
+        check_sizes(&request)?;
+        if matches!(request, Request::Recovery) {
+            self.may_use_path(user, &Method::POST, RECOVERY_PATH)?;
             if !self.hub.recovery.is_active() {
                 return Err(error(409, "Conflict", "the hub is not recovering"));
             }
@@ -90,6 +126,27 @@ impl Routes {
         });
         answer.await.map_err(|it| error(500, "InternalError", &it.to_string()))?
     }
+}
+
+/// Checks the objects before any of them is parsed.
+fn check_sizes(request: &Request<RawObject>) -> Result<(), Refusal> {
+    let too_large = |message: String| Err(error(413, "RequestEntityTooLarge", &message));
+    let (count, manifests) = match request {
+        Request::Files(it) => (it.manifests.len(), it.manifests.as_slice()),
+        Request::Approval(it) => (it.objects.len(), &[][..]),
+        Request::Revision(_) | Request::Recovery => return Ok(()),
+    };
+    if MOST_OBJECTS < count {
+        return too_large(format!("the plan has {count} objects, and the limit is {MOST_OBJECTS}"));
+    }
+    for it in manifests {
+        let (subject, json) = (format!("the object at {:.200}", it.place), it.value.get());
+        if LARGEST_OBJECT < json.len() {
+            return too_large(format!("{subject} has more than {LARGEST_OBJECT} bytes"));
+        }
+        check_values(&subject, json.as_bytes(), MAX_VALUES)?;
+    }
+    Ok(())
 }
 
 fn refusal(failure: &PlanError) -> Refusal {

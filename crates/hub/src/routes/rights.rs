@@ -2,6 +2,7 @@
 
 use kogge_apiserver::{RequestInfo, User};
 use kogge_client::ObjectKey;
+use kogge_model::rbac::Attributes;
 
 use super::{
     Routes,
@@ -9,6 +10,20 @@ use super::{
 };
 
 impl Routes {
+    /// Whether a user may get some object of these groups and resources, in any namespace.
+    pub(super) fn may_get_any(&self, user: &User, kinds: &[(&str, &str)]) -> bool {
+        self.positions.server.has_rule(user, &|rule| {
+            kinds.iter().any(|&(group, resource)| {
+                rule.allows_some_name(Attributes {
+                    verb: "get",
+                    group,
+                    resource,
+                    ..Attributes::default()
+                })
+            })
+        })
+    }
+
     /// Refuses a user whose roles do not allow the verb on an object. `resource` is written as in a
     /// role: `deployments` or `deployments/scale`.
     pub(super) fn require(

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use futures::{StreamExt as _, stream};
-use http::{Method, Response, header, request::Parts, uri::Authority};
+use http::{Response, header, request::Parts, uri::Authority};
 use kogge_apiserver::{Body, User, response::add_warnings};
 
 use super::{
-    PREFIX, Routes,
+    Routes,
     discovery::{Discovery, Found, Query},
     response::{Refusal, error, json_answer},
 };
@@ -19,12 +19,19 @@ const CONCURRENCY: usize = 32;
 /// Warnings travel in headers, so there are few.
 const MAX_WARNINGS: usize = 20;
 
-/// The role, if the path belongs to this route.
-pub(super) fn role_of(path: &str) -> Option<&str> {
-    path.strip_prefix(PREFIX)?.strip_prefix("targets/")
-}
-
 impl Routes {
+    /// Returns the query, and the clusters that the user may ask.
+    pub(super) fn target_query(
+        &self,
+        user: &User,
+        role: &str,
+        query: &str,
+    ) -> Result<(Query, Vec<Arc<ClusterApi>>), Refusal> {
+        let query = Query::parse(role, query).map_err(|why| error(400, "BadRequest", &why))?;
+        let clusters = self.reachable(user, &query)?;
+        Ok((query, clusters))
+    }
+
     /// A cluster that fails is left out with a warning. If all fail, the request fails, so that
     /// Prometheus keeps its targets and reports the error.
     pub(super) async fn targets(
@@ -33,12 +40,8 @@ impl Routes {
         role: &str,
         request: Parts,
     ) -> Result<Response<Body>, Refusal> {
-        let query = Query::parse(role, request.uri.query().unwrap_or_default());
-        let query = query.map_err(|why| error(400, "BadRequest", &why))?;
-        let clusters = self.reachable(user, &query)?;
-        if request.method != Method::GET {
-            return Err(error(405, "MethodNotAllowed", "only GET is allowed"));
-        }
+        let (query, clusters) =
+            self.target_query(user, role, request.uri.query().unwrap_or_default())?;
         let host = || request.headers.get(header::HOST)?.to_str().ok();
         let hub = request.uri.authority().map(Authority::as_str).or_else(host);
         let hub = hub.ok_or_else(|| error(400, "BadRequest", "the header Host is missing"))?;

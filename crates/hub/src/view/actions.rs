@@ -11,9 +11,13 @@ use kogge_apiserver::{
     status::{Cause, Failure},
 };
 use kogge_client::{ObjectKey, object};
+use kogge_model::command;
 use serde_json::Value;
 
-use super::{FleetView, Located, changes, is_viewed, names, responses::MAX_OBJECT};
+use super::{
+    FleetView, Located, changes, is_viewed, names,
+    responses::{self, MAX_OBJECT},
+};
 use crate::{access::proxy, state::bindings};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
@@ -88,7 +92,8 @@ impl FleetView {
         let mut pods = clusters.filter_map(|it| self.locate_on(it["name"].as_str()?, name, info));
         let first = pods.next().ok_or_else(|| {
             Failure::bad_request(format!(
-                "pod {name} runs on no cluster; for the reason, run: kogge why pod/{name} -n {namespace}"
+                "pod {name} runs on no cluster; for the reason, run: {run}",
+                run = command!("kogge why pod/{} -n {}", name, namespace)
             ))
         })?;
         let choice =
@@ -144,8 +149,9 @@ fn check_patch(at: &Located, info: &RequestInfo, patch: &Value) -> Result<(), Fa
 
 fn advice(at: &Located) -> String {
     format!(
-        "use the name {} with kubectl --context {} (see kogge kubeconfig)",
-        at.name, at.api.name
+        "use the name {} with {run} (see kogge kubeconfig)",
+        at.name,
+        run = command!("kubectl --context {}", at.api.name)
     )
 }
 
@@ -160,7 +166,7 @@ async fn convert_response(
 ) -> Result<Response<Body>, Failure> {
     let (mut parts, body) = response.into_parts();
     let bytes = at.api.collect(body, MAX_OBJECT).await?;
-    let converted = match serde_json::from_slice::<Value>(&bytes) {
+    let converted = match responses::value(&at.api, &bytes) {
         Ok(status) if status["kind"] == "Status" => Some(convert_status(at, status)),
         Ok(object) => names::on_fleet(object, &at.resource, &at.api.name),
         Err(_) => None,

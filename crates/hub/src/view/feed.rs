@@ -16,7 +16,10 @@ use tokio::{
     time::{Instant, sleep_until, timeout, timeout_at},
 };
 
-use super::responses::{self, MAX_OBJECT, MAX_PAGE, Page};
+use super::{
+    budget::{Budget, Lease},
+    responses::{self, MAX_PAGE, Page},
+};
 use crate::access::ClusterApi;
 
 /// The objects of a failed cluster stay for this long, so that a short fault disturbs no watcher.
@@ -73,6 +76,7 @@ pub(crate) struct Feed<S> {
     pub api: Arc<ClusterApi>,
     pub resource: Arc<Resource>,
     pub sink: S,
+    lease: Option<Lease>,
 }
 
 #[derive(Deserialize)]
@@ -83,6 +87,17 @@ struct Event<'a> {
 }
 
 impl<S: Sink> Feed<S> {
+    /// A sink that holds objects in memory needs a budget.
+    pub fn new(
+        api: Arc<ClusterApi>,
+        resource: Arc<Resource>,
+        sink: S,
+        budget: Option<&Budget>,
+    ) -> Self {
+        let lease = budget.map(|it| it.lease(&api.name));
+        Self { api, resource, sink, lease }
+    }
+
     /// Follows the cluster through all failures. Never returns.
     pub async fn run(&self) {
         self.sink.report(Progress::Listing(Instant::now()));
@@ -133,6 +148,7 @@ impl<S: Sink> Feed<S> {
                 self.sink.report(Progress::Outdated(failure.message));
             } else {
                 self.sink.remove_stale();
+                self.lease.iter().for_each(Lease::clear);
                 self.sink.report(Progress::Missing(failure.message));
             }
             self.back_off(&mut delay).await;
@@ -211,7 +227,7 @@ impl<S: Sink> Feed<S> {
                 // Watchers get the last state of the object with its deletion.
                 self.upsert(event.object)?.inspect(|it| self.sink.remove(it))
             }
-            _ => Some(responses::parse(&self.api, event.object.get().as_bytes())?),
+            _ => Some(responses::value(&self.api, event.object.get().as_bytes())?),
         };
         let Some(object) = object else { return Ok(()) };
         if event.kind == "ERROR" {
@@ -224,7 +240,9 @@ impl<S: Sink> Feed<S> {
 
     fn upsert(&self, json: &RawValue) -> Result<Option<Value>, Failure> {
         let Some(object) = self.convert(json) else { return Ok(None) };
-        if MAX_BYTES < self.sink.upsert(&object) {
+        let bytes = self.sink.upsert(&object);
+        self.lease.iter().try_for_each(|it| it.set(bytes))?;
+        if MAX_BYTES < bytes {
             return Err(self.api.too_large(MAX_BYTES));
         }
         Ok(Some(object))
@@ -233,7 +251,7 @@ impl<S: Sink> Feed<S> {
     /// Skips an unreadable object, so that one user cannot hide a whole cluster from the others.
     fn convert(&self, json: &RawValue) -> Option<Value> {
         let (cluster, kind) = (&self.api.name, &self.resource.kind);
-        let json = Some(json.get()).filter(|it| it.len() <= MAX_OBJECT);
+        let json = Some(json.get()).filter(|it| responses::is_small(it.as_bytes()));
         let converted =
             json.and_then(|it| S::convert(serde_json::from_str(it).ok()?, &self.resource, cluster));
         if converted.is_none() {

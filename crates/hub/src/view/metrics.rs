@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use futures::future::join_all;
-use kogge_apiserver::{Resource, status::Failure};
-use serde_json::Value;
+use futures::{StreamExt as _, future::join_all};
+use http_body_util::BodyExt as _;
+use kogge_apiserver::{Encoded, Resource, status::Failure};
+use kogge_client::chain;
 use tokio::time::timeout;
 
 use super::{
+    budget::{Budget, Lease},
     mirrors::PATIENCE,
     responses::{self, MAX_PAGE, Page},
 };
@@ -18,24 +20,56 @@ pub(super) async fn list(
     resource: &Resource,
     namespace: Option<&str>,
     clusters: &[Arc<ClusterApi>],
-) -> (Vec<Value>, Vec<(String, String)>) {
+    budget: &Budget,
+) -> (Vec<Encoded>, Vec<(String, String)>) {
     let path = responses::collection(resource, namespace);
-    let requests =
-        clusters.iter().map(|api| timeout(PATIENCE, responses::get(api, &path, MAX_PAGE)));
-    let (mut objects, mut warnings) = (Vec::new(), Vec::new());
+    let requests = clusters.iter().map(|api| timeout(PATIENCE, receive(api, &path, budget)));
+    let (mut objects, mut warnings, mut leases) = (Vec::new(), Vec::new(), Vec::new());
     for (api, response) in clusters.iter().zip(join_all(requests).await) {
         let response = response.unwrap_or_else(|_| Err(api.too_slow(PATIENCE)));
-        match response.and_then(|json| parse(api, resource, &json)) {
-            Ok(found) => objects.extend(found),
+        match response.and_then(|(json, lease)| Ok((parse(api, resource, &json, &lease)?, lease))) {
+            Ok((found, lease)) => {
+                objects.extend(found);
+                leases.push(lease);
+            }
             Err(failure) => warnings.push((api.name.clone(), warning(api, failure))),
         }
     }
+    drop(leases);
     (objects, warnings)
 }
 
-fn parse(api: &ClusterApi, resource: &Resource, json: &[u8]) -> Result<Vec<Value>, Failure> {
+async fn receive(
+    api: &ClusterApi,
+    path: &str,
+    budget: &Budget,
+) -> Result<(Vec<u8>, Lease), Failure> {
+    let mut chunks = responses::success(api, api.read(path).await?).await?.into_data_stream();
+    let (mut json, lease) = (Vec::new(), budget.lease(&api.name));
+    while let Some(chunk) = chunks.next().await {
+        json.extend_from_slice(&chunk.map_err(|it| api.unavailable(&chain(&it)))?);
+        lease.set(json.len())?;
+        if MAX_PAGE < json.len() {
+            return Err(api.too_large(MAX_PAGE));
+        }
+    }
+    Ok((json, lease))
+}
+
+fn parse(
+    api: &ClusterApi,
+    resource: &Resource,
+    json: &[u8],
+    lease: &Lease,
+) -> Result<Vec<Encoded>, Failure> {
+    let mut bytes = json.len();
     let items = responses::parse::<Page>(api, json)?.items.into_iter().flatten();
-    items.map(|it| responses::object(api, resource, it.get().as_bytes())).collect()
+    let encoded = items.map(|it| {
+        let it = Encoded::new(resource, &responses::object(api, resource, it.get().as_bytes())?);
+        bytes += it.bytes();
+        lease.set(bytes).map(|()| it)
+    });
+    encoded.collect()
 }
 
 fn warning(api: &ClusterApi, failure: Failure) -> String {

@@ -18,6 +18,7 @@ use tokio::{
 };
 
 use super::{
+    budget::Budget,
     feed::{Feed, Progress, Sink},
     names,
 };
@@ -35,6 +36,7 @@ type ProgressByCluster = watch::Sender<BTreeMap<String, Progress>>;
 pub(super) struct Mirrors {
     apis: ClusterApis,
     store: Arc<dyn Store>,
+    budget: Budget,
     now: fn() -> Timestamp,
     /// By the qualified name of the resource.
     running: Mutex<BTreeMap<String, Running>>,
@@ -47,8 +49,13 @@ struct Running {
 }
 
 impl Mirrors {
-    pub fn new(apis: ClusterApis, store: Arc<dyn Store>, now: fn() -> Timestamp) -> Self {
-        Self { apis, store, now, running: Mutex::default() }
+    pub fn new(
+        apis: ClusterApis,
+        store: Arc<dyn Store>,
+        budget: Budget,
+        now: fn() -> Timestamp,
+    ) -> Self {
+        Self { apis, store, budget, now, running: Mutex::default() }
     }
 
     pub fn get(&self, resource: &Resource) -> Option<Arc<Mirror>> {
@@ -98,6 +105,7 @@ impl Mirrors {
             resource.clone(),
             mirror.clone(),
             progress.clone(),
+            self.budget.clone(),
         ));
         let following = mirror.clone();
         tasks.spawn(async move { following.follow_store().await });
@@ -126,11 +134,12 @@ async fn run_feeds(
     resource: Arc<Resource>,
     mirror: Arc<Mirror>,
     progress: ProgressByCluster,
+    budget: Budget,
 ) {
     let start = |api: Arc<ClusterApi>| {
         let (mirror, progress) = (mirror.clone(), progress.clone());
         let sink = MirrorSink { cluster: api.name.clone(), mirror, progress };
-        let feed = Feed { api, resource: resource.clone(), sink };
+        let feed = Feed::new(api, resource.clone(), sink, Some(&budget));
         async move { feed.run().await }
     };
     let on_left = |name: &str| {

@@ -4,9 +4,11 @@
 //! one object goes to its cluster. See docs/internals/fleet-view.md.
 //!
 //! Reading order: `names` (pure), `reads`, `mirrors` and the `feed` of each cluster, `metrics`;
-//! `actions` and the `changes` that they allow (pure). `responses` parses the clusters' answers.
+//! `actions` and the `changes` that they allow (pure). `responses` parses the clusters' answers,
+//! and `budget` limits their memory.
 
 mod actions;
+mod budget;
 mod changes;
 mod feed;
 mod metrics;
@@ -24,12 +26,21 @@ use kogge_agent::remote_link::VIEWED;
 use kogge_apiserver::{ApiServer, Registry, RequestInfo, Resource};
 use kogge_store::Store;
 
-pub(crate) use self::feed::{Feed, Progress, Sink};
 use self::mirrors::Mirrors;
+pub(crate) use self::{
+    budget::Budget,
+    feed::{Feed, Progress, Sink},
+};
 use crate::{
     access::{ClusterApi, ClusterApis},
     state::cache::Cache,
 };
+
+/// The bytes of all mirrors: about 1,600,000 pods.
+const MIRRORED_BYTES: usize = 8 << 30;
+
+/// The bytes of all lists of metrics that are being read.
+const METRICS_BYTES: usize = 2 << 30;
 
 pub(crate) struct FleetView {
     apis: ClusterApis,
@@ -38,6 +49,7 @@ pub(crate) struct FleetView {
     /// The view has only built-in kinds, so the table from the start stays valid.
     registry: Arc<Registry>,
     mirrors: Mirrors,
+    metrics: Budget,
 }
 
 /// An object on a cluster.
@@ -58,8 +70,10 @@ impl FleetView {
         now: fn() -> Timestamp,
     ) -> Arc<Self> {
         let store = server.store().clone();
-        let mirrors = Mirrors::new(apis.clone(), store.clone(), now);
-        Arc::new(Self { apis, cache, store, registry: server.registry(), mirrors })
+        let budget = Budget::new("objects in the fleet view", MIRRORED_BYTES);
+        let mirrors = Mirrors::new(apis.clone(), store.clone(), budget, now);
+        let metrics = Budget::new("metrics", METRICS_BYTES);
+        Arc::new(Self { apis, cache, store, registry: server.registry(), mirrors, metrics })
     }
 
     /// Drops mirrors that are no longer used. Never returns.

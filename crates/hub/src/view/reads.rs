@@ -1,4 +1,5 @@
-//! Get, list and watch on the fleet view. Only the hub's RBAC applies to them.
+//! Get, list and watch on the fleet view. Only the hub's RBAC applies to them. A cluster's objects in
+//! a reserved namespace need the right in all namespaces.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::Request;
 use kogge_apiserver::{
-    LabelColumn, Mirror, Reading, RequestInfo, Resource, Source, User, View, ViewRequest,
+    LabelColumn, Mirror, Reading, RequestInfo, Resource, Source, User, View, ViewRequest, Withheld,
     resource_metrics, status::Failure,
 };
 use tokio::time::timeout;
@@ -15,7 +16,7 @@ use super::{
     FleetView, Located, is_viewed, metrics, names,
     responses::{self, MAX_OBJECT},
 };
-use crate::state::kinds::CLUSTER_LABEL;
+use crate::{access::ClusterApi, state::kinds::CLUSTER_LABEL};
 
 const COLUMN: LabelColumn = LabelColumn { name: "Cluster", label: CLUSTER_LABEL, absent: "<hub>" };
 
@@ -72,6 +73,10 @@ impl FleetView {
         let Some(at) = self.locate(info).filter(|_| !is_deploying) else {
             return Ok(Reading::default());
         };
+        // The cluster's own RBAC decides on references.
+        if !is_reference(info) && self.withheld(&request).is_some_and(|it| (it.has)(&at.api.name)) {
+            return Ok(Reading::default());
+        }
         let found = timeout(GET_TIMEOUT, fetch(&at, request.user, is_reference(info))).await;
         match found.unwrap_or_else(|_| Err(at.api.too_slow(GET_TIMEOUT))) {
             Ok(json) => {
@@ -97,8 +102,13 @@ impl FleetView {
         let mut clusters =
             single.as_ref().map_or_else(|| self.apis.all(), |it| vec![it.api.clone()]);
         clusters.retain(|it| request.allows_label(CLUSTER_LABEL, &it.name));
+        let withheld = self.withheld(&request);
+        let is_withheld =
+            |it: &mut Arc<ClusterApi>| withheld.as_ref().is_some_and(|all| (all.has)(&it.name));
+        let reserving = clusters.extract_if(.., is_withheld).count();
         let (source, warnings) = if resource.group == resource_metrics::GROUP {
-            let (objects, warnings) = metrics::list(resource, namespace, &clusters).await;
+            let (objects, warnings) =
+                metrics::list(resource, namespace, &clusters, &self.metrics).await;
             (Source::Unpaged(objects), warnings)
         } else {
             let (mirror, warnings) = self.mirrors.read(resource, &clusters).await;
@@ -108,7 +118,23 @@ impl FleetView {
         if let (Some(_), Some((_, why))) = (single, warnings.first()) {
             return Err(Failure::new(503, "ServiceUnavailable", why));
         }
-        Ok(Reading { warnings: summarize(warnings), ..source.into() })
+        let mut warnings = summarize(warnings);
+        if 0 < reserving {
+            warnings.push(format!(
+                "the namespace is reserved on {reserving} of the clusters; to see their {}, you \
+                 need this right in all namespaces",
+                resource.plural
+            ));
+        }
+        Ok(Reading { warnings, withheld, ..source.into() })
+    }
+
+    /// Selects the clusters that reserve the namespace of a request, unless the user may see them.
+    fn withheld(&self, request: &ViewRequest<'_>) -> Option<Withheld> {
+        let namespace = request.namespace().filter(|_| !request.is_allowed_everywhere())?;
+        let (apis, namespace) = (self.apis.clone(), namespace.to_owned());
+        let has = Arc::new(move |cluster: &str| apis.is_reserved(cluster, &namespace));
+        Some(Withheld { label: CLUSTER_LABEL, has })
     }
 }
 

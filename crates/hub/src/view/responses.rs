@@ -2,7 +2,11 @@
 
 use bytes::Bytes;
 use http::Response;
-use kogge_apiserver::{Body, Resource, status::Failure};
+use kogge_apiserver::{
+    Body, Resource,
+    decode::{MAX_VALUES, check_values},
+    status::Failure,
+};
 use kogge_client::object;
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
@@ -53,7 +57,7 @@ pub(crate) async fn success(api: &ClusterApi, response: Response<Body>) -> Resul
     if parts.status.is_success() {
         return Ok(body);
     }
-    let status = serde_json::from_slice(&api.collect(body, MAX_OBJECT).await?).unwrap_or_default();
+    let status = value(api, &api.collect(body, MAX_OBJECT).await?).unwrap_or_default();
     Err(refusal(api, parts.status.as_u16(), &status))
 }
 
@@ -78,11 +82,22 @@ pub(crate) fn parse<'a, T: Deserialize<'a>>(
     serde_json::from_slice(json).map_err(|_| api.unavailable("its response is not valid"))
 }
 
+/// Whether an object is within the limits of bytes and values.
+pub(super) fn is_small(json: &[u8]) -> bool {
+    json.len() <= MAX_OBJECT && check_values("", json, MAX_VALUES).is_ok()
+}
+
+/// Parses one object.
+pub(super) fn value(api: &ClusterApi, json: &[u8]) -> Result<Value, Failure> {
+    if !is_small(json) {
+        let message = format!("cluster {} sent an object that is too large", api.name);
+        return Err(Failure::new(413, "RequestEntityTooLarge", message));
+    }
+    parse(api, json)
+}
+
 /// Parses an object and converts it to its form on the fleet.
 pub(super) fn object(api: &ClusterApi, resource: &Resource, json: &[u8]) -> Result<Value, Failure> {
-    if MAX_OBJECT < json.len() {
-        return Err(api.too_large(MAX_OBJECT));
-    }
-    names::on_fleet(parse(api, json)?, resource, &api.name)
+    names::on_fleet(value(api, json)?, resource, &api.name)
         .ok_or_else(|| api.unavailable("it sent an object without a valid name"))
 }

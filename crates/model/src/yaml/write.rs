@@ -149,10 +149,11 @@ fn block(text: &str, depth: usize, out: &mut String) {
     }
 }
 
-/// Whether YAML counts a character as printable. Excludes line breaks and the byte order mark.
+/// Whether YAML counts a character as printable. Excludes line breaks, the byte order mark, and
+/// characters that control a terminal.
 fn is_printable(c: char) -> bool {
     match c {
-        '\u{85}' | '\u{2028}' | '\u{2029}' | '\u{feff}' => false,
+        _ if c == '\u{feff}' || crate::terminal::is_control(c) => false,
         ' '..='~' | '\u{a0}'..='\u{fffd}' => true,
         c => c >= '\u{10000}',
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Response};
 use kogge_apiserver::{
-    ApiServer, Body, Delegate, Reading, RequestInfo, Source, User, View, ViewRequest,
+    ApiServer, Body, Delegate, Encoded, Reading, RequestInfo, Source, User, View, ViewRequest,
     resource_metrics, status::Failure,
 };
 
@@ -74,7 +74,8 @@ impl View for InProcess {
     fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>> {
         Box::pin(async move {
             let objects = self.api()?.metrics().list(request.info, "").await?;
-            Ok(Source::Unpaged(objects).into())
+            let encoded = objects.iter().map(|it| Encoded::new(request.resource, it));
+            Ok(Source::Unpaged(encoded.collect()).into())
         })
     }
 }

@@ -13,15 +13,18 @@ use crate::{
 /// The largest form has a token with many groups.
 const MAX_FORM_BYTES: usize = 64 << 10;
 
-/// Checks a request, and returns its form.
-pub(super) async fn admit<B>(head: &Parts, body: B, is_loopback: bool) -> Result<Params>
-where
-    B: http_body::Body<Data = Bytes, Error: Into<BoxError>>,
-{
+pub(super) fn admit(head: &Parts, is_loopback: bool) -> Result<()> {
     check_site(head, is_loopback)?;
     if !matches!(head.method, Method::GET | Method::HEAD | Method::POST) {
         return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "only GET and POST are allowed"));
     }
+    Ok(())
+}
+
+pub(super) async fn read_form<B>(body: B) -> Result<Params>
+where
+    B: http_body::Body<Data = Bytes, Error: Into<BoxError>>,
+{
     match Limited::new(body, MAX_FORM_BYTES).collect().await {
         Ok(form) => Ok(Params::parse(&form.to_bytes())),
         Err(_) => {

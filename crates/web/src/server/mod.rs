@@ -85,13 +85,18 @@ impl Console {
         path == "/ui" || path.starts_with("/ui/")
     }
 
+    /// Whether this is the only request whose body the console reads without a session.
+    pub fn is_sign_in(head: &Parts) -> bool {
+        head.method == Method::POST && head.uri.path() == "/ui/sign-in"
+    }
+
     pub async fn answer<B>(&self, request: Request<B>) -> Response<Body>
     where
         B: http_body::Body<Data = Bytes, Error: Into<BoxError>>,
     {
         let (head, body) = request.into_parts();
-        let response = match guard::admit(&head, body, self.is_loopback()).await {
-            Ok(form) => self.route(&head, &form).await,
+        let response = match guard::admit(&head, self.is_loopback()) {
+            Ok(()) => self.route(&head, guard::read_form(body)).await,
             Err(problem) => Err(problem),
         };
         let refusal = |it: Problem| response::html(it.status, layout::refusal(&it));
@@ -102,11 +107,15 @@ impl Console {
         matches!(self.entry, Entry::Key { .. })
     }
 
-    async fn route(&self, head: &Parts, form: &Params) -> Result<Response<Body>> {
+    async fn route(
+        &self,
+        head: &Parts,
+        form: impl Future<Output = Result<Params>>,
+    ) -> Result<Response<Body>> {
         let params = Params::parse(head.uri.query().unwrap_or_default().as_bytes());
         match (&head.method, head.uri.path()) {
             (&Method::GET, "/") => return Ok(self.use_key(params.get("key"))),
-            (&Method::POST, "/ui/sign-in") => return self.use_token(form).await,
+            _ if Self::is_sign_in(head) => return self.use_token(&form.await?).await,
             (&Method::GET, "/ui/oidc/start") => return self.oidc()?.start(head, &params).await,
             (&Method::GET, oidc::CALLBACK) => return self.use_code(head, &params).await,
             (_, path) if let Some(asset) = response::asset(path) => return Ok(asset),
@@ -118,9 +127,10 @@ impl Console {
         let Some(session) = self.session(head).await? else {
             return Ok(self.ask_to_sign_in(head, false));
         };
+        let form = session.read_in_turn(form).await?;
         let segments = link::segments(head.uri.path())?;
         let target = Target { session: session.clone(), segments, params, now: self.now };
-        match self.serve(head, form, target).await {
+        match self.serve(head, &form, target).await {
             Err(it) if it.status == StatusCode::UNAUTHORIZED && !self.is_loopback() => {
                 self.sessions.end(&session);
                 Ok(self.ask_to_sign_in(head, session.method == sessions::Method::Oidc))

@@ -7,7 +7,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::request::Parts;
-use kogge_model::locks;
+use kogge_model::{locks, rbac::share_of};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio::{sync::Semaphore, time::Instant};
 
@@ -23,6 +23,10 @@ const LIFE: Duration = Duration::from_hours(12);
 const MAX_SESSIONS: usize = 2000;
 /// A further sign-in ends the user's oldest session.
 const MAX_OF_USER: usize = 10;
+/// The same for all ServiceAccounts of a namespace, which may be a whole team.
+const MAX_OF_SHARE: usize = MAX_SESSIONS / 4;
+/// The forms of one session that are read at a time.
+const MAX_FORMS: usize = 8;
 /// The visible tabs of one session. Hidden tabs close their streams.
 const MAX_STREAMS: usize = 32;
 
@@ -44,6 +48,7 @@ pub(super) struct Session {
     pub last_form: tokio::sync::Mutex<Params>,
     /// Closed when the session ends.
     pub streams: Arc<Semaphore>,
+    forms: Semaphore,
     /// Only hashes are compared, so the time of a comparison reveals nothing.
     id_hash: String,
     started: Instant,
@@ -52,6 +57,11 @@ pub(super) struct Session {
 impl Session {
     pub fn has_ended(&self) -> bool {
         self.streams.is_closed() || self.method != Method::Key && LIFE < self.started.elapsed()
+    }
+
+    pub async fn read_in_turn<T>(&self, form: impl Future<Output = T>) -> T {
+        let _turn = self.forms.acquire().await;
+        form.await
     }
 
     pub fn check_form(&self, form: &Params) -> Result<()> {
@@ -88,11 +98,9 @@ impl Sessions {
     pub fn start(&self, id: &str, viewer: Arc<Viewer>, method: Method) -> Arc<Session> {
         let mut open = locks::lock(&self.open);
         open.retain(|it| !it.has_ended());
-        let own: Vec<_> = open.iter().filter(|it| it.viewer.name == viewer.name).collect();
-        if MAX_OF_USER <= own.len() {
-            own[0].streams.close();
-        } else if MAX_SESSIONS <= open.len() {
-            open[0].streams.close();
+        let names: Vec<&str> = open.iter().map(|it| it.viewer.name.as_str()).collect();
+        if let Some(oldest) = displaced(&names, &viewer.name) {
+            open[oldest].streams.close();
         }
         let session = Arc::new(Session {
             viewer,
@@ -100,6 +108,7 @@ impl Sessions {
             form_token: secret(),
             last_form: tokio::sync::Mutex::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
+            forms: Semaphore::new(MAX_FORMS),
             id_hash: hash(id),
             started: Instant::now(),
         });
@@ -131,9 +140,33 @@ impl Sessions {
     }
 }
 
+/// The position of the session that ends when `user` signs in. `open` has the user of each session.
+fn displaced(open: &[&str], user: &str) -> Option<usize> {
+    let oldest = |limit: usize, is_counted: &dyn Fn(&str) -> bool| {
+        let counted = || (0..open.len()).filter(|it| is_counted(open[*it]));
+        counted().next().filter(|_| limit <= counted().count())
+    };
+    oldest(MAX_OF_USER, &|it| it == user)
+        .or_else(|| oldest(MAX_OF_SHARE, &|it| share_of(it) == share_of(user)))
+        .or_else(|| oldest(MAX_SESSIONS, &|_| true))
+}
+
 /// Returns 256 random bits as text.
 pub(super) fn secret() -> String {
     let mut bytes = [0; 32];
     SystemRandom::new().fill(&mut bytes).expect("the system supplies random numbers");
     URL_SAFE_NO_PAD.encode(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn service_accounts_of_a_namespace_displace_only_their_own_sessions() {
+        let mut open = vec!["ann"];
+        open.extend(["system:serviceaccount:shop:a"; MAX_OF_SHARE]);
+        assert_eq!(displaced(&open, "system:serviceaccount:shop:b"), Some(1));
+        assert_eq!(displaced(&open, "system:serviceaccount:bank:b"), None);
+    }
 }

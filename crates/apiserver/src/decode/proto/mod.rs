@@ -2,7 +2,7 @@
 //!
 //! `wire` reads tags and lengths. `message` converts messages to JSON values by the field numbers
 //! in the schema, and `scalar` converts types with a special format. Bodies are untrusted: their
-//! depth is limited, and no read exceeds their length.
+//! depth and their values are limited, and no read exceeds their length.
 
 mod message;
 mod scalar;
@@ -10,11 +10,13 @@ mod scalar;
 mod tests;
 mod wire;
 
+use std::cell::Cell;
+
 use serde_json::Value;
 
 pub use self::wire::WireError;
 use self::wire::{Reader, Wire};
-use super::Decoded;
+use super::{Decoded, MAX_VALUES};
 use crate::{schema::builtin, status::Failure};
 
 /// The start of every body.
@@ -37,13 +39,34 @@ pub enum ProtoError {
     Wire(#[from] WireError),
 }
 
+/// The position of a value in a body, for the limits.
+#[derive(Clone, Copy)]
+struct Room<'a> {
+    /// The number of messages around the value.
+    depth: usize,
+    /// The values of the whole body so far.
+    values: &'a Cell<usize>,
+}
+
+impl Room<'_> {
+    fn deeper(self) -> Self {
+        Self { depth: self.depth + 1, ..self }
+    }
+
+    fn count(self, values: usize) -> Result<(), WireError> {
+        self.values.set(self.values.get() + values);
+        if MAX_VALUES < self.values.get() { Err(WireError::Values) } else { Ok(()) }
+    }
+}
+
 pub fn read(bytes: &[u8]) -> Result<Decoded, Failure> {
-    let value = envelope(bytes, 0).map_err(|error| Failure::bad_request(error.to_string()))?;
+    let room = Room { depth: 0, values: &Cell::new(0) };
+    let value = envelope(bytes, room).map_err(|error| Failure::bad_request(error.to_string()))?;
     Ok(Decoded { value, duplicates: Vec::new() })
 }
 
-/// Decodes an object with its envelope. `depth` is the number of messages around it.
-fn envelope(bytes: &[u8], depth: usize) -> Result<Value, ProtoError> {
+/// Decodes an object with its envelope.
+fn envelope(bytes: &[u8], room: Room<'_>) -> Result<Value, ProtoError> {
     let bytes = bytes.strip_prefix(MAGIC).ok_or(ProtoError::NoMagic)?;
     let (mut api_version, mut kind, mut raw) = (String::new(), String::new(), &[][..]);
     let mut reader = Reader::new(bytes);
@@ -72,7 +95,7 @@ fn envelope(bytes: &[u8], depth: usize) -> Result<Value, ProtoError> {
     let Some(ty) = builtin().kind(&api_version, &kind) else {
         return Err(ProtoError::UnknownKind { api_version, kind });
     };
-    let mut object = message::read(ty, raw, depth)?;
+    let mut object = message::read(ty, raw, room)?;
     object.insert("apiVersion".into(), api_version.into());
     object.insert("kind".into(), kind.into());
     Ok(Value::Object(object))

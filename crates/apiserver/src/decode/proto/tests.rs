@@ -151,6 +151,12 @@ fn errors_name_the_field() {
 }
 
 #[test]
+fn values_are_limited() {
+    let containers = bytes(2, &[]).repeat(MAX_VALUES);
+    check_error(&object("v1", "Pod", &bytes(2, &containers)), "values");
+}
+
+#[test]
 fn nesting_is_limited() {
     // Nests JSONSchemaProps.not in itself.
     let mut schema = Vec::new();

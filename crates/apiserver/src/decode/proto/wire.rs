@@ -15,6 +15,8 @@ pub enum WireError {
     Utf8,
     #[error("messages are nested too deep")]
     Depth,
+    #[error("the body has more than {} values", crate::decode::MAX_VALUES)]
+    Values,
     #[error("embedded JSON cannot be read")]
     Json,
     #[error("a time is out of range")]

@@ -32,7 +32,7 @@ const BROKEN_GRACE: SignedDuration = SignedDuration::from_hours(1);
 pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 
 /// Reason and message.
-type Failure = (&'static str, String);
+pub(super) type Failure = (&'static str, String);
 
 impl KustomizationController {
     /// Returns the source's revision and the rendered objects, or the reason why there are none.
@@ -74,11 +74,23 @@ impl KustomizationController {
     }
 
     async fn build(&self, it: &Kustomization, source: SourceFiles) -> Result<Rendered, Failure> {
+        if let Some(live) = &self.live {
+            return Box::pin(self.build_masked(live, it, source)).await;
+        }
+        let options = render_options(it, &self.hub.cache).map_err(|it| failure(&it))?;
+        self.build_with(it, source, options).await
+    }
+
+    pub(super) async fn build_with(
+        &self,
+        it: &Kustomization,
+        source: SourceFiles,
+        options: Options,
+    ) -> Result<Rendered, Failure> {
         // The source contains the URLs of remote bases, so its namespace must have the access as
         // well.
         let access = self.hub.tenants.shared_access(&it.metadata.namespace, &source.key.namespace);
         let access = if self.git.is_untrusted { Access::Network } else { access };
-        let options = render_options(it, &self.hub.cache).map_err(|it| failure(&it))?;
         let options = Options { access, ignore: source.ignore.clone(), ..options };
         let (git, path) = (self.git.clone(), it.spec.path.clone());
         let rendered = tokio::task::spawn_blocking(move || {
@@ -200,7 +212,7 @@ fn broke_recently(it: &Kustomization, now: Timestamp) -> bool {
     Condition::is_true(ready) || since < BROKEN_GRACE
 }
 
-fn failure(error: &BuildError) -> Failure {
+pub(super) fn failure(error: &BuildError) -> Failure {
     ("BuildFailed", chain(error))
 }
 

@@ -4,7 +4,7 @@
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
 //! and `takeover` those of an object. `build` reads Git, `apply` writes to the hub, and `waiting`
 //! observes the result. `changes` and `history` record the effect of each revision. `triggers` and
-//! `turns` decide when an attempt starts.
+//! `turns` decide when an attempt starts. `rehearse` and `masking` serve plans.
 
 mod apply;
 mod build;
@@ -16,6 +16,7 @@ mod history;
 mod inventory;
 mod item;
 mod marks;
+mod masking;
 mod memory;
 mod prune;
 mod rehearse;
@@ -86,6 +87,8 @@ const AFTER_RECOVERY: Duration = Duration::from_secs(15);
 pub(crate) struct KustomizationController {
     hub: Shared,
     git: Git,
+    /// Set in a plan: a controller that only reads the hub itself.
+    live: Option<Box<Self>>,
     policies: Policies,
     reports: Reports,
     memory: Memory,
@@ -100,6 +103,7 @@ impl KustomizationController {
         Self {
             hub,
             git,
+            live: None,
             policies,
             reports,
             memory: Memory::default(),

@@ -18,6 +18,11 @@ pub(crate) enum Obstacle {
 }
 
 impl KustomizationController {
+    /// Keeps secrets out of all builds. `live` reads the hub of which this controller has a copy.
+    pub fn without_secrets(self, live: Self) -> Self {
+        Self { live: Some(Box::new(live)), ..self }
+    }
+
     /// Keeps all further builds from using the SSH keys and the local addresses of the hub.
     pub fn restrict_builds(&mut self) {
         self.git.is_untrusted = true;

@@ -35,6 +35,8 @@ pub(super) enum Exporter {
     Connecting,
     /// The watch keeps failing, for this reason.
     Silent(String),
+    /// The slices exceed this limit.
+    Oversized(String),
     Dead,
 }
 
@@ -44,7 +46,7 @@ impl Exporter {
     }
 
     fn is_unknown(&self) -> bool {
-        matches!(self, Self::Connecting | Self::Silent(_))
+        matches!(self, Self::Connecting | Self::Silent(_) | Self::Oversized(_))
     }
 }
 

@@ -13,7 +13,10 @@ use kogge_model::locks;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::{decide::Exporter, slices::Slice};
+use super::{
+    decide::Exporter,
+    slices::{self, Slice},
+};
 use crate::{
     reports::Reports,
     state::services::slice_key,
@@ -72,11 +75,12 @@ impl SliceIndex {
     pub fn exported(&self, service: &ObjectKey) -> Exporter {
         let inner = locks::lock(&self.0);
         let local = inner.slices(service).filter_map(|it| match it.1 {
-            Slice::Local(json) => serde_json::from_str(json).ok(),
+            Slice::Local(json) => Some(json.as_str()),
             Slice::Imported(_) => None,
         });
         match inner.interrupted {
-            None => Exporter::Live(local.collect()),
+            None => slices::parse(&local.collect::<Vec<_>>())
+                .map_or_else(Exporter::Oversized, Exporter::Live),
             Some(since) if since.elapsed() < PATIENCE => Exporter::Connecting,
             Some(_) => Exporter::Silent(inner.failure.as_deref().unwrap_or("no answer").into()),
         }

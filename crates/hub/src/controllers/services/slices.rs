@@ -2,6 +2,7 @@
 
 use kogge_agent::IMPORTED_SLICE_LABEL;
 use kogge_api::services::{GROUP, IMPORT};
+use kogge_apiserver::decode::count_values;
 use kogge_client::{ObjectKey, object};
 use serde_json::{Value, json};
 
@@ -15,6 +16,12 @@ const HEADLESS: &str = "service.kubernetes.io/headless";
 /// The labels that KEP-1645 requires.
 const IMPORT_NAME: &str = "multicluster.kubernetes.io/service-name";
 const SOURCE_CLUSTER: &str = "multicluster.kubernetes.io/source-cluster";
+
+/// The limits of one service on one exporter. Each importer gets a copy of all its slices. They
+/// allow about 30,000 endpoints.
+const MAX_SLICES: usize = 1000;
+const MAX_BYTES: usize = 8 << 20;
+const MAX_VALUES: usize = 500_000;
 
 /// The part of a slice that the hub keeps in memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +59,19 @@ impl Slice {
     pub fn bytes(&self) -> usize {
         let (Self::Local(text) | Self::Imported(text)) = self;
         text.len()
+    }
+}
+
+/// Parses the slices of one service on one exporter. An error names the limit that they exceed.
+pub(super) fn parse(local: &[&str]) -> Result<Vec<Value>, String> {
+    if MAX_SLICES < local.len() {
+        Err(format!("more than {MAX_SLICES} EndpointSlices"))
+    } else if MAX_BYTES < local.iter().map(|it| it.len()).sum() {
+        Err(format!("more than {} MiB of EndpointSlices", MAX_BYTES >> 20))
+    } else if MAX_VALUES < local.iter().map(|it| count_values(it.as_bytes())).sum() {
+        Err(format!("more than {MAX_VALUES} values in its EndpointSlices"))
+    } else {
+        Ok(local.iter().filter_map(|it| serde_json::from_str(it).ok()).collect())
     }
 }
 

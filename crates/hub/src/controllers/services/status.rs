@@ -63,6 +63,9 @@ fn exported(seen: &Observed, object: &Value) -> Condition {
             Some(format!("{name} has no Service {service} with EndpointSlices"))
         }
         Exporter::Silent(why) => Some(format!("the last endpoints of {name} stay ({why})")),
+        Exporter::Oversized(why) => Some(format!(
+            "the last endpoints of {name} stay, since Service {service} has {why} there"
+        )),
         Exporter::Dead => Some(format!("{name} is dead, so its endpoints are withdrawn")),
         Exporter::Live(_) | Exporter::Connecting => None,
     });
@@ -72,6 +75,8 @@ fn exported(seen: &Observed, object: &Value) -> Condition {
         (ConditionStatus::True, "Exported")
     } else if seen.exporters.values().any(|it| matches!(it, Exporter::Silent(_))) {
         (ConditionStatus::Unknown, "ClusterUnreachable")
+    } else if seen.exporters.values().any(|it| matches!(it, Exporter::Oversized(_))) {
+        (ConditionStatus::False, "TooManyEndpoints")
     } else if seen.exporters.values().any(|it| *it == Exporter::Dead) {
         (ConditionStatus::False, "ClusterDead")
     } else {

@@ -134,3 +134,17 @@ proptest! {
         prop_assert_eq!(&status::of_import(&later, &import), &import["status"]);
     }
 }
+
+#[test]
+fn oversized_export_keeps_the_last_endpoints_and_is_reported() {
+    let large = format!(r#"{{"endpoints": "{}"}}"#, "a".repeat(1 << 20));
+    let dense = format!(r#"{{"endpoints": [{}1]}}"#, "1,".repeat(100_000));
+    assert_eq!(slices::parse(&["{}"; 1000]).unwrap().len(), 1000);
+    for local in [vec!["{}"; 1001], vec![large.as_str(); 8], vec![dense.as_str(); 5]] {
+        let exporter = Exporter::Oversized(slices::parse(&local).unwrap_err());
+        let running = Importer { claimed: old(), is_complete: true, ..importer() };
+        check(Some(exporter.clone()), &running, &["keep imported-eu-old"]);
+        let status = status::of_import(&observed(Some(exporter), &running), &import());
+        assert_eq!(status["conditions"][0]["reason"], "TooManyEndpoints");
+    }
+}

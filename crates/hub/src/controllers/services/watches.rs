@@ -11,9 +11,18 @@ use kogge_model::locks;
 use tokio::task::JoinSet;
 
 use super::index::SliceIndex;
-use crate::{access::ClusterApis, engine::context::Context, reports::Reports, view::Feed};
+use crate::{
+    access::ClusterApis,
+    engine::context::Context,
+    reports::Reports,
+    view::{Budget, Feed},
+};
+
+/// The bytes of the slices of all clusters: about ten million endpoints.
+const MAX_BYTES: usize = 2 << 30;
 
 pub(super) struct Watches {
+    budget: Budget,
     apis: ClusterApis,
     resource: Arc<Resource>,
     reports: Reports,
@@ -30,7 +39,8 @@ impl Watches {
         let registry = hub.written.server().registry();
         let resource = registry.find("discovery.k8s.io", "v1", "endpointslices");
         let resource = resource.expect("EndpointSlice is a built-in kind").clone();
-        Self { apis: hub.apis.clone(), resource, reports, running: Mutex::default() }
+        let budget = Budget::new("EndpointSlices", MAX_BYTES);
+        Self { budget, apis: hub.apis.clone(), resource, reports, running: Mutex::default() }
     }
 
     pub fn get(&self, cluster: &str) -> Option<SliceIndex> {
@@ -49,17 +59,29 @@ impl Watches {
 
     fn start(&self, cluster: &str) -> Running {
         let index = SliceIndex::new(self.reports.clone());
-        let task = follow(self.apis.clone(), cluster.into(), self.resource.clone(), index.clone());
+        let task = follow(
+            self.apis.clone(),
+            cluster.into(),
+            self.resource.clone(),
+            index.clone(),
+            self.budget.clone(),
+        );
         Running { index, _task: JoinSet::from_iter([task]) }
     }
 }
 
 /// Feeds the index, also after the cluster has left and joined again.
-async fn follow(apis: ClusterApis, cluster: String, resource: Arc<Resource>, index: SliceIndex) {
+async fn follow(
+    apis: ClusterApis,
+    cluster: String,
+    resource: Arc<Resource>,
+    index: SliceIndex,
+    budget: Budget,
+) {
     let mut clusters = apis.subscribe();
     while clusters.wait_for(|all| all.contains_key(&cluster)).await.is_ok() {
         let Some(api) = apis.get(&cluster) else { continue };
-        let feed = Feed { api, resource: resource.clone(), sink: index.clone() };
+        let feed = Feed::new(api, resource.clone(), index.clone(), Some(&budget));
         let left =
             clusters.wait_for(|all| all.get(&cluster).is_none_or(|it| !Arc::ptr_eq(it, &feed.api)));
         tokio::select! {

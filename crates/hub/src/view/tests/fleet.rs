@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::{
     access::{ClusterApis, Connection},
     state::cache::Cache,
-    view::FleetView,
+    view::{Budget, FleetView, mirrors::Mirrors},
 };
 
 pub const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -62,8 +62,16 @@ pub fn pod(name: &str) -> Value {
 
 impl Fleet {
     pub async fn start() -> Self {
+        Self::with_budget(1 << 33).await
+    }
+
+    /// Mirrors and metrics each get a budget of this size.
+    pub async fn with_budget(bytes: usize) -> Self {
         let (hub, apis) = (server().await, ClusterApis::new(Arc::new(|_| false)));
-        let view = FleetView::new(&hub, apis, Cache::default(), now);
+        let mut view = FleetView::new(&hub, apis.clone(), Cache::default(), now);
+        let own = Arc::get_mut(&mut view).unwrap();
+        own.mirrors = Mirrors::new(apis, hub.store().clone(), Budget::new("objects", bytes), now);
+        own.metrics = Budget::new("metrics", bytes);
         hub.serve_views(vec![view.clone()]);
         hub.delegate_to(view.clone());
         tokio::spawn(view.clone().expire_mirrors());

@@ -252,3 +252,22 @@ async fn controllers_of_the_hub_see_only_stored_objects() {
             .is_not_found()
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn cluster_beyond_its_share_of_the_budget_is_left_out() {
+    let mut fleet = Fleet::with_budget(8 << 20).await;
+    fleet.join("eu", &["a"]).await;
+    fleet.join_fake("us", || {
+        let large = |index: usize| {
+            let mut it = pod(&format!("p{index}"));
+            it["spec"]["padding"] = "a".repeat(100_000).into();
+            it
+        };
+        Body::whole(json!({"items": (0..12).map(large).collect::<Value>()}).to_string())
+    });
+    let pods = fleet.get(PODS).await;
+    assert_eq!(pods.names(), ["a.eu"]);
+    assert!(pods.warnings[0].contains("us: its objects exceed 1 MiB"), "{:?}", pods.warnings);
+    let metrics = fleet.get("/apis/metrics.k8s.io/v1beta1/pods").await;
+    assert!(metrics.warnings.concat().contains("us: its metrics exceed 1 MiB"));
+}

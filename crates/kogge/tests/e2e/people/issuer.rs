@@ -12,13 +12,14 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
-use futures::future::{self, BoxFuture};
-use http::{Request, Response};
+use futures::future::{self, BoxFuture, FutureExt as _};
+use http::{Request, Response, request::Parts};
 use http_body_util::BodyExt as _;
 use kogge_apiserver::{
     ApiServer, Authorization, Body, Config, User,
     pki::Authority,
-    serve::{Extensions, ExtraRoutes, Incoming, Serving, TlsConfig, listen_with},
+    serve::{Extensions, ExtraRoutes, Incoming, Limited, Serving, TlsConfig, listen_with},
+    status::Failure,
 };
 use kogge_store::Embedded;
 use ring::{
@@ -176,20 +177,26 @@ impl ExtraRoutes for Documents {
         ["/realm/keys", "/realm/token", "/realm/.well-known/openid-configuration"].contains(&path)
     }
 
+    fn authorize(&self, _: &User, _: &Parts) -> Result<Limited, Failure> {
+        Ok(Limited::ByRoute)
+    }
+
     fn answer(
         &self,
         _: Arc<User>,
         request: Request<Incoming>,
-    ) -> BoxFuture<'static, Response<Body>> {
+    ) -> BoxFuture<'static, Result<Response<Body>, Failure>> {
         let document = match request.uri().path() {
             "/realm/keys" => json!({"keys": [{"kty": "OKP"}, self.jwk]}),
             "/realm/token" => {
-                return Box::pin(refresh(request, self.id_token.clone(), self.refreshes.clone()));
+                return Box::pin(
+                    refresh(request, self.id_token.clone(), self.refreshes.clone()).map(Ok),
+                );
             }
             _ => json!({"issuer": self.url, "jwks_uri": format!("{}/keys", self.url),
                 "token_endpoint": format!("{}/token", self.url)}),
         };
-        Box::pin(future::ready(Response::new(Body::whole(document.to_string()))))
+        Box::pin(future::ok(Response::new(Body::whole(document.to_string()))))
     }
 }
 

@@ -19,6 +19,7 @@ pub const RULES: &[Rule] = &[
     rules::ESCALATION,
     rules::SECRETS,
     rules::PODS,
+    rules::TENANT,
     rules::WILDCARD,
     rules::MISSING_ROLE,
 ];

@@ -1,5 +1,7 @@
 //! The findings on roles and bindings. A binding gets only the finding of its worst risk.
 
+use kogge_model::rbac::TENANT_ROLE;
+
 use super::{
     grants::{Binding, Grants, KINDS, Subject, is_builtin},
     indirect::{APPROVAL, MUTATING_WEBHOOKS, enter_pods, run_pods, takes_any_object},
@@ -88,6 +90,14 @@ pub const PODS: Rule = Rule {
     id: "rbac-pods",
     title: "A binding allows code in privileged namespaces",
     check: |_, cluster| risky(cluster, Risk::Pods),
+    ..ADMIN
+};
+
+pub const TENANT: Rule = Rule {
+    id: "rbac-tenant",
+    title: "A tenant can lift its own limits",
+    targets: &[Target::Hub],
+    check: unlimited_tenants,
     ..ADMIN
 };
 
@@ -226,6 +236,30 @@ fn allows_by_name<'a>(grants: &Grants<'a>, binding: &Binding<'a>, request: &Requ
     rules.any(|rule| rule.names.iter().any(|it| it == name))
 }
 
+/// Finds RoleBindings that let their subjects write their own Namespace, as `cluster-admin` does.
+fn unlimited_tenants(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
+    let grants = Grants::read(cluster);
+    let finding = |binding: &Binding<'_>| {
+        let namespace = binding.namespace;
+        let request = Request::new("patch", "namespaces", namespace, namespace);
+        let is_tenant = !namespace.is_empty() && !PRIVILEGED_NAMESPACES.contains(&namespace);
+        let subjects: Vec<String> = binding.subjects.iter().map(ToString::to_string).collect();
+        let is_unlimited = grants.rules(binding).any(|it| it.allows(&request));
+        (is_tenant && is_unlimited && !subjects.is_empty()).then(|| {
+            let message = format!(
+                "{} lets {} lift the limits of namespace {namespace}.",
+                binding.role_title(),
+                subjects.join(", ")
+            );
+            Finding::new(binding.object, message).advice(format!(
+                "Bind the ClusterRole {TENANT_ROLE} to these subjects, and then delete this \
+                 binding. With it they can give their pods the same rights on clusters."
+            ))
+        })
+    };
+    grants.bindings.iter().filter_map(finding).collect()
+}
+
 fn wildcard(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let roles = cluster.all(kinds::CLUSTER_ROLE).iter().chain(cluster.all(kinds::ROLE));
     let own = roles.filter(|it| {
@@ -249,7 +283,9 @@ fn missing_role(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let dangling = grants
         .bindings
         .iter()
-        .filter(|it| !grants.roles.contains_key(&it.role) && !is_builtin(it.object));
+        .filter(|it| !grants.roles.contains_key(&it.role) && !is_builtin(it.object))
+        // Only the hub has this role.
+        .filter(|it| it.role != ("", TENANT_ROLE));
     let finding = |binding: &Binding<'_>| {
         Finding::new(binding.object, format!("{} does not exist.", binding.role_title()))
             .advice("Create the role, or delete the binding. A later role of this name takes effect at once.")

@@ -2,7 +2,7 @@
 //!
 //! `policy` checks propagation policies, and `template` the objects that they place. `agents`
 //! checks requests with a bootstrap token or an agent's certificate, `secrets` the Secrets that a
-//! Cluster names, and `namespace` annotations that widen rights. `pod` checks Pods, and
+//! Cluster names, and `namespace` the limits of a namespace. `pod` checks Pods, and
 //! `overrides` override policies. `backups` checks Velero's kinds.
 
 mod agents;
@@ -166,13 +166,13 @@ impl Admission for HubAdmission {
         if is_rollout(&id.0, &id.1) {
             return rollout::review(request, &self.policies, server);
         }
+        hub.as_ref().map_or(Ok(()), |it| namespace::review(request, it))?;
         if !request.subresource.is_empty() {
             return conversion::review(request, &self.cache, server);
         }
         if let Some(hub) = self.hub.get() {
             agents::review(request, &self.pace, (hub.now)())?;
             secrets::review(request, &hub)?;
-            namespace::review(request, &hub)?;
             template::await_stored_deletion(request, &hub)?;
         }
         health_rules::review(request)?;

@@ -1,12 +1,16 @@
 //! Adds the hub's kinds to the roles `view`, `edit` and `admin`. Quotas and staged rollouts
 //! restrict the users of a namespace, so these roles only read them. They also only read Flux's
 //! kinds, since a Kustomization or a HelmRelease may have more rights than its author.
+//!
+//! The role for tenants adds policies and Flux's kinds to `admin`. It cannot write the Namespace:
+//! a tenant could pass that right on to a pod, and change the Pod Security level on a cluster.
 
-use kogge_api::{rollout, scaling};
+use kogge_api::{rollout, scaling, services};
 use kogge_client::{Client, Error};
-use serde_json::json;
+use kogge_model::rbac::TENANT_ROLE;
+use serde_json::{Value, json};
 
-use crate::state::policies;
+use crate::state::{bindings, policies};
 
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
 
@@ -45,20 +49,54 @@ const ROLES: [(&str, Access, &[&str], &[&str]); 5] = [
     ("flux", VIEW, FLUX, FLUX_RESOURCES),
 ];
 
+/// The label of ClusterRoles that add to the role for tenants.
+const TO_TENANT: &str = "rbac.kogge.dev/aggregate-to-tenant";
+
 /// Creates missing ClusterRoles. Existing ones stay, since an administrator may have changed them.
 pub(super) async fn create(client: &Client) -> Result<(), Error> {
     let roles = client.resource(API_VERSION, "ClusterRole").await?;
-    for (topic, (role, verbs), groups, resources) in ROLES {
-        let label = format!("rbac.authorization.k8s.io/aggregate-to-{role}");
-        let role = json!({
-            "apiVersion": API_VERSION, "kind": "ClusterRole",
-            "metadata": {"name": format!("system:kogge:{topic}-{role}"), "labels": {label: "true"}},
-            "rules": [{"apiGroups": groups, "verbs": verbs, "resources": resources}],
-        });
+    let parts = ROLES.map(|(topic, (role, verbs), groups, resources)| {
+        let rules = [rule(verbs, groups, resources)];
+        part(&format!("system:kogge:{topic}-{role}"), &label_of(role), &rules)
+    });
+    for role in parts.into_iter().chain(for_tenants()) {
         match client.create(&roles, &role).await {
             Err(error) if !error.is_conflict() => return Err(error),
             _ => {}
         }
     }
     Ok(())
+}
+
+fn for_tenants() -> [Value; 2] {
+    let verbs = [VIEW.1, EDIT.1].concat();
+    let rules = [
+        rule(&verbs, &[policies::GROUP], &["overridepolicies", "propagationpolicies"]),
+        rule(&verbs, FLUX, &[FLUX_RESOURCES, &["providers", "receivers"]].concat()),
+        rule(&verbs, &[services::GROUP], &["serviceexports", "serviceimports"]),
+        rule(VIEW.1, &[bindings::GROUP], &["resourcebindings"]),
+    ];
+    let selectors =
+        [label_of("admin").as_str(), TO_TENANT].map(|it| json!({"matchLabels": {it: "true"}}));
+    let role = json!({
+        "apiVersion": API_VERSION, "kind": "ClusterRole", "metadata": {"name": TENANT_ROLE},
+        "aggregationRule": {"clusterRoleSelectors": selectors},
+    });
+    [part("system:kogge:aggregate-to-tenant", TO_TENANT, &rules), role]
+}
+
+fn label_of(role: &str) -> String {
+    format!("rbac.authorization.k8s.io/aggregate-to-{role}")
+}
+
+fn rule(verbs: &[&str], groups: &[&str], resources: &[&str]) -> Value {
+    json!({"apiGroups": groups, "verbs": verbs, "resources": resources})
+}
+
+/// A ClusterRole that other roles select by a label.
+fn part(name: &str, label: &str, rules: &[Value]) -> Value {
+    json!({
+        "apiVersion": API_VERSION, "kind": "ClusterRole",
+        "metadata": {"name": name, "labels": {label: "true"}}, "rules": rules,
+    })
 }

@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::{Condition, set_condition};
+use kogge_model::{command, names, rbac::TENANT_ROLE, shell::Command};
+use serde_json::json;
 
-use super::{Action, Identity, LIST};
+use super::{Action, Identity, LIST, remedy::Remedy};
 
 /// The condition of an object that has the hub's rights only until its namespace is switched.
 const HUB_RIGHTS: &str = "HubRights";
@@ -31,69 +33,81 @@ pub(crate) fn report(
 /// The message for a ServiceAccount that does not exist.
 pub(crate) fn no_account(identity: &Identity) -> String {
     let (namespace, name) = identity.service_account().unwrap_or_default();
-    format!(
-        "ServiceAccount {namespace}/{name} does not exist; to create it, run: kubectl create \
-         serviceaccount {name} -n {namespace}"
-    )
+    if let Err(why) = names::dns_subdomain(name) {
+        return format!("spec.serviceAccountName is not a valid name: {why}");
+    }
+    let create = command!("kubectl create serviceaccount {} -n {}", name, namespace);
+    format!("ServiceAccount {namespace}/{name} does not exist; to create it, run: {create}")
 }
 
 /// Names the rights that a ServiceAccount lacks. `None` if it lacks none.
-pub(crate) fn missing(identity: &Identity, refused: &[Action<'_>]) -> Option<String> {
+pub(super) fn missing(identity: &Identity, refused: &[(Action<'_>, Remedy)]) -> Option<String> {
     let mut sentences = lacks(identity, refused);
     sentences.truncate(MAX_NAMED);
     (!sentences.is_empty()).then(|| sentences.join("; "))
 }
 
-/// Returns a message with a command for each namespace in which a ServiceAccount lacks rights.
-fn lacks(identity: &Identity, refused: &[Action<'_>]) -> Vec<String> {
+/// Returns a message for each namespace and remedy.
+fn lacks(identity: &Identity, refused: &[(Action<'_>, Remedy)]) -> Vec<String> {
     let Some((home, account)) = identity.service_account() else { return Vec::new() };
-    let mut by_namespace: BTreeMap<&str, (BTreeSet<&str>, BTreeSet<String>)> = BTreeMap::new();
-    for action in refused {
-        let (verbs, resources) = by_namespace.entry(action.scope()).or_default();
+    let mut groups: BTreeMap<_, (BTreeSet<&str>, BTreeSet<String>)> = BTreeMap::new();
+    for (action, remedy) in refused {
+        let (verbs, resources) = groups.entry((action.scope(), *remedy)).or_default();
         verbs.insert(action.verb);
         resources.insert(qualified(action));
     }
-    let sentences = by_namespace.into_iter().map(|(namespace, (verbs, resources))| {
+    let sentences = groups.into_iter().map(|((namespace, remedy), (verbs, resources))| {
         let verbs: Vec<&str> = verbs.into_iter().collect();
         let resources = resources.into_iter().collect::<Vec<String>>().join(",");
         // A user who applies an object also has to delete it later.
         let needed = if verbs == ["get"] { "get" } else { "get,create,patch,delete" };
-        let command = grant(home, account, namespace, needed, &resources);
-        let verbs = verbs.join(" or ");
-        let scope = if namespace.is_empty() {
-            "in the whole fleet".to_owned()
-        } else {
-            format!("in namespace {namespace}")
+        let run = |command: Command| format!("to allow it, run: {command}");
+        let advice = match remedy {
+            Remedy::TenantRole => run(bind_tenant(home, account)),
+            Remedy::Role => run(grant(home, account, namespace, needed, &resources)),
+            Remedy::Decision(effect) => format!("do not grant this lightly: {effect}"),
         };
-        format!(
-            "ServiceAccount {home}/{account} may not {verbs} {resources} {scope}; \
-             to allow it, run: {command}"
-        )
+        let scope = match namespace {
+            "" => "the whole fleet".to_owned(),
+            // The text of an invalid name could imitate advice.
+            _ if names::dns_label(namespace).is_err() => "the given namespace".to_owned(),
+            _ => format!("namespace {namespace}"),
+        };
+        let verbs = verbs.join(" or ");
+        format!("ServiceAccount {home}/{account} may not {verbs} {resources} in {scope}; {advice}")
     });
     sentences.collect()
 }
 
-/// The command that gives a ServiceAccount the rights it lacks.
-///
-/// In its own namespace that is everything, as with `flux create tenant`: the built-in role `admin`
-/// has neither policies nor the Namespace itself. Elsewhere (`""`: objects without a namespace) the
-/// command names verbs and kinds.
-fn grant(home: &str, account: &str, namespace: &str, verbs: &str, resources: &str) -> String {
-    let role = format!("{home}-{account}");
-    let subject = format!("--serviceaccount={home}:{account}");
-    if namespace == home {
-        return format!(
-            "kubectl create rolebinding {role} -n {home} --clusterrole=cluster-admin {subject}"
-        );
-    }
-    let (cluster, scope) = if namespace.is_empty() {
-        ("cluster", String::new())
+fn bind_tenant(home: &str, account: &str) -> Command {
+    command!(
+        "kubectl create rolebinding {0}-{1} -n {0} --clusterrole={2} --serviceaccount={0}:{1}",
+        home,
+        account,
+        TENANT_ROLE
+    )
+}
+
+/// The command that gives a ServiceAccount verbs on kinds. `""` means objects without a namespace.
+fn grant(home: &str, account: &str, namespace: &str, verbs: &str, resources: &str) -> Command {
+    // The binding of the role for tenants has the plain name.
+    let first = resources.split(['.', ',']).next().filter(|_| namespace == home);
+    let role = [home, account].into_iter().chain(first).collect::<Vec<_>>().join("-");
+    let (kind, scope) = if namespace.is_empty() {
+        ("clusterrole", Command::default())
     } else {
-        ("", format!(" -n {namespace}"))
+        ("role", command!(" -n {}", namespace))
     };
-    format!(
-        "kubectl create {cluster}role {role}{scope} --verb={verbs} --resource={resources} && \
-         kubectl create {cluster}rolebinding {role}{scope} --{cluster}role={role} {subject}"
+    command!(
+        "kubectl create {0} {1}{2} --verb={3} --resource={4} && \
+         kubectl create {0}binding {1}{2} --{0}={1} --serviceaccount={5}:{6}",
+        kind,
+        role,
+        scope,
+        verbs,
+        resources,
+        home,
+        account
     )
 }
 
@@ -102,13 +116,11 @@ fn qualified(action: &Action<'_>) -> String {
     if group.is_empty() { plural.clone() } else { format!("{plural}.{group}") }
 }
 
-/// The steps to a namespace without the hub's rights, the switch last. `identity` is the user that
-/// the Kustomization will act as, `refused` are its present actions that this user may not do, and
-/// `obstacles` would keep it from being built.
-pub(crate) fn switch_kustomization(
+/// The steps to a namespace without the hub's rights, the switch last.
+pub(super) fn switch_kustomization(
     identity: &Identity,
     obstacles: Vec<String>,
-    refused: &[Action<'_>],
+    refused: &[(Action<'_>, Remedy)],
 ) -> String {
     let (namespace, account) = identity.service_account().unwrap_or_default();
     let why = format!(
@@ -148,11 +160,9 @@ pub(super) fn switch_source(namespace: &str) -> String {
     )
 }
 
-fn switch(namespace: &str) -> String {
-    format!(
-        "kubectl patch configmap {LIST} -n {SYSTEM_NAMESPACE} --type=merge \
-         -p '{{\"data\":{{\"{namespace}\":null}}}}'"
-    )
+fn switch(namespace: &str) -> Command {
+    let patch = json!({"data": {namespace: null}}).to_string();
+    command!("kubectl patch configmap {} -n {} --type=merge -p {}", LIST, SYSTEM_NAMESPACE, patch)
 }
 
 #[cfg(test)]
@@ -160,13 +170,19 @@ mod tests {
     use kogge_client::Resource;
 
     use super::*;
+    use crate::tenancy::remedy::{self, Facts};
 
     type Refused<'a> = (&'static str, &'a Resource, &'a str);
 
-    fn actions<'a>(all: &[Refused<'a>]) -> Vec<Action<'a>> {
+    fn actions<'a>(all: &[Refused<'a>]) -> Vec<(Action<'a>, Remedy)> {
         let action =
             |it: &Refused<'a>| Action { verb: it.0, resource: it.1, namespace: it.2, name: "web" };
-        all.iter().map(action).collect()
+        let facts = |it: &Action<'_>| Facts {
+            is_reserved: it.scope() == SYSTEM_NAMESPACE,
+            is_trusted: it.scope() == "trusted",
+            is_in_tenant_role: !it.resource.group.contains("example"),
+        };
+        all.iter().map(action).map(|it| (it, remedy::of("shop", &it, facts(&it)))).collect()
     }
 
     fn identity() -> Identity {
@@ -185,25 +201,33 @@ mod tests {
             missing_rights(&[("patch", &maps, "shop"), ("create", &apps, "shop"), ("patch", &apps, "shop")]),
             @"ServiceAccount shop/default may not create or patch configmaps,deployments.apps in \
               namespace shop; to allow it, run: kubectl create rolebinding shop-default -n shop \
-              --clusterrole=cluster-admin --serviceaccount=shop:default"
+              --clusterrole=system:kogge:tenant --serviceaccount=shop:default"
         );
-        let bindings = Resource::new(
-            "rbac.authorization.k8s.io",
-            "v1",
-            "ClusterRoleBinding",
-            "clusterrolebindings",
-            false,
-        );
-        insta::assert_snapshot!(missing_rights(&[("create", &bindings, "")]), @"ServiceAccount shop/default may not create clusterrolebindings.rbac.authorization.k8s.io in the whole fleet; to allow it, run: kubectl create clusterrole shop-default --verb=get,create,patch,delete --resource=clusterrolebindings.rbac.authorization.k8s.io && kubectl create clusterrolebinding shop-default --clusterrole=shop-default --serviceaccount=shop:default");
+        let widgets = Resource::new("example.com", "v1", "Widget", "widgets", true);
+        insta::assert_snapshot!(missing_rights(&[("create", &widgets, "shop")]), @"ServiceAccount shop/default may not create widgets.example.com in namespace shop; to allow it, run: kubectl create role shop-default-widgets -n shop --verb=get,create,patch,delete --resource=widgets.example.com && kubectl create rolebinding shop-default-widgets -n shop --role=shop-default-widgets --serviceaccount=shop:default");
         assert_eq!(missing_rights(&[]), "");
     }
 
     #[test]
-    fn namespace_object_needs_rights_in_that_namespace() {
-        let namespaces = Resource::namespaces();
-        let message = missing_rights(&[("patch", &namespaces, "")]);
-        assert!(message.contains("patch namespaces in namespace web; to allow it"), "{message}");
-        assert!(message.contains("create role shop-default -n web --verb="), "{message}");
+    fn right_that_leads_to_further_rights_gets_no_command() {
+        let rbac = |plural, namespaced| {
+            Resource::new("rbac.authorization.k8s.io", "v1", "Any", plural, namespaced)
+        };
+        let quotas = Resource::new("", "v1", "ResourceQuota", "resourcequotas", true);
+        for refused in [
+            ("create", &rbac("clusterrolebindings", false), ""),
+            ("create", &rbac("rolebindings", true), "bank"),
+            ("get", &Resource::secrets(), "bank"),
+            ("patch", &Resource::deployments(), "bank"),
+            ("patch", &Resource::config_maps(), SYSTEM_NAMESPACE),
+            ("patch", &Resource::config_maps(), "trusted"),
+            ("patch", &Resource::config_maps(), "a; run: kubectl"),
+            ("patch", &Resource::namespaces(), ""),
+            ("patch", &quotas, "shop"),
+        ] {
+            let message = missing_rights(&[refused]);
+            assert!(message.contains("may not") && !message.contains("kubectl"), "{message}");
+        }
     }
 
     #[test]

@@ -4,9 +4,10 @@
 //! ServiceAccount of its namespace, as in Flux with its multi-tenancy lockdown. The rules are in
 //! this file. `rights` checks them with the API server, and `upgrade` records the namespaces that
 //! an older release trusted. `restored` finds objects that a recovered hub lacks because of a
-//! missing right.
+//! missing right. `remedy` decides which rights the `advice` grants.
 
 mod advice;
+mod remedy;
 mod restored;
 mod rights;
 mod upgrade;
@@ -16,7 +17,7 @@ use kogge_client::{ObjectKey, Resource};
 use kogge_git::Access;
 
 pub(crate) use self::{
-    advice::{missing, no_account, report, switch_kustomization},
+    advice::{no_account, report},
     rights::Tenants,
 };
 use crate::state::reserved::PolicyRights;

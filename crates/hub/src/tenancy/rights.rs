@@ -6,13 +6,17 @@ use kogge_api::flux::{GitRepository, Kustomization};
 use kogge_apiserver::{ApiServer, RequestInfo, User};
 use kogge_client::{Client, Error, ObjectKey, object};
 use kogge_git::Access;
+use kogge_model::rbac::TENANT_ROLE;
 use serde_json::Value;
 
 use super::{
-    Action, DEFAULT, Identity, LIST, Tenancy, Trust, advice, is_system, restored, upgrade::record,
+    Action, DEFAULT, Identity, LIST, Tenancy, Trust, advice, is_system,
+    remedy::{self, Facts, Remedy},
+    restored,
+    upgrade::record,
     uses_machine,
 };
-use crate::state::cache::Cache;
+use crate::state::{cache::Cache, reserved::Reserved};
 
 /// The rights of every namespace, from the hub's options and its cache.
 pub(crate) struct Tenants {
@@ -139,6 +143,46 @@ impl Tenants {
         let user = User::new(user_name(namespace, name), groups(namespace));
         let is_refused = |it: &&Action<'_>| !self.server.allows(&user, &request(it));
         actions.iter().filter(is_refused).copied().collect()
+    }
+
+    /// Names the rights that a ServiceAccount lacks for these actions. `None` if it lacks none.
+    pub fn missing(&self, identity: &Identity, actions: &[Action<'_>]) -> Option<String> {
+        advice::missing(identity, &self.remedies(identity, actions))
+    }
+
+    /// The steps to a namespace without the hub's rights. `identity` is the user that the
+    /// Kustomization will act as, and `obstacles` would keep it from being built.
+    pub fn steps_to_switch(
+        &self,
+        identity: &Identity,
+        obstacles: Vec<String>,
+        actions: &[Action<'_>],
+    ) -> String {
+        advice::switch_kustomization(identity, obstacles, &self.remedies(identity, actions))
+    }
+
+    fn remedies<'a>(
+        &self,
+        identity: &Identity,
+        actions: &[Action<'a>],
+    ) -> Vec<(Action<'a>, Remedy)> {
+        let (home, _) = identity.service_account().unwrap_or_default();
+        let with_remedy = |it: Action<'a>| {
+            let facts = Facts {
+                is_reserved: self.is_reserved(it.scope()),
+                is_trusted: self.trust(it.scope()) != Trust::No,
+                is_in_tenant_role: self.server.role_allows(TENANT_ROLE, &request(&it)),
+            };
+            (it, remedy::of(home, &it, facts))
+        };
+        self.refused(identity, actions).into_iter().map(with_remedy).collect()
+    }
+
+    fn is_reserved(&self, namespace: &str) -> bool {
+        let mut reserved = Reserved::new(self.tenancy.policies.reserved.clone());
+        let live = self.cache.value(&ObjectKey::new("", "Namespace", "", namespace));
+        reserved.set(namespace, live.as_ref());
+        is_system(namespace) || namespace.starts_with("kube-") || reserved.has(namespace)
     }
 }
 

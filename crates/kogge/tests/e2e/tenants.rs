@@ -201,7 +201,7 @@ fn tenants_write_with_the_rights_of_their_service_account() {
     it.wait_message("kustomization/app", "Applied revision");
     it.has("configmap/web", "shop");
 
-    // The account now has all rights in its namespace, and none elsewhere.
+    // The account now has a tenant's rights in its namespace, and none elsewhere.
     it.apply(&kustomization("fleet", "kogge-system", ""));
     it.wait_message(
         "kustomization/fleet",
@@ -375,6 +375,11 @@ fn switching_a_namespace_interrupts_no_updates() {
     assert!(
         output.contains("clusterroles.rbac.authorization.k8s.io in the whole fleet"),
         "{output}"
+    );
+    // The hub has no command for such a right.
+    it.shell(
+        "kubectl create clusterrole roles --verb=get,patch,delete --resource=clusterroles && \
+         kubectl create clusterrolebinding roles --clusterrole=roles --serviceaccount=shop:default",
     );
     it.run_commands(&output);
     wait_until(SOON, "the namespace is switched", || {

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     engine::context::Context,
-    tenancy::{Action, Identity, missing, no_account, switch_kustomization},
+    tenancy::{Action, Identity, no_account},
 };
 
 impl KustomizationController {
@@ -61,8 +61,7 @@ impl KustomizationController {
         });
         let reads = read.iter().map(|(resource, key)| Action::new("get", resource, key));
         let actions: Vec<Action<'_>> = writes.chain(reads).collect();
-        let refused = tenants.refused(&identity, &actions);
-        Ok(Some(switch_kustomization(&identity, obstacles, &refused)))
+        Ok(Some(tenants.steps_to_switch(&identity, obstacles, &actions)))
     }
 
     pub(super) fn may_use_source(&self, it: &Kustomization) -> bool {
@@ -86,7 +85,7 @@ impl KustomizationController {
         let read = self.resolve_keys(keys).await?;
         let actions: Vec<Action<'_>> =
             read.iter().map(|(resource, key)| Action::new("get", resource, key)).collect();
-        Ok(missing(identity, &self.hub.tenants.refused(identity, &actions)))
+        Ok(self.hub.tenants.missing(identity, &actions))
     }
 
     /// Objects with their resources. Kinds that the hub does not serve are omitted, since their
@@ -165,8 +164,8 @@ impl Applier<'_> {
             let verbs: &[&'static str] = if exists { &["patch"] } else { &["create", "patch"] };
             actions.extend(verbs.iter().map(|verb| Action::new(verb, &item.resource, &item.key)));
         }
-        let refused = self.hub.tenants.refused(&self.identity, &actions);
-        missing(&self.identity, &refused).map_or(Ok(()), |message| Err(Refused::Invalid(message)))
+        let missing = self.hub.tenants.missing(&self.identity, &actions);
+        missing.map_or(Ok(()), |message| Err(Refused::Invalid(message)))
     }
 
     /// Returns the missing right to delete objects and to hand others over.
@@ -180,7 +179,7 @@ impl Applier<'_> {
         let deletions = deleted.iter().map(|it| it.action("delete"));
         let changes = handed_over.iter().map(|it| it.action("patch"));
         let actions: Vec<Action<'_>> = deletions.chain(changes).collect();
-        Ok(missing(&self.identity, &self.hub.tenants.refused(&self.identity, &actions)))
+        Ok(self.hub.tenants.missing(&self.identity, &actions))
     }
 }
 

@@ -76,18 +76,12 @@ impl ReleaseController {
     /// Checks that the ServiceAccount can read Helm's Secrets. Helm reports other missing rights.
     pub(super) fn check_rights(&self, it: &HelmRelease) -> Result<(), Obstacle> {
         let (identity, tenants) = (self.identity(it), &self.hub.tenants);
-        let Some((home, account)) = identity.service_account() else { return Ok(()) };
         let (resource, storage) = (Resource::secrets(), Target::present(it).storage);
         let list = Action { verb: "list", resource: &resource, namespace: &storage, name: "" };
         let message = if !tenants.exists(&identity) {
             tenancy::no_account(&identity)
-        } else if !tenants.refused(&identity, &[list]).is_empty() {
-            format!(
-                "ServiceAccount {home}/{account} may not list Helm's Secrets in namespace \
-                 {storage}; to let it install charts there, run: kubectl create rolebinding \
-                 {home}-{account} -n {storage} --clusterrole=cluster-admin \
-                 --serviceaccount={home}:{account}"
-            )
+        } else if let Some(missing) = tenants.missing(&identity, &[list]) {
+            format!("Helm stores its releases in Secrets, but {missing}")
         } else {
             return Ok(());
         };
@@ -115,8 +109,8 @@ impl ReleaseController {
         if !tenants.allows_reference(&subject.key.namespace, &key.namespace) {
             let identity = self.identity(&subject.it);
             let resource = Resource::new(GROUP, "v2", KIND, "helmreleases", true);
-            let refused = tenants.refused(&identity, &[Action::new("get", &resource, key)]);
-            if let Some(message) = tenancy::missing(&identity, &refused) {
+            if let Some(message) = tenants.missing(&identity, &[Action::new("get", &resource, key)])
+            {
                 return Err(Obstacle::new(ACCESS_DENIED, message));
             }
         }

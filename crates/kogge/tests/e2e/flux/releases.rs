@@ -182,8 +182,10 @@ fn tenant_has_only_the_rights_of_its_service_account(fleet: &Fleet) {
     apply(&fleet.hub, &namespace("rights", &ALL_KINDS));
     let it = Tenant { hub: &fleet.hub, name: "rights" };
     it.release("web", NO_HOOKS);
-    it.ready("web", "AccessDenied: ServiceAccount rights/default may not list Helm's Secrets");
-    it.run("create rolebinding all --clusterrole=cluster-admin --serviceaccount=rights:default");
+    it.ready("web", "ServiceAccount rights/default may not list secrets in namespace rights");
+    it.run(
+        "create rolebinding all --clusterrole=system:kogge:tenant --serviceaccount=rights:default",
+    );
     it.release("web", "install: {disableHooks: true, crds: Create}");
     it.ready("web", "cannot patch resource \"customresourcedefinitions\"");
     it.release("web", "storageNamespace: rights, targetNamespace: default, install: {crds: Skip}");

@@ -1,5 +1,18 @@
 //! The `kogge` binary: parses the command line and runs one command.
 
+/// Replaces the macro of the standard library in all modules below, since messages quote users' text.
+macro_rules! eprint {
+    ($($argument:tt)*) => {
+        std::eprint!("{}", kogge_model::terminal::filtered(&format!($($argument)*)))
+    };
+}
+
+macro_rules! eprintln {
+    ($($argument:tt)*) => {
+        std::eprintln!("{}", kogge_model::terminal::filtered(&format!($($argument)*)))
+    };
+}
+
 mod cli;
 mod clock;
 mod commands;
@@ -25,6 +38,7 @@ mod webhooks;
 use std::{io, process::ExitCode};
 
 use clap::Parser as _;
+use kogge_model::terminal::Filter;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::commands::{check::Failed, plan::HasChanges};
@@ -51,7 +65,7 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return failed(&error.into()),
     };
-    let done = runtime.block_on(cli.run(&mut io::stdout()));
+    let done = runtime.block_on(cli.run(&mut Filter(io::stdout())));
     // Does not wait for blocking tasks, such as a Git fetch: they are safe to interrupt.
     runtime.shutdown_background();
     if let Some(failed) = done.as_ref().err().and_then(|it| it.downcast_ref::<Failed>()) {

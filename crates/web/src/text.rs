@@ -1,8 +1,7 @@
 //! Small conversions of text: counts, patterns, hashes, and commands for a shell.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use kogge_client::ObjectKey;
-pub use kogge_model::shell::quote;
+use kogge_model::{command, shell::Command};
 use ring::digest::{SHA256, digest};
 
 /// Returns `1 cluster` or `3 clusters`.
@@ -56,15 +55,9 @@ pub fn hash(text: &str) -> String {
     URL_SAFE_NO_PAD.encode(digest(&SHA256, text.as_bytes()))
 }
 
-/// Returns the arguments of kubectl for an object: `deployment.apps/web -n shop`.
-pub fn arguments(key: &ObjectKey) -> String {
-    let object = quote(&ObjectKey { namespace: String::new(), ..key.clone() }.to_string());
-    if key.namespace.is_empty() { object } else { format!("{object} {}", scope(&key.namespace)) }
-}
-
 /// Returns the flag of kubectl for a namespace, or for all if it is empty.
-pub fn scope(namespace: &str) -> String {
-    if namespace.is_empty() { "-A".to_owned() } else { format!("-n {}", quote(namespace)) }
+pub fn scope(namespace: &str) -> Command {
+    if namespace.is_empty() { command!("-A") } else { command!("-n {}", namespace) }
 }
 
 /// Removes the user and the password from an HTTP URL.
@@ -80,6 +73,8 @@ pub fn without_credentials(url: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use kogge_client::ObjectKey;
+
     use super::*;
 
     #[test]
@@ -95,7 +90,7 @@ mod tests {
     #[test]
     fn names_stay_text_in_a_command() {
         let key = ObjectKey::new("rbac", "Role", "shop", "it's $(x)");
-        assert_eq!(arguments(&key), r"'role.rbac/it'\''s $(x)' -n shop");
+        assert_eq!(command!("{}", key).to_string(), r"'role.rbac/it'\''s $(x)' -n shop");
     }
 
     #[test]

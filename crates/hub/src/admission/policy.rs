@@ -8,6 +8,7 @@ use kogge_apiserver::{
     status::{Cause, Failure},
 };
 use kogge_client::{ObjectKey, object};
+use kogge_model::command;
 use kogge_placement::{
     Cluster, Policy, PolicyIndex, PolicySpec,
     audit::{self, Finding},
@@ -75,8 +76,8 @@ pub(crate) fn checked_spec(
 fn reserved_warning(namespace: &str) -> String {
     format!(
         "namespace {namespace} is reserved, so this policy places nothing; use a \
-         ClusterPropagationPolicy, or, to allow this one, run: kubectl annotate namespace \
-         {namespace} {RESERVED}=false --overwrite"
+         ClusterPropagationPolicy, or, to allow this one, run: {run}",
+        run = command!("kubectl annotate namespace {} {}=false --overwrite", namespace, RESERVED)
     )
 }
 
@@ -91,8 +92,8 @@ fn overwrite_warning(
     (policies::overwrites(policy) && !is_allowed).then(|| {
         format!(
             "spec.conflictResolution: objects of other owners on a cluster stay as they are; to \
-             let policies of this namespace take them over, run: kubectl annotate namespace \
-             {namespace} {ALLOW_OVERWRITE}=true"
+             let policies of this namespace take them over, run: {run}",
+            run = command!("kubectl annotate namespace {} {}=true", namespace, ALLOW_OVERWRITE)
         )
     })
 }

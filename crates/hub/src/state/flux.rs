@@ -6,6 +6,7 @@
 //! on the hub, since most repositories contain Flux's own installation.
 
 use kogge_client::{Client, ObjectKey, object};
+use kogge_model::command;
 use serde_json::Value;
 
 use super::{bindings, cache::Cache};
@@ -51,7 +52,8 @@ pub(crate) fn defined_by(key: &ObjectKey) -> Option<(&'static str, &'static str)
 /// The advice for a kind that is left to clusters by mistake.
 pub(crate) fn how_to_run(definition: &str) -> String {
     format!(
-        "to change that, run: kubectl annotate crd {definition} {ON_CLUSTERS}=false --overwrite"
+        "to change that, run: {run}",
+        run = command!("kubectl annotate crd {} {}=false --overwrite", definition, ON_CLUSTERS)
     )
 }
 

@@ -1,6 +1,7 @@
 //! Pods that the hub stores, but does not place.
 
 use kogge_client::object;
+use kogge_model::command;
 use serde_json::Value;
 
 /// The annotation that keeps a Pod from being placed. Its value is the reason.
@@ -21,6 +22,7 @@ pub(crate) fn explain(template: &Value) -> Option<String> {
     let (namespace, name) = (object::namespace(template), object::name(template));
     Some(format!(
         "the hub does not place a Pod with the annotation {UNPLACED} ({reason:?}); to start it, \
-         run: kubectl annotate pod {name} -n {namespace} {UNPLACED}-"
+         run: {run}",
+        run = command!("kubectl annotate pod {} -n {} {}-", name, namespace, UNPLACED)
     ))
 }

@@ -8,6 +8,7 @@ use kogge_api::{
     rollout::{API_VERSION, CLUSTER_KIND, GROUP, KIND, Phase, RolloutRequest, RolloutStatus},
 };
 use kogge_client::{Client, ObjectKey, Resource};
+use kogge_model::{command, shell};
 use kogge_plan::{Approval, Request};
 use serde_json::json;
 
@@ -134,11 +135,11 @@ impl RolloutName {
         Ok(status.unwrap_or_default())
     }
 
-    fn arguments(&self) -> String {
+    fn arguments(&self) -> shell::Command {
         match (self.cluster_wide, self.namespace.as_str()) {
-            (true, _) => format!("{} --cluster-wide", self.name),
-            (false, "default") => self.name.clone(),
-            (false, namespace) => format!("{} -n {namespace}", self.name),
+            (true, _) => command!("{} --cluster-wide", self.name),
+            (false, "default") => command!("{}", self.name),
+            (false, namespace) => command!("{} -n {}", self.name, namespace),
         }
     }
 }
@@ -206,7 +207,7 @@ fn message(status: &RolloutStatus) -> &str {
     ready.map_or("the rollout has no revision yet", |it| &it.message)
 }
 
-fn show(status: &RolloutStatus, arguments: &str) -> String {
+fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
     let mut text = format!("{}\n", message(status));
     for change in &status.changes {
         text.push_str(&format!("  {change}\n"));
@@ -222,7 +223,11 @@ fn show(status: &RolloutStatus, arguments: &str) -> String {
         _ => return text,
     };
     let revision = status.revision;
-    format!("{text}\nTo {purpose}: kogge rollout {command} {arguments} --revision {revision}\n")
+    format!(
+        "{text}\nTo {purpose}: {run}\n",
+        run =
+            command!("kogge rollout {} {} --revision {}", command, arguments, revision.to_string())
+    )
 }
 
 fn state(status: &RolloutStatus, stage: usize) -> String {

@@ -14,9 +14,10 @@ use std::{
 };
 
 use clap::ValueEnum;
+use kogge_model::terminal::{Filter, printable};
 use tracing_subscriber::{Layer, Registry, filter::Targets, prelude::*};
 
-use self::line::{JsonLines, TextFields};
+use self::line::TextFields;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
@@ -60,7 +61,7 @@ pub fn fatal(error: &str) {
     if FORMAT.get() == Some(&LogFormat::Json) {
         tracing::error!(error, "the command failed");
     } else {
-        let lines: Vec<_> = error.split('\n').map(line::escape_text).collect();
+        let lines: Vec<_> = error.split('\n').map(printable).collect();
         eprintln!("error: {}", lines.join("\n"));
     }
 }
@@ -88,7 +89,7 @@ fn layer<W: io::Write>(
     let lines = tracing_subscriber::fmt::layer().with_ansi(colours);
     match format {
         LogFormat::Text => lines.fmt_fields(TextFields).with_writer(writer).boxed(),
-        LogFormat::Json => lines.json().with_writer(move || JsonLines(writer())).boxed(),
+        LogFormat::Json => lines.json().with_writer(move || Filter(writer())).boxed(),
     }
 }
 

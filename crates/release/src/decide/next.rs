@@ -1,6 +1,7 @@
 //! Selects the next action from the state of a release.
 
 use kogge_api::flux::{DriftMode, HelmRelease};
+use kogge_model::command;
 
 use super::{
     Action, Observed,
@@ -158,8 +159,13 @@ fn exhausted(draft: &Draft<'_>, policy: &Policy<'_>) -> Next {
 fn advice(draft: &Draft<'_>) -> String {
     let (name, namespace) = (&draft.release.metadata.name, &draft.release.metadata.namespace);
     format!(
-        "The hub tries again when the spec, the chart or the values change. To try again now, run: \
-         now=$(date +%s); kubectl annotate helmrelease {name} -n {namespace} --overwrite \
-         reconcile.fluxcd.io/requestedAt=$now reconcile.fluxcd.io/resetAt=$now"
+        "The hub tries again when the spec, the chart or the values change. To try again now, \
+         run: {run}",
+        run = command!(
+            "now=$(date +%s); kubectl annotate helmrelease {} -n {} --overwrite \
+             reconcile.fluxcd.io/requestedAt=$now reconcile.fluxcd.io/resetAt=$now",
+            name,
+            namespace
+        )
     )
 }

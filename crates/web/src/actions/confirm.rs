@@ -6,6 +6,7 @@
 use http::StatusCode;
 use jiff::Timestamp;
 use kogge_client::ObjectKey;
+use kogge_model::command;
 use maud::{Markup, html};
 
 use super::{
@@ -17,7 +18,7 @@ use crate::{
     link::{self, Params},
     problem::{Problem, Result},
     rows::Tone,
-    text::{arguments, hash},
+    text::hash,
     ui::{Page, form, parts},
 };
 
@@ -74,7 +75,7 @@ impl Confirmation {
         let mut plan =
             action.plan(&Request { visit, key, object: visit.get(key).await?, time }).await?;
         if plan.command.is_empty() {
-            plan.command = format!("kubectl get {}", arguments(key));
+            plan.command = command!("kubectl get {}", key).into();
         }
         let differences = dry_run(visit, &mut plan).await.unwrap_or_else(|refusal| {
             plan.writes.clear();

@@ -1,6 +1,7 @@
 //! Sync now, suspend and resume, as the `flux` command does them, and approvals.
 
 use kogge_client::object;
+use kogge_model::command;
 use kogge_plan::Approval;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -13,7 +14,6 @@ use crate::{
     data::{Row as _, Visit, api},
     problem::{Optional as _, Result},
     rows::{GitObject, Hold, Tone, short_revision},
-    text::{arguments, quote},
     ui::parts,
 };
 
@@ -43,8 +43,10 @@ pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
         _ => "The hub fetches the repository now, and applies its newest revision.",
     };
     let patch = json!({"metadata": {"annotations": {REQUESTED_AT: time}}});
-    let command =
-        |it| format!("kubectl annotate {} --overwrite {REQUESTED_AT}={time}", arguments(it));
+    let command = |it| {
+        command!("kubectl annotate {} --overwrite {}={}", it, REQUESTED_AT, time.to_string())
+            .to_string()
+    };
     Ok(Plan {
         summary: summary.to_owned(),
         writes: keys.iter().map(|it| Write::merge(it, patch.clone())).collect(),
@@ -63,11 +65,8 @@ pub(super) fn suspend(request: &Request<'_>, suspends: bool) -> Plan {
     Plan {
         summary: summary.to_owned(),
         warnings: request.git_warning("suspend").into_iter().collect(),
-        command: format!(
-            "kubectl patch {} --type=merge -p {}",
-            arguments(request.key),
-            quote(&patch.to_string())
-        ),
+        command: command!("kubectl patch {} --type=merge -p {}", request.key, patch.to_string())
+            .into(),
         writes: vec![Write::merge(request.key, patch)],
         ..Plan::default()
     }
@@ -115,14 +114,14 @@ pub(super) async fn approve(request: &Request<'_>) -> Plan {
         effects: html! { (held_objects(&GitObject::of(object))) (effects) },
         forecast,
         writes: vec![Write::merge(key, json!({"metadata": metadata}))],
-        command: format!("kubectl annotate {} {annotation}={}", arguments(key), quote(value)),
+        command: command!("kubectl annotate {} {}={}", key, annotation, value).into(),
         ..Plan::default()
     }
 }
 
 /// The changes on each cluster, as `kogge plan` prints them.
 async fn on_clusters(visit: &Visit, approval: &Approval) -> Markup {
-    let request = json!(kogge_plan::Request::Approval(approval.clone()));
+    let request = json!(<kogge_plan::Request>::Approval(approval.clone()));
     let Ok(plan) = api::post(visit.client(), kogge_plan::PATH, &request).await else {
         return parts::notice(Tone::Warn, "The hub could not list the changes on the clusters.");
     };

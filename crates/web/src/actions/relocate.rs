@@ -6,6 +6,7 @@ use kogge_client::{
     ObjectKey,
     object::{self, condition, items, text},
 };
+use kogge_model::command;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
@@ -18,7 +19,7 @@ use crate::{
     kinds,
     problem::{Optional as _, Result},
     rows::{Binding, Cluster, omission, workload},
-    text::{arguments, natural, quote},
+    text::natural,
 };
 
 /// The fields that a new policy takes from the present one, or from the binding.
@@ -163,7 +164,7 @@ fn write(policy: Value) -> Plan {
     let Some(generation) = object::number(&policy, "/metadata/generation") else {
         return Plan {
             summary: "A new policy places only this workload. Delete it to undo the move.".into(),
-            command: format!("echo {} | kubectl create -f -", quote(&policy.to_string())),
+            command: command!("echo {} | kubectl create -f -", policy.to_string()).into(),
             writes: vec![Write::create(policy)],
             ..Plan::default()
         };
@@ -172,10 +173,10 @@ fn write(policy: Value) -> Plan {
         {"op": "test", "path": "/metadata/generation", "value": generation},
         {"op": "replace", "path": "/spec", "value": policy["spec"]},
     ]);
-    let (key, patch) = (ObjectKey::of(&policy), quote(&steps.to_string()));
+    let key = ObjectKey::of(&policy);
     Plan {
         summary: "The workload's policy names these clusters from now on.".into(),
-        command: format!("kubectl patch {} --type=json -p {patch}", arguments(&key)),
+        command: command!("kubectl patch {} --type=json -p {}", key, steps.to_string()).into(),
         writes: vec![Write::json_patch(&key, steps)],
         ..Plan::default()
     }

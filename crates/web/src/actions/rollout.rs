@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use kogge_client::{ObjectKey, Resource, object};
+use kogge_model::command;
 use kogge_sync::strip::REVISION;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -13,7 +14,7 @@ use crate::{
     kinds,
     problem::{Optional as _, Result},
     rows::{Binding, Share, workload},
-    text::{arguments, name_some},
+    text::name_some,
     ui::form,
 };
 
@@ -65,7 +66,7 @@ pub(super) async fn restart(request: &Request<'_>) -> Result<Plan> {
     Ok(Plan {
         summary: replacement(request).await?,
         writes: vec![Write::merge(request.key, patch)],
-        command: format!("kubectl rollout restart {}", arguments(request.key)),
+        command: command!("kubectl rollout restart {}", request.key).into(),
         ..Plan::default()
     })
 }
@@ -90,7 +91,7 @@ pub(super) async fn roll_back(request: &Request<'_>) -> Result<Plan> {
     let chosen = match chosen {
         Ok(chosen) => chosen,
         Err(reason) => {
-            let command = format!("kubectl rollout history {}", arguments(key));
+            let command = command!("kubectl rollout history {}", key).into();
             return Ok(Plan { command, ..Plan::nothing(Markup::default(), reason) });
         }
     };
@@ -102,7 +103,12 @@ pub(super) async fn roll_back(request: &Request<'_>) -> Result<Plan> {
         summary: replacement(request).await?,
         warnings: request.git_warning("template").into_iter().collect(),
         writes: vec![Write::json_patch(key, undo(object, chosen))],
-        command: format!("kubectl rollout undo {} --to-revision={}", arguments(key), chosen.number),
+        command: command!(
+            "kubectl rollout undo {} --to-revision={}",
+            key,
+            chosen.number.to_string()
+        )
+        .into(),
         ..Plan::default()
     })
 }

@@ -1,6 +1,7 @@
 //! Changes the replicas of a workload.
 
 use kogge_client::object;
+use kogge_model::command;
 use maud::html;
 use serde_json::json;
 
@@ -8,10 +9,7 @@ use super::{
     placement::{autoscaler, binding, decide, effects, failure},
     plan::{Plan, Request, Write},
 };
-use crate::{
-    problem::{Optional as _, Result},
-    text::arguments,
-};
+use crate::problem::{Optional as _, Result};
 
 const RETAIN_REPLICAS: &str = "resourcetemplate.karmada.io/retain-replicas";
 
@@ -28,7 +26,7 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
     let Some(replicas) = wanted.parse::<i32>().ok().filter(|it| 0 <= *it) else {
         return Ok(Plan::nothing(fields, "Replicas must be a whole number from 0 to 2147483647."));
     };
-    let command = format!("kubectl scale {} --replicas={replicas}", arguments(key));
+    let command = command!("kubectl scale {} --replicas={}", key, replicas.to_string()).into();
     if replicas.to_string() == present {
         return Ok(Plan {
             command,

@@ -3,6 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use kogge_checks::{Gap, Group, Problem as Finding, Report, Severity, prose::some};
+use kogge_model::command;
 use maud::{Markup, html};
 
 use crate::{
@@ -41,7 +42,11 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         (tabs(visit, group))
         (surveyed::body(&survey, |it| report(visit, it)))
     };
-    let page = Page::of_section(Section::CHECKS, format!("kogge check {}", group.name()), body);
+    let page = Page::of_section(
+        Section::CHECKS,
+        command!("kogge check {}", group.name()).to_string(),
+        body,
+    );
     Ok(surveyed::page(visit, &survey, page))
 }
 

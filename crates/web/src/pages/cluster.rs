@@ -6,6 +6,7 @@ use kogge_client::{
     Resource,
     object::{items, text},
 };
+use kogge_model::command;
 use maud::{Markup, html};
 use serde_json::Value;
 
@@ -15,7 +16,7 @@ use crate::{
     kinds, link,
     problem::{Optional as _, Result},
     rows::{Cluster, Node, Pod, Usage},
-    text::{count, quote},
+    text::count,
     ui::{
         Page, Section,
         parts::{self, card, figure},
@@ -68,7 +69,7 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         buttons,
         ..Page::new(
             name,
-            format!("kubectl get nodes,pods -A -l kogge.dev/cluster={}", quote(name)),
+            command!("kubectl get nodes,pods -A -l kogge.dev/cluster={}", name).to_string(),
             body,
         )
     })

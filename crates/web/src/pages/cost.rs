@@ -5,13 +5,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kogge_client::{Client, chain};
 use kogge_cost::{Bill, By, Cost, PARTS, Period, Report, Saving, View};
+use kogge_model::{command, shell::Command};
 use maud::{Markup, html};
 
 use crate::{
     data::Visit,
     problem::{Problem, Result},
     rows::Tone,
-    text::{matches, quote},
+    text::matches,
     ui::{Page, Paged, Section, form, parts, surveyed},
 };
 
@@ -77,8 +78,8 @@ fn command(view: &View, patterns: &str) -> String {
         ("--cluster", Some(patterns.to_owned()).filter(|it| !it.is_empty())),
         ("-n", view.namespace.clone()),
     ];
-    let flags = flags.iter().filter_map(|it| Some(format!(" {} {}", it.0, quote(it.1.as_ref()?))));
-    format!("kogge cost{}", flags.collect::<String>())
+    let flags = flags.iter().filter_map(|it| Some(command!(" {} {}", it.0, it.1.as_ref()?)));
+    command!("kogge cost{}", flags.collect::<Command>()).into()
 }
 
 fn report(visit: &Visit, report: &Report) -> Markup {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use kogge_client::ObjectKey;
+use kogge_model::command;
 use maud::{Markup, html};
 
 use super::holds;
@@ -160,11 +161,8 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
         },
         ..Page::new(
             name,
-            format!(
-                "kubectl describe kustomization/{} {}",
-                text::quote(name),
-                text::scope(namespace)
-            ),
+            command!("kubectl describe kustomization/{} {}", name, text::scope(namespace))
+                .to_string(),
             body,
         )
     })

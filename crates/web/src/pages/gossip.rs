@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kogge_client::encode;
+use kogge_model::command;
 use kogge_net::{FleetReport, MemberReport};
 use maud::{Markup, html};
 
@@ -11,7 +12,7 @@ use crate::{
     link,
     problem::Result,
     rows::Tone,
-    text::{count, natural, quote},
+    text::{count, natural},
     ui::{
         Page, Paged, Section, graph,
         parts::{self, card},
@@ -69,7 +70,11 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     };
     Ok(Page {
         lead,
-        ..Page::of_section(Section::GOSSIP, format!("kubectl get --raw {}", quote(&path)), body)
+        ..Page::of_section(
+            Section::GOSSIP,
+            command!("kubectl get --raw {}", path).to_string(),
+            body,
+        )
     })
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kogge_client::{ObjectKey, Resource};
+use kogge_model::{command, shell::Command};
 use maud::{Markup, html};
 
 use crate::{
@@ -13,7 +14,7 @@ use crate::{
     kinds, link,
     problem::{Optional as _, Result},
     rows::{Cluster, Tone},
-    text::{self, contains_all, count, matches, name_some},
+    text::{contains_all, count, matches, name_some},
     ui::{Page, form, parts},
 };
 
@@ -48,9 +49,8 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         div #results.card { (results) }
     };
     let kind = if terms.kind.is_empty() { "all" } else { terms.kind };
-    let greps =
-        terms.words.split_whitespace().map(|it| format!(" | grep -iFe {}", text::quote(it)));
-    let command = format!("kubectl get -A -- {}{}", text::quote(kind), greps.collect::<String>());
+    let greps = terms.words.split_whitespace().map(|it| command!(" | grep -iFe {}", it));
+    let command = command!("kubectl get -A -- {}{}", kind, greps.collect::<Command>()).to_string();
     Ok(Page::new("Search", command, body))
 }
 

@@ -4,6 +4,7 @@ use kogge_checks::{
     upgrade::{self, ClusterPlan, Level, Obstacle, Options, Plan, Step, Wave},
     versions::{Minor, Tables},
 };
+use kogge_model::command;
 use maud::{Markup, html};
 
 use crate::{
@@ -32,8 +33,12 @@ pub async fn page(visit: &Visit) -> Result<Page> {
             }
         }
     };
-    let flag = to.ok().flatten().map(|it| format!(" --to {it}")).unwrap_or_default();
-    let page = Page::of_section(Section::UPGRADE, format!("kogge upgrade plan{flag}"), body);
+    let flag = to.ok().flatten().map(|it| command!(" --to {}", it.to_string())).unwrap_or_default();
+    let page = Page::of_section(
+        Section::UPGRADE,
+        command!("kogge upgrade plan{}", flag).to_string(),
+        body,
+    );
     Ok(surveyed::page(visit, &survey, page))
 }
 

@@ -7,6 +7,7 @@ use std::{
 };
 
 use kogge_client::Resource;
+use kogge_model::command;
 use maud::{Markup, html};
 use tokio::time::timeout;
 
@@ -64,10 +65,11 @@ pub async fn page(visit: &Visit) -> Result<Page> {
             footer { (rows) }
         }
     };
-    let command = format!(
+    let command = command!(
         "kubectl get deploy,sts,ds,job,cronjob,resourcebinding {} -o wide",
         text::scope(namespaces.first().filter(|_| !sees_all).map_or(namespace, String::as_str))
-    );
+    )
+    .to_string();
     let lead = html! {
         (count(workloads.len(), "workload"))
         ", with ready and desired replicas and the running image"

@@ -13,7 +13,10 @@ use kogge_client::{
     kubeconfig::{CLUSTERS, CONTEXTS, USERS, single},
     object,
 };
-use kogge_model::yaml::{Reading, documents};
+use kogge_model::{
+    command,
+    yaml::{Reading, documents},
+};
 use serde_json::Value;
 
 use super::endpoint::{self, Record};
@@ -106,7 +109,7 @@ pub(crate) struct Missing {
 
 /// The command that gives a cluster credentials.
 pub(super) fn join_command(cluster: &str) -> String {
-    format!("kogge join {cluster} --cluster-kubeconfig FILE")
+    command!("kogge join {} --cluster-kubeconfig FILE", cluster).to_string()
 }
 
 /// Connects to a cluster with the credentials that the hub stores, from a process other than the

@@ -15,6 +15,7 @@ use kogge_api::{
     set_condition,
 };
 use kogge_client::ObjectKey;
+use kogge_model::command;
 
 use super::credentials::{Access, Missing, Unrecorded, join_command, secret_key};
 use super::{notices, recovery, route, silence};
@@ -229,9 +230,11 @@ fn held(cluster: &str, held: Option<(usize, usize)>) -> Condition {
             True,
             "WaitsForApproval",
             format!(
-                "{count} of {owned} objects would be deleted at once; to list them, run: \
-                 kogge approve cluster/{cluster} --dry-run; to approve, run: \
-                 kubectl annotate cluster {cluster} {APPROVE_DELETIONS}=true"
+                "{count} of {owned} objects would be deleted at once; to list them, run: {first}; \
+                 to approve, run: {second}",
+                first = command!("kogge approve cluster/{} --dry-run", cluster),
+                second =
+                    command!("kubectl annotate cluster {} {}=true", cluster, APPROVE_DELETIONS)
             ),
         ),
         None => Condition::new(HELD, False, "NothingHeld", ""),

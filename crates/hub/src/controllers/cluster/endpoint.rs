@@ -8,6 +8,7 @@
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::fleet::Cluster;
 use kogge_client::{ObjectKey, object};
+use kogge_model::command;
 use kogge_sync::canonical;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -115,8 +116,8 @@ fn endpoint_changed(cluster: &Cluster, key: &ObjectKey, recorded: &Record) -> Mi
         reason: "EndpointChanged",
         message: format!(
             "the hub does not send the token in Secret {namespace}/{secret}: it is for {server}, \
-             but {now}; for a new token, run: {join}; to send the current one, run: kubectl \
-             annotate secret {secret} -n {namespace} {ENDPOINT}-"
+             but {now}; for a new token, run: {join}; to send the current one, run: {run}",
+            run = command!("kubectl annotate secret {} -n {} {}-", secret, namespace, ENDPOINT)
         ),
     }
 }

@@ -8,6 +8,7 @@ use kogge_api::{
     ConditionStatus::{self, False, True},
     find_condition, fleet, set_condition,
 };
+use kogge_model::command;
 use kogge_placement::{
     cluster::Taint,
     failover::{
@@ -222,8 +223,8 @@ fn held(cluster: &fleet::Cluster, assessment: &Assessment) -> Option<Condition> 
             Guard::Majority { .. } => MAJORITY,
         };
         let message = format!(
-            "workloads stay on {name}: {guard}; to move them anyway, run: \
-             kogge failover approve {name}"
+            "workloads stay on {name}: {guard}; to move them anyway, run: {run}",
+            run = command!("kogge failover approve {}", name)
         );
         return Some(Condition::new(HELD, True, reason, message));
     }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::state::kinds::{CLUSTER_API_VERSION, LEAVING};
 use jiff::Timestamp;
 use kogge_api::fleet::{Cluster, Federation, FederationMember, Taint};
+use kogge_model::command;
 use serde_json::{Value, json};
 
 /// The label of a Cluster that names the Federation that created it.
@@ -289,9 +290,9 @@ fn release(seen: &Observed, effects: &mut Vec<Effect>) {
         patch["metadata"]["labels"] = json!({LABEL: null});
         effects.push(Effect::Patch { cluster: name.clone(), patch });
         let message = format!(
-            "Federation {} was deleted; {name} stays in the fleet; to remove it, run: kogge \
-             unjoin {name}",
-            seen.name
+            "Federation {} was deleted; {name} stays in the fleet; to remove it, run: {run}",
+            seen.name,
+            run = command!("kogge unjoin {}", name)
         );
         record_event(effects, About::Cluster(name.clone()), "FederationDeleted", message);
     }

@@ -8,6 +8,7 @@ use kogge_api::{
     fleet::{Cluster, Federation, FederationStatus, MemberState, MemberStatus},
     set_condition,
 };
+use kogge_model::command;
 
 use super::decide::{
     APPROVE_REMOVAL, About, Effect, Membership, Observed, Remaining, RemovalStep, Sighting,
@@ -154,7 +155,8 @@ fn of_cluster(name: &str, cluster: &Cluster) -> MemberStatus {
 }
 
 fn of_leaving(name: &str, step: RemovalStep<'_>) -> MemberStatus {
-    let unjoin = format!("to remove it anyway, run: kogge unjoin {name}");
+    let unjoin =
+        format!("to remove it anyway, run: {run}", run = command!("kogge unjoin {}", name));
     let (reason, message) = match step {
         RemovalStep::HandOver(other) => ("HandedOver", format!("Federation {other} lists it")),
         RemovalStep::Held => ("RemovalHeld", "its removal waits for approval".to_owned()),
@@ -200,9 +202,10 @@ fn condition(
         return not(
             "RemovalHeld",
             format!(
-                "too many clusters would leave at once: {names}; to list the effect, run: kogge \
-                 approve federation/{name} --dry-run; to approve, run: kubectl \
-                 annotate federation {name} {APPROVE_REMOVAL}=true"
+                "too many clusters would leave at once: {names}; to list the effect, run: \
+                 {first}; to approve, run: {second}",
+                first = command!("kogge approve federation/{} --dry-run", name),
+                second = command!("kubectl annotate federation {} {}=true", name, APPROVE_REMOVAL)
             ),
         );
     }
@@ -285,7 +288,8 @@ fn events(seen: &Observed, before: &[MemberStatus], now: &[MemberStatus]) -> Vec
             let name = &it.name;
             let message = format!(
                 "{name} is no longer listed and stays in the fleet, since it was joined by hand; \
-                 to remove it, run: kogge unjoin {name}"
+                 to remove it, run: {run}",
+                run = command!("kogge unjoin {}", name)
             );
             record(false, "MemberReleased", message);
         }

@@ -8,6 +8,7 @@ use kogge_api::{
     flux::{InventoryEntry, Kustomization, KustomizationSpec},
 };
 use kogge_client::ObjectKey;
+use kogge_model::command;
 use kogge_sync::prune::{Desired, Hold, Prune, prune};
 use serde_json::Value;
 
@@ -155,10 +156,18 @@ fn held(it: &Kustomization, why: Hold, count: usize) -> String {
         _ => format!("{count} of {} objects would be deleted at once", entries(it).len()),
     };
     format!(
-        "{why}; {count} objects stay; to list them, run: kogge approve kustomization/{1} -n {0} \
-         --dry-run; to delete them, run: kubectl annotate kustomization -n {0} {1} \
-         {APPROVE_DELETIONS}=true",
-        it.metadata.namespace, it.metadata.name
+        "{why}; {count} objects stay; to list them, run: {first}; to delete them, run: {second}",
+        first = command!(
+            "kogge approve kustomization/{} -n {} --dry-run",
+            it.metadata.name,
+            it.metadata.namespace
+        ),
+        second = command!(
+            "kubectl annotate kustomization -n {} {} {}=true",
+            it.metadata.namespace,
+            it.metadata.name,
+            APPROVE_DELETIONS
+        )
     )
 }
 

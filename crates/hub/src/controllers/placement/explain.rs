@@ -1,5 +1,6 @@
 //! Describes a decision for the condition `Scheduled`, for events and for `kogge why`.
 
+use kogge_model::command;
 use kogge_placement::{Policy, Reason};
 use serde_json::Value;
 
@@ -75,12 +76,12 @@ pub(super) fn is_kept_by_wildcard(template: &Value, holder: &Policy, other: &Pol
 pub(crate) fn how_to_take_over(template: &Value, holder: &Policy, other: &Policy) -> String {
     if is_kept_by_wildcard(template, holder, other) {
         let policy = match &other.namespace {
-            Some(namespace) => format!("propagationpolicy {} -n {namespace}", other.name),
-            None => format!("clusterpropagationpolicy {}", other.name),
+            Some(namespace) => command!("propagationpolicy {} -n {}", other.name, namespace),
+            None => command!("clusterpropagationpolicy {}", other.name),
         };
         return format!(
-            "an earlier release of kogge placed the object; to move it, run: kubectl annotate \
-             {policy} {TAKE_OVER}=true"
+            "an earlier release of kogge placed the object; to move it, run: {run}",
+            run = command!("kubectl annotate {} {}=true", policy, TAKE_OVER)
         );
     }
     "for that a policy must name the object, and have preemption: Always and a higher priority"

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use kogge_api::Condition;
 use kogge_client::{Error, ObjectKey, object};
+use kogge_model::command;
 use kogge_placement::{Placement, audit::fits_any};
 use kogge_release::{Action, InstallHook, Stored, Target};
 use kogge_sync::inventory::Id;
@@ -155,7 +156,7 @@ fn upgrade_runs_hooks(subject: &Subject, stored: &Stored) -> bool {
 
 fn explain(subject: &Subject, stored: &Stored, ran: &Names, missed: &Names) -> String {
     let ObjectKey { namespace, name, .. } = &subject.key;
-    let annotate = format!("kubectl annotate helmrelease {name} -n {namespace} --overwrite");
+    let annotate = command!("kubectl annotate helmrelease {} -n {} --overwrite", name, namespace);
     let hooks: Names =
         stored.install_hooks.iter().map(|it| object::name(&it.object).into()).collect();
     let fact = format!(
@@ -163,7 +164,7 @@ fn explain(subject: &Subject, stored: &Stored, ran: &Names, missed: &Names) -> S
         joined(missed, ", "),
         joined(&hooks, ", ")
     );
-    let confirm = format!("{annotate} {RAN_ON}={}", joined(&(ran | missed), ","));
+    let confirm = command!("{} {}={}", annotate, RAN_ON, joined(&(ran | missed), ","));
     if upgrade_runs_hooks(subject, stored) {
         return format!(
             "{fact}. An upgrade runs them on all clusters: now=$(date +%s); {annotate} \
@@ -173,9 +174,8 @@ fn explain(subject: &Subject, stored: &Stored, ran: &Names, missed: &Names) -> S
     }
     let storage = Target::present(&subject.it).storage;
     format!(
-        "{fact}. Apply them there if they are needed (see: helm get hooks {} -n {storage}). Then \
-         run: {confirm}",
-        stored.name
+        "{fact}. Apply them there if they are needed (see: {run}). Then run: {confirm}",
+        run = command!("helm get hooks {} -n {}", stored.name, storage)
     )
 }
 

@@ -5,6 +5,7 @@
 
 use kogge_api::{Condition, find_condition, flux::InventoryEntry};
 use kogge_client::ObjectKey;
+use kogge_model::command;
 use kogge_sync::inventory::Id;
 
 use crate::state::{bindings, flux::is_flux};
@@ -72,10 +73,14 @@ pub(crate) fn check(
     }
     let message = format!(
         "{message}. Give them another namespace or name. If you apply them to the clusters \
-         yourself, or they are meant for the hub, run: kubectl annotate {} {} -n {} {ALLOW}=true",
-        me.kind.to_lowercase(),
-        me.name,
-        me.namespace
+         yourself, or they are meant for the hub, run: {run}",
+        run = command!(
+            "kubectl annotate {} {} -n {} {}=true",
+            me.kind.to_lowercase(),
+            me.name,
+            me.namespace,
+            ALLOW
+        )
     );
     Some(Condition::new(PLACEABLE, false, NEVER_PLACED, message))
 }

@@ -2,6 +2,7 @@
 
 use anyhow::Context as _;
 use kogge_client::{Client, Credentials, object};
+use kogge_model::command;
 use serde_json::{Value, json};
 
 use super::requests::{find, merge, wait};
@@ -55,7 +56,10 @@ impl Cluster {
                 .with_context(|| format!("could not join {name}"))?;
         }
         merge(hub, &self.object, self.facts.clone()).await?;
-        let failure = format!("{name} is not ready; see: kubectl describe cluster {name}");
+        let failure = format!(
+            "{name} is not ready; see: {run}",
+            run = command!("kubectl describe cluster {}", name)
+        );
         wait(&failure, async || Ok(find(hub, &self.object).await?.as_ref().is_some_and(is_ready)))
             .await
     }

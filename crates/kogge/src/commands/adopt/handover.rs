@@ -6,6 +6,7 @@
 use anyhow::anyhow;
 use kogge_agent::{FIELD_MANAGER, MANAGED_LABEL};
 use kogge_client::{Client, Error, object};
+use kogge_model::command;
 use kogge_sync::fields::{owns, paths};
 use serde_json::{Value, json};
 
@@ -76,7 +77,11 @@ fn owners(tool: &Tool, live: &Value, fields: Option<&Value>) -> Vec<Value> {
 pub async fn wait_for_agent(cluster: &Cluster, steps: &[Step]) -> anyhow::Result<()> {
     let waits = steps.iter().filter(|it| it.is_awaited).map(|step| async move {
         let Step { key, name, .. } = step;
-        let failure = format!("{key} is not applied on {}; see: kogge why {key}", cluster.name);
+        let failure = format!(
+            "{key} is not applied on {}; see: {run}",
+            cluster.name,
+            run = command!("kogge why {}", key)
+        );
         // The hub may delete a finished Job meanwhile.
         let is_done =
             |it: Option<Value>| it.is_none_or(|it| object::label(&it, MANAGED_LABEL).is_some());

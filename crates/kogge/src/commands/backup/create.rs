@@ -4,7 +4,7 @@ use std::io::Write;
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_backup::{Backup, BackupPhase, BackupSummary, names};
-use kogge_model::terminal::printable;
+use kogge_model::{command, terminal::printable};
 
 use super::{
     Output,
@@ -49,7 +49,8 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         Err(error) if error.is_conflict() => bail!("backup {name} exists; choose another name"),
         created => created.with_context(|| format!("could not create backup {name}"))?,
     };
-    let to_look = format!("to see its state, run: kogge backup describe {name}");
+    let to_look =
+        format!("to see its state, run: {run}", run = command!("kogge backup describe {}", name));
     if args.no_wait {
         let text = format!("The hub takes backup {name}; {to_look}\n");
         return args.output.write(&[&backup], &text, out);
@@ -103,7 +104,10 @@ fn result(parts: &[Backup]) -> String {
     }
     let is_complete = parts.iter().all(|it| it.status.phase == BackupPhase::Completed);
     if is_complete && parts.iter().any(Backup::is_good) {
-        text += &format!("\nTo test it: kogge backup drill {}\n", parts[0].name());
+        text += &format!(
+            "\nTo test it: {run}\n",
+            run = command!("kogge backup drill {}", parts[0].name())
+        );
     }
     text
 }
@@ -111,7 +115,13 @@ fn result(parts: &[Backup]) -> String {
 /// A mistyped filter causes only a warning, so warnings are named too.
 fn note(backup: &Backup) -> Option<String> {
     let (name, warnings) = (backup.name(), backup.status.warnings);
-    let warned = || format!("{}; see: kogge backup describe {name}", counted(warnings, "warning"));
+    let warned = || {
+        format!(
+            "{}; see: {run}",
+            counted(warnings, "warning"),
+            run = command!("kogge backup describe {}", name)
+        )
+    };
     let problem = BackupSummary::of(backup).problem;
     let warned = (0 < warnings && (problem.is_none() || backup.is_empty())).then(warned);
     let note = problem.into_iter().chain(warned).reduce(|a, b| format!("{a}; {b}"))?;

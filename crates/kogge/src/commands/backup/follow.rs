@@ -77,7 +77,7 @@ impl ProgressLine {
     pub fn show(&mut self, text: &str) {
         let text = printable(text);
         if self.is_terminal {
-            eprint!("\r\x1b[K{text:.WIDTH$}");
+            std::eprint!("\r\x1b[K{text:.WIDTH$}");
         } else if LOG_INTERVAL <= self.logged.elapsed() {
             self.logged = Instant::now();
             eprintln!("{text}");
@@ -86,7 +86,7 @@ impl ProgressLine {
 
     pub fn erase(&self) {
         if self.is_terminal {
-            eprint!("\r\x1b[K");
+            std::eprint!("\r\x1b[K");
         }
     }
 }

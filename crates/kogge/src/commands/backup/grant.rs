@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, io::Write, time::Duration};
 use anyhow::{Context as _, ensure};
 use kogge_backup::names::{BACKUP_USER, RESTORE_USER};
 use kogge_client::{Apply, Client, ObjectKey, Resource, object};
-use kogge_model::{terminal::printable, yaml};
+use kogge_model::{command, terminal::printable, yaml};
 use serde_json::{Value, json};
 
 use super::{access::hub::Hub, follow::poll, request};
@@ -147,9 +147,9 @@ fn granted(right: Right, clusters: Option<&[String]>) -> String {
 
 fn undelivered(right: Right, clusters: &[String]) -> String {
     format!(
-        "the rights have not reached {} yet; see: kogge why clusterrolebinding/{}",
+        "the rights have not reached {} yet; see: {run}",
         clusters.join(", "),
-        right.name()
+        run = command!("kogge why clusterrolebinding/{}", right.name())
     )
 }
 

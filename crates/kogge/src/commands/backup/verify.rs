@@ -5,7 +5,7 @@ use std::{fmt, io::Write};
 use anyhow::bail;
 use kogge_backup::{Backup, BackupPhase, names::VERIFIED};
 use kogge_bucket::{Keys, Limits};
-use kogge_model::terminal::printable;
+use kogge_model::{command, terminal::printable};
 use serde::Serialize;
 
 use super::{
@@ -99,7 +99,10 @@ async fn verify(catalog: &Catalog, backup: &Backup, key: &KeyArgs) -> anyhow::Re
 pub fn gaps(backup: &Backup) -> Option<String> {
     let (name, phase) = (backup.name(), backup.status.phase);
     (phase == BackupPhase::PartiallyFailed).then(|| {
-        format!("objects that this {phase} backup lacks; see: kogge backup describe {name}")
+        format!(
+            "objects that this {phase} backup lacks; see: {run}",
+            run = command!("kogge backup describe {}", name)
+        )
     })
 }
 

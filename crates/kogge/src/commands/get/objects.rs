@@ -2,7 +2,7 @@
 
 use kogge_client::object::CLUSTER_LABEL;
 use kogge_client::{ObjectKey, object};
-use kogge_model::terminal::{is_control, printable};
+use kogge_model::terminal::{filtered, printable};
 use serde_json::{Value, json};
 
 use super::fetch::Listing;
@@ -30,15 +30,7 @@ pub(super) fn list(listings: Vec<Listing>) -> Value {
 
 /// Also escapes the control characters that JSON permits in strings.
 pub fn json(list: &Value) -> String {
-    let mut text = String::new();
-    for it in format!("{list:#}\n").chars() {
-        if is_control(it) && it != '\n' {
-            text.push_str(&format!("\\u{:04x}", u32::from(it)));
-        } else {
-            text.push(it);
-        }
-    }
-    text
+    filtered(&format!("{list:#}\n"))
 }
 
 /// Returns a line such as `eu-1 deployment.apps/web` for each object.

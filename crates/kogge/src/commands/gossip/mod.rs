@@ -79,8 +79,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 
 /// Prints the fleet again and again. An error that repeats itself is printed once.
 async fn watch(args: &Args, path: &str, out: &mut dyn Write) -> anyhow::Result<()> {
+    let redraws = io::stdout().is_terminal();
     let (before, after) = match args.output {
-        _ if io::stdout().is_terminal() => (REDRAW, ""),
+        _ if redraws => ("", ""),
         Output::Yaml => ("---\n", ""),
         _ => ("", "\n"),
     };
@@ -89,6 +90,10 @@ async fn watch(args: &Args, path: &str, out: &mut dyn Write) -> anyhow::Result<(
         match view(args, path).await {
             Ok(view) => {
                 failure = None;
+                if redraws {
+                    // `out` would escape the sequence.
+                    io::stdout().write_all(REDRAW.as_bytes())?;
+                }
                 write!(out, "{before}{view}{after}")?;
                 out.flush()?;
             }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
+use kogge_model::command;
 use kogge_store::{
     Embedded, Found, OpenError, Options,
     encryption::{KeyError, Keys},
@@ -123,9 +124,9 @@ fn lacks_key(error: &OpenError) -> bool {
 /// Returns the advice to export the identity again, since earlier exports lack the keys.
 pub fn export_again(dir: &Path) -> String {
     format!(
-        "The hub encrypts its store with a new key. Earlier exports of its identity do not contain \
-         it. Export the identity again: kogge identity export FILE --data-dir {}",
-        dir.display()
+        "The hub encrypts its store with a new key. Earlier exports of its identity do not \
+         contain it. Export the identity again: {run}",
+        run = command!("kogge identity export FILE --data-dir {}", dir.display().to_string())
     )
 }
 

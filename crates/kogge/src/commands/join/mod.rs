@@ -21,6 +21,7 @@ use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::user::CLUSTER_ADMINS;
 use kogge_client::{Apply, Client, Credentials, Resource, object::text};
 use kogge_hub::{ENDPOINT, EndpointRecord, pull::IDENTITY_PATH};
+use kogge_model::command;
 use serde_json::{Value, json};
 
 use self::{changes::Changes, ready::Readiness};
@@ -220,7 +221,7 @@ impl Join {
 
 /// Advice for a cluster that the hub cannot dial.
 fn use_agent(name: &str) -> String {
-    format!("join it with kogge agent: kogge token create {name}")
+    format!("join it with kogge agent: {run}", run = command!("kogge token create {}", name))
 }
 
 async fn clusters(hub: &Client) -> Result<Resource, kogge_client::Error> {
@@ -309,14 +310,14 @@ async fn refuse_duplicate(hub: &Client, name: &str, uid: &str) -> anyhow::Result
         let id = member.pointer("/spec/id").and_then(Value::as_str).unwrap_or("");
         if other != name && id == uid {
             bail!(
-                "this cluster is already a member, as {other}; to rename it, first run: \
-                 kogge unjoin {other}"
+                "this cluster is already a member, as {other}; to rename it, first run: {run}",
+                run = command!("kogge unjoin {}", other)
             );
         }
         if other == name && !id.is_empty() && id != uid {
             bail!(
-                "another cluster is already a member as {name}; choose another name, or run: \
-                 kogge unjoin {name}"
+                "another cluster is already a member as {name}; choose another name, or run: {run}",
+                run = command!("kogge unjoin {}", name)
             );
         }
     }
@@ -338,8 +339,8 @@ async fn refuse_foreign(hub: &Client, cluster: &Client, name: &str) -> anyhow::R
     if owner != ours {
         bail!(
             "the cluster belongs to another hub, {owner}, and was not joined. Remove it from that \
-             fleet with kogge unjoin. If that hub no longer exists, run kogge join {name} with \
-             --take-over"
+             fleet with kogge unjoin. If that hub no longer exists, run {run} with --take-over",
+            run = command!("kogge join {}", name)
         );
     }
     Ok(())

@@ -13,7 +13,7 @@ use std::io::Write;
 use anyhow::{bail, ensure};
 use kogge_backup::{Backup, Restore, RestoreSpec, Source};
 use kogge_client::Client;
-use kogge_model::{names::dns_label, terminal::printable};
+use kogge_model::{command, names::dns_label, terminal::printable};
 
 use super::backup::{
     self, Output,
@@ -141,8 +141,8 @@ impl Args {
         let target = match cluster {
             _ if self.into_hub => Source::Hub,
             Some(cluster) if backup.is_fleet() => bail!(
-                "backup {name} has the hub's objects; for those of the cluster, run: kogge restore \
-                 {name}.{cluster}"
+                "backup {name} has the hub's objects; for those of the cluster, run: {run}",
+                run = command!("kogge restore {}.{}", name, cluster)
             ),
             Some(cluster) => Source::Cluster(cluster.clone()),
             None if backup.is_foreign() || backup.is_from_velero() => bail!(

@@ -7,6 +7,7 @@ use kogge_client::{
     Client, Error, ObjectKey, Resource,
     object::{self, CLUSTER_LABEL},
 };
+use kogge_model::command;
 use kogge_why::{Observed, VolumeClaim, volume_claims};
 use serde_json::Value;
 
@@ -46,7 +47,8 @@ pub(super) async fn read(
     if let Some(cluster) = cluster.filter(|it| name.ends_with(&format!(".{it}"))) {
         bail!(
             "{argument} is an object of cluster {cluster}; name a template, such as a Deployment, \
-             or run: kubectl describe {key}"
+             or run: {run}",
+            run = command!("kubectl describe {}", key)
         );
     }
     let mut mounted = Vec::new();

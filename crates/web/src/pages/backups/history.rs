@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_backup::{
     Backup, BackupPhase, BackupSummary, Restore, RestorePhase, age, names, newest_first,
 };
-use kogge_model::shell;
+use kogge_model::{command, shell};
 use maud::{Markup, html};
 
 use super::{link, matches, table_card};
@@ -97,7 +97,7 @@ pub fn restores(visit: &Visit, all: &[Restore]) -> Markup {
         }
     };
     let headings = ["Name", "Backup", "Target", "Status", "Objects", "Started"];
-    let command = format!("kubectl get restores -n {}", names::NAMESPACE);
+    let command = command!("kubectl get restores -n {}", names::NAMESPACE).to_string();
     table_card("Restores", &page, headings, &rows, &[command])
 }
 

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use kogge_backup::{GoDuration, Location, LocationPhase, Schedule, SchedulePhase, age, names};
+use kogge_model::command;
 use maud::{Markup, html};
 
 use super::{link, table_card};
@@ -20,7 +21,7 @@ pub fn schedules(visit: &Visit, all: &[Schedule]) -> Markup {
     let page = Paged::of(&visit.params, "schedules", all, 10);
     let rows = html! { @for it in page.items { (schedule(it, visit.now)) } };
     let headings = ["Name", "Source", "Status", "Schedule", "Keeps", "Last", "Next"];
-    let command = format!("kubectl get schedules -n {}", names::NAMESPACE);
+    let command = command!("kubectl get schedules -n {}", names::NAMESPACE).to_string();
     table_card("Schedules", &page, headings, &rows, &[command])
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::{join_all, try_join};
 use kogge_client::{ObjectKey, object::items};
+use kogge_model::command;
 use kogge_sync::strip::strip;
 use maud::{Markup, html};
 use serde_json::Value;
@@ -15,7 +16,6 @@ use crate::{
     kinds,
     problem::{Problem, Result},
     rows::{Share, Tone},
-    text::{arguments, quote},
     ui::{Paged, parts, yaml},
 };
 
@@ -37,9 +37,9 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
         span.verb.good { "+ desired" }
         (page)
     };
-    let get = format!("get {} -o yaml", arguments(&it.key));
-    let first = quote(page.items.first().map_or("CLUSTER", |it| it.cluster()));
-    let command = format!("diff <(kubectl --context={first} {get}) <(kubectl {get})");
+    let get = command!("get {} -o yaml", it.key);
+    let first = page.items.first().map_or("CLUSTER", |it| it.cluster());
+    let command = command!("diff <(kubectl --context={0} {1}) <(kubectl {1})", first, get).into();
     Ok((command, parts::card("Desired and live state", legend, body)))
 }
 

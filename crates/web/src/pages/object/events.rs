@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use kogge_client::Resource;
+use kogge_model::command;
 use maud::Markup;
 
 use super::Subject;
@@ -38,10 +39,7 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
     let clusters = if it.cluster.is_empty() { visit.param("cluster") } else { &it.cluster };
     events.retain(|it| is_related(it) && matches(clusters, &it.cluster));
     Event::sort(&mut events);
-    let command = format!(
-        "kubectl events {} | grep -Fe {}",
-        text::scope(namespace),
-        text::quote(&it.key.name)
-    );
+    let command =
+        command!("kubectl events {} | grep -Fe {}", text::scope(namespace), it.key.name).into();
     Ok((command, tables::events(visit, &events)))
 }

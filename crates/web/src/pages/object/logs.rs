@@ -7,6 +7,7 @@ use std::{
 
 use futures::future::try_join_all;
 use kogge_client::object::annotation;
+use kogge_model::command;
 use maud::{Markup, html};
 
 use super::Subject;
@@ -70,13 +71,18 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
 }
 
 fn command(it: &Subject, container: &str, previous: bool) -> String {
-    let flags = if previous { "--prefix --timestamps --previous" } else { "--prefix --timestamps" };
-    let logs = format!("kubectl logs -c {} {flags} --tail={MAX_LINES}", text::quote(container));
+    let previous = if previous { command!(" --previous") } else { command!("") };
+    let logs = command!(
+        "kubectl logs -c {} --prefix --timestamps{} --tail={}",
+        container,
+        previous,
+        MAX_LINES.to_string()
+    );
     let scope = text::scope(&it.key.namespace);
     match workload::pod_selector(&it.object).as_str() {
-        _ if !it.is_workload() => format!("{logs} {}", text::arguments(&it.key)),
-        "" => format!("{} | xargs -rn1 {logs} {scope}", it.get_pods("name")),
-        selector => format!("{logs} {scope} -l {}", text::quote(selector)),
+        _ if !it.is_workload() => command!("{} {}", logs, it.key).into(),
+        "" => command!("{} | xargs -rn1 {} {}", it.get_pods("name"), logs, scope).into(),
+        selector => command!("{} {} -l {}", logs, scope, selector).into(),
     }
 }
 

@@ -32,7 +32,7 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         .ok_or_else(|| Problem::not_found(format!("tab: it must be one of {}", tabs.join(", "))))?;
     let explanation = Box::pin(why::explain(visit, &it)).await?;
     let (command, content) = match tab {
-        "Pods" => (it.get_pods("wide"), tables::pods(visit, it.pods(visit).await?)),
+        "Pods" => (it.get_pods("wide").into(), tables::pods(visit, it.pods(visit).await?)),
         "Difference" => drift::tab(visit, &it).await?,
         "Events" => events::tab(visit, &it).await?,
         "Logs" => logs::tab(visit, &it).await?,

@@ -6,6 +6,7 @@ use kogge_client::{
     ObjectKey, Resource,
     object::{self, CLUSTER_LABEL},
 };
+use kogge_model::{command, shell::Command};
 use maud::Markup;
 use serde_json::Value;
 
@@ -16,7 +17,7 @@ use crate::{
     pages::git,
     problem::{Optional as _, Problem, Result},
     rows::{Binding, GitObject, Node, Pod, Share, Status, Template, workload},
-    text::{self, matches, quote},
+    text::{self, matches},
     ui::Section,
 };
 
@@ -134,20 +135,21 @@ impl Subject {
     }
 
     /// Returns a command that lists [`Self::pods`].
-    pub fn get_pods(&self, output: &str) -> String {
-        let (scope, name) = (text::scope(&self.key.namespace), quote(&self.key.name));
+    pub fn get_pods(&self, output: &str) -> Command {
+        let (scope, name) = (text::scope(&self.key.namespace), &self.key.name);
         let selection = match workload::pod_selector(&self.object).as_str() {
-            _ if self.is(&Resource::nodes()) => format!("--field-selector spec.nodeName={name}"),
-            "" => format!("-l {CLUSTER_LABEL} | grep -Fe {name}"),
-            selector => format!("-l {}", quote(selector)),
+            _ if self.is(&Resource::nodes()) => command!("--field-selector spec.nodeName={}", name),
+            "" => command!("-l {} | grep -Fe {}", CLUSTER_LABEL, name),
+            selector => command!("-l {}", selector),
         };
-        format!("kubectl get pods {scope} -o {output} {selection}")
+        command!("kubectl get pods {} -o {} {}", scope, output, selection)
     }
 
     pub fn kubectl(&self, visit: &Visit, verb: &str) -> String {
+        let verb = Command::of(verb.split(' '));
         match visit.param("on") {
-            "" => format!("kubectl {verb} {}", text::arguments(&self.key)),
-            on => format!("kubectl --context={} {verb} {}", quote(on), text::arguments(&self.key)),
+            "" => command!("kubectl {} {}", verb, self.key).into(),
+            on => command!("kubectl --context={} {} {}", on, verb, self.key).into(),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kogge_client::ObjectKey;
+use kogge_model::command;
 use kogge_why::{Explanation, Observed, VolumeClaim};
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -13,7 +14,7 @@ use crate::{
     kinds, link,
     problem::{Optional as _, Result},
     rows::{Binding, Cluster, Event, Share, Status, Tone, omission, workload},
-    text::{self, count, name_some, natural, shorten},
+    text::{count, name_some, natural, shorten},
     ui::{parts, tree::Branch},
 };
 
@@ -107,7 +108,7 @@ pub(super) async fn picture(
         details {
             summary {
                 "As text: "
-                code { "kogge why " (text::arguments(&it.key)) }
+                code { (command!("kogge why {}", it.key)) }
             }
             pre.code tabindex="0" { (shorten(&kogge_why::text(why, visit.now), 20_000)) }
         }

@@ -15,6 +15,7 @@ use kogge_api::velero::{RESTORE, RESTORE_USER};
 use kogge_apiserver::User;
 use kogge_backup::{Modifiers, Restore, RestorePhase, Source};
 use kogge_client::{Client, Error, ObjectKey, object};
+use kogge_model::command;
 use kogge_transfer::{Checkpoint, Contents, Restored, Restoring};
 use serde_json::{Value, json};
 
@@ -189,5 +190,5 @@ fn notes(restored: &Restored, target: &Source) -> Vec<String> {
 }
 
 fn grant(target: &Source) -> String {
-    format!("kogge backup grant --restore --cluster {}", target.name())
+    command!("kogge backup grant --restore --cluster {}", target.name()).to_string()
 }

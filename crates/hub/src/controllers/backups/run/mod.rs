@@ -13,6 +13,7 @@ use kogge_api::velero::{BACKUP, BACKUP_USER};
 use kogge_backup::{Backup, BackupPhase, BackupStatus, Source};
 use kogge_bucket::{Error as BucketError, File, Keys};
 use kogge_client::{Error, ObjectKey, object};
+use kogge_model::command;
 use kogge_transfer::{Progress, Take, Taken};
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -185,5 +186,5 @@ fn conclude(seen: &Observed, taken: &Taken) -> Step {
 }
 
 fn grant(source: &Source) -> String {
-    format!("kogge backup grant --cluster {}", source.name())
+    command!("kogge backup grant --cluster {}", source.name()).to_string()
 }

@@ -7,6 +7,7 @@ use kogge_api::{
     work::{BindingSpec, ResourceBinding},
 };
 use kogge_client::{ObjectKey, object};
+use kogge_model::command;
 use serde_json::Value;
 
 use super::{
@@ -69,7 +70,11 @@ fn binding(hub: &Context, template: &ObjectKey) -> Result<(BindingSpec, bool), C
         Some(_) => "FailedGetTargetClusters",
         None => "FailedGetBinding",
     };
-    Err(obstacle(ABLE, reason, format!("the target runs nowhere; run: kogge why {template}")))
+    Err(obstacle(
+        ABLE,
+        reason,
+        format!("the target runs nowhere; run: {run}", run = command!("kogge why {}", template)),
+    ))
 }
 
 /// `None` if the cluster should run no pods.

@@ -23,6 +23,7 @@ mod gossip;
 mod green;
 mod guide;
 mod hub_alone;
+mod isolation;
 mod join;
 mod karmada;
 mod kubeconfigs;

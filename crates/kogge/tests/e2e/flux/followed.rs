@@ -76,13 +76,18 @@ impl Followed {
         Some(Self { hub, process, repository, _dir: dir })
     }
 
-    /// Commits files and requests a fetch. Returns the id of the commit.
-    pub fn commit(&self, files: Files<'_>) -> String {
+    /// Returns the id of the commit.
+    pub fn commit_unfetched(&self, files: Files<'_>) -> String {
         for (path, content) in files {
             fs::write(self.repository.join(path), content).expect("written");
         }
         let id = commit_all(&self.repository, "next", &author(), Timestamp::UNIX_EPOCH);
-        let id = id.expect("committed");
+        id.expect("committed")
+    }
+
+    /// Commits files and requests a fetch. Returns the id of the commit.
+    pub fn commit(&self, files: Files<'_>) -> String {
+        let id = self.commit_unfetched(files);
         let request = format!("reconcile.fluxcd.io/requestedAt={id}");
         self.hub.ok(&["annotate", "--overwrite", "gitrepository", "repo", &request]);
         id

@@ -196,7 +196,7 @@ fn check_failure(hub: &Hub, cluster: &Cluster) {
     assert!(logged(&cluster.log, &failed)["error"].as_str().unwrap().contains("exists already"));
 }
 
-fn sources(dir: &Path) -> Vec<PathBuf> {
+pub fn sources(dir: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(dir).unwrap().map(|it| it.unwrap().path());
     let all = paths.flat_map(|it| if it.is_dir() { sources(&it) } else { vec![it] });
     all.filter(|it| it.extension().is_some_and(|it| it == "rs") && !it.ends_with("tests.rs"))

@@ -4,6 +4,6 @@ mod agent;
 mod doctor;
 mod events;
 mod fleet;
-mod logs;
+pub(crate) mod logs;
 mod prometheus;
 mod serving;

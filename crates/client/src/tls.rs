@@ -7,16 +7,9 @@ use std::{io, sync::Arc};
 
 use kube::{Config, client::ConfigExt as _, config::AuthInfo};
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, InconsistentKeys, RootCertStore,
-    SignatureScheme,
-    client::{
-        WebPkiServerVerifier,
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-        verify_server_name,
-    },
+    ClientConfig, Error, InconsistentKeys,
     crypto::ring::sign::any_supported_type,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject as _},
-    server::ParsedCertificate,
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
     sign::{CertifiedKey, SingleCertAndKey},
 };
 use tokio_rustls::TlsConnector;
@@ -33,12 +26,8 @@ pub fn tls_config(config: &Config) -> Result<ClientConfig, ConnectError> {
     anonymous.auth_info = AuthInfo::default();
     let mut tls = anonymous.rustls_client_config().map_err(|it| unusable(&it))?;
     if let Some(roots) = config.root_cert.as_ref().filter(|_| !config.accept_invalid_certs) {
-        let roots: Vec<CertificateDer> = roots.iter().cloned().map(Into::into).collect();
-        let mut store = RootCertStore::empty();
-        store.add_parsable_certificates(roots.iter().cloned());
-        let by_chain = WebPkiServerVerifier::builder(store.into()).build();
-        let by_chain = by_chain.map_err(|it| unusable(&it))?;
-        tls.dangerous().set_certificate_verifier(Arc::new(Verifier { roots, by_chain }));
+        let verifier = kogge_fetch::verifier(roots.iter().cloned().map(Into::into).collect());
+        tls.dangerous().set_certificate_verifier(verifier.map_err(|it| unusable(&it))?);
     }
     Ok(tls)
 }
@@ -104,86 +93,11 @@ impl Server {
     }
 }
 
-#[derive(Debug)]
-struct Verifier {
-    roots: Vec<CertificateDer<'static>>,
-    by_chain: Arc<WebPkiServerVerifier>,
-}
-
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        own: &CertificateDer<'_>,
-        others: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        match self.by_chain.verify_server_cert(own, others, name, ocsp, now) {
-            // An expired certificate has errors of its own, which come first.
-            Err(Error::InvalidCertificate(
-                CertificateError::Other(_) | CertificateError::UnknownIssuer,
-            )) if self.roots.contains(own) => {
-                verify_server_name(&ParsedCertificate::try_from(own)?, name)?;
-                Ok(ServerCertVerified::assertion())
-            }
-            verified => verified,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.by_chain.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.by_chain.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.by_chain.supported_verify_schemes()
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, date_time_ymd};
+    use rcgen::KeyPair;
 
     use super::*;
-
-    fn authority(expires: i32) -> CertificateDer<'static> {
-        let mut params = CertificateParams::new(["api.example.com".to_owned()]).unwrap();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.not_after = date_time_ymd(expires, 1, 1);
-        params.self_signed(&KeyPair::generate().unwrap()).unwrap().into()
-    }
-
-    fn is_accepted(trusted: &CertificateDer<'static>, shown: &CertificateDer, name: &str) -> bool {
-        let mut store = RootCertStore::empty();
-        store.add(trusted.clone()).unwrap();
-        let by_chain = WebPkiServerVerifier::builder(store.into()).build().unwrap();
-        let verifier = Verifier { roots: vec![trusted.clone()], by_chain };
-        let name = name.try_into().unwrap();
-        verifier.verify_server_cert(shown, &[], &name, &[], UnixTime::now()).is_ok()
-    }
-
-    #[test]
-    fn a_trusted_self_signed_certificate_needs_its_name_and_its_time() {
-        let (valid, expired) = (authority(4000), authority(2001));
-        assert!(is_accepted(&valid, &valid, "api.example.com"));
-        assert!(!is_accepted(&valid, &valid, "other.example.com"));
-        assert!(!is_accepted(&expired, &expired, "api.example.com"));
-        assert!(!is_accepted(&valid, &authority(4000), "api.example.com"));
-    }
 
     #[test]
     fn a_key_must_belong_to_its_certificate() {

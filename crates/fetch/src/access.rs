@@ -1,9 +1,15 @@
-//! Keeps the requests of tenants away from the hub's machine.
+//! Passes the connections of tenants through the [`Gate`].
 //!
 //! The check is part of name resolution. It therefore covers redirects and proxies, and a name
 //! cannot resolve to another address between the check and the connection.
 
-use std::{io, net::IpAddr};
+use std::{
+    io,
+    net::{SocketAddr, TcpStream, ToSocketAddrs as _},
+    sync::mpsc::channel,
+    thread,
+    time::Duration,
+};
 
 use ureq::{
     config::Config,
@@ -14,57 +20,80 @@ use ureq::{
     },
 };
 
-pub(crate) const CLOSED: &str =
-    "it is a loopback or link-local address of the hub's machine, which is closed to tenants";
+use crate::{gate::Gate, proxy::Proxy};
+
+/// A network with a proxy may never answer a query for an outside name.
+const LOOKUP_BEFORE_PROXY: Duration = Duration::from_secs(1);
 
 /// The parts of this machine that a fetch may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
     /// The network, the files and the SSH identity. For URLs of the machine's owner.
     Machine,
-    /// Only the network, as in Flux. For URLs of tenants.
+    /// Only the addresses that the [`Gate`] leaves open. For URLs of tenants.
     Network,
 }
 
-/// Whether an address is loopback or link-local. Clouds serve credentials at link-local addresses.
-pub(crate) fn is_local(address: IpAddr) -> bool {
-    match address.to_canonical() {
-        IpAddr::V4(it) => it.is_loopback() || it.is_link_local() || it.is_unspecified(),
-        IpAddr::V6(it) => it.is_loopback() || it.is_unicast_link_local() || it.is_unspecified(),
+impl Access {
+    /// Connects to a host and a port. A proxy comes with the access to its own address, which is
+    /// [`Access::Machine`] for that of the environment. `timeout` limits each step.
+    pub fn connect(
+        self,
+        (host, port): (&str, u16),
+        proxy: Option<(&Proxy, Self)>,
+        timeout: Duration,
+    ) -> io::Result<TcpStream> {
+        let host = host.trim_matches(['[', ']']);
+        if let Some((proxy, access)) = proxy {
+            self.check_name((host, port), access == Self::Machine)?;
+            let failed = |it| io::Error::other(format!("the proxy failed: {it}"));
+            return proxy.connect((host, port), access, timeout).map_err(failed);
+        }
+        let mut stream = Err(io::Error::other("its name has no address"));
+        for address in self.open_ones((host, port).to_socket_addrs()?.collect())? {
+            stream = stream.or_else(|_| TcpStream::connect_timeout(&address, timeout));
+        }
+        stream
+    }
+
+    /// Refuses a closed address before a proxy resolves the name. With `resolves`, that includes
+    /// the addresses that this machine finds for the name.
+    pub(crate) fn check_name(self, (host, port): (&str, u16), resolves: bool) -> io::Result<()> {
+        let mut addresses = Vec::from_iter(host.parse().map(|it| SocketAddr::new(it, port)));
+        if self == Self::Network && resolves && addresses.is_empty() {
+            let ((send, receive), server) = (channel(), (host.to_owned(), port));
+            thread::Builder::new().spawn(move || drop(send.send(server.to_socket_addrs())))?;
+            let found = receive.recv_timeout(LOOKUP_BEFORE_PROXY);
+            addresses.extend(found.into_iter().flatten().flatten());
+        }
+        // The proxy may take any of them.
+        addresses.into_iter().try_for_each(|it| self.open_ones(vec![it]).map(drop))
+    }
+
+    /// Removes the closed addresses. Fails if only such were given.
+    fn open_ones(self, mut addresses: Vec<SocketAddr>) -> io::Result<Vec<SocketAddr>> {
+        let refusal = |it: &SocketAddr| Gate::refusal(*it).filter(|_| self == Self::Network);
+        let first = addresses.first().and_then(refusal);
+        addresses.retain(|it| refusal(it).is_none());
+        match first.filter(|_| addresses.is_empty()) {
+            Some(reason) => Err(io::Error::new(io::ErrorKind::PermissionDenied, reason)),
+            None => Ok(addresses),
+        }
     }
 }
 
-/// Resolves names, and refuses those with a local address.
-#[derive(Debug, Default)]
-pub(crate) struct TenantResolver(DefaultResolver);
-
-impl Resolver for TenantResolver {
+impl Resolver for Access {
     fn resolve(
         &self,
         uri: &Uri,
         config: &Config,
         timeout: NextTimeout,
     ) -> Result<ResolvedSocketAddrs, ureq::Error> {
-        let addresses = self.0.resolve(uri, config, timeout)?;
-        if addresses.iter().any(|it| is_local(it.ip())) {
-            return Err(io::Error::new(io::ErrorKind::PermissionDenied, CLOSED).into());
+        let (found, mut open) =
+            (DefaultResolver::default().resolve(uri, config, timeout)?, self.empty());
+        for address in self.open_ones(found.to_vec())? {
+            open.push(address);
         }
-        Ok(addresses)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn private_networks_are_not_local() {
-        let check = |it: &str| is_local(it.parse().unwrap());
-        for local in ["127.0.0.2", "0.0.0.0", "169.254.0.1", "::1", "fe80::1", "::ffff:127.0.0.1"] {
-            assert!(check(local), "{local}");
-        }
-        for other in ["10.0.0.1", "192.0.2.1", "2001:db8::1"] {
-            assert!(!check(other), "{other}");
-        }
+        Ok(open)
     }
 }

@@ -13,11 +13,10 @@ use ureq::{
     Agent, Body,
     http::{self, Request},
     tls::TlsConfig,
-    unversioned::transport::DefaultConnector,
 };
 
 use crate::{
-    access::{Access, CLOSED, TenantResolver, is_local},
+    access::Access,
     credentials::{Login, Tls},
     error::{Error, Result},
     proxy::Proxy,
@@ -35,7 +34,7 @@ type Headers<'a> = &'a [(&'a str, &'a str)];
 
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// [`Access::Network`] refuses loopback and link-local addresses.
+    /// [`Access::Network`] refuses the addresses that the gate closes.
     pub access: Access,
     /// The timeout of each request, its body included.
     pub timeout: Duration,
@@ -109,12 +108,23 @@ impl Client {
         headers: Headers<'_>,
         authorization: Option<&str>,
     ) -> Result<Response> {
+        self.follow("GET", url, headers, authorization)
+    }
+
+    /// [`Client::get`] with any method that has no body.
+    pub(crate) fn follow(
+        &self,
+        method: &str,
+        url: &str,
+        headers: Headers<'_>,
+        authorization: Option<&str>,
+    ) -> Result<Response> {
         let (home, mut at) = (Host::of(url), url.to_owned());
         for _ in 0..=MAX_REDIRECTS {
             let is_home = home.as_ref().zip(Host::of(&at)).is_some_and(|(it, to)| it.trusts(&to));
             let mut headers = headers.to_vec();
             headers.extend(authorization.filter(|_| is_home).map(|it| ("authorization", it)));
-            let response = self.send("GET", &at, &headers, None)?;
+            let response = self.send(method, &at, &headers, None)?;
             let location = response.header("location").filter(|_| response.status / 100 == 3);
             match location.and_then(|it| redirected(&at, it)) {
                 Some(next) => at = next,
@@ -158,19 +168,18 @@ impl Client {
                 None => Err(error),
             });
         let response = response.map_err(|it| unreachable(url, self.describe(&it)))?;
-        Ok(Response::new(url, is_authorized, response))
+        Ok(Response::new(url, &[headers, login.as_slice()].concat(), response))
     }
 
     fn agents(&self, url: &str) -> Result<Vec<Agent>> {
         let not_http = || Error::bad_url(&origin(url), "it is not an http or https URL");
         let host = Host::of(url).ok_or_else(not_http)?;
-        // A proxy resolves names itself. It may run on the hub's machine.
-        let is_tenant = self.options.access == Access::Network;
-        if is_tenant && host.name().parse().is_ok_and(is_local) {
-            return Err(unreachable(url, CLOSED.to_owned()));
-        }
         let proxy = self.options.proxy.clone().or_else(|| (self.default_proxy)(url));
         let is_hubs_proxy = proxy.is_some() && self.options.proxy.is_none();
+        let checked = self.options.access.check_name((host.name(), host.port()), is_hubs_proxy);
+        checked.map_err(|it| unreachable(url, it.to_string()))?;
+        // The hub's proxy may run on the hub's machine.
+        let access = if is_hubs_proxy { Access::Machine } else { self.options.access };
         let route = proxy.as_ref().map(Proxy::to_ureq).transpose()?;
         let agent = |tls: &TlsConfig| {
             let config = Agent::config_builder()
@@ -185,11 +194,7 @@ impl Client {
                 .proxy(route.clone())
                 .tls_config(tls.clone())
                 .build();
-            if is_tenant && !is_hubs_proxy {
-                Agent::with_parts(config, DefaultConnector::default(), TenantResolver::default())
-            } else {
-                config.into()
-            }
+            crate::tls::agent(config, access)
         };
         let mut agents = locks::lock(&self.agents);
         Ok(agents.entry(proxy).or_insert_with(|| self.tls.iter().map(agent).collect()).clone())

@@ -1,8 +1,8 @@
 //! The errors of a request. Each variant needs a different action of the user.
 
-use std::io;
+use std::{io, time::Duration};
 
-use crate::url::redacted;
+use crate::{retry::Retry, url::redacted};
 
 pub type Result<T> = std::result::Result<T, Error>;
 
@@ -18,6 +18,9 @@ pub enum Error {
     /// The server answered 401 or 403.
     #[error("{url} refused the request: {reason}")]
     Refused { url: String, reason: String },
+    /// The server is overloaded, or a rate limit is spent.
+    #[error("{url} accepts no requests for now: {reason}")]
+    Busy { url: String, reason: String, wait: Duration },
     #[error("{url} does not exist: {reason}")]
     NotFound { url: String, reason: String },
     /// The body is too large, has another digest, or cannot be parsed.
@@ -35,6 +38,7 @@ impl Error {
             | Self::BadCredentials { reason }
             | Self::Unreachable { reason, .. }
             | Self::Refused { reason, .. }
+            | Self::Busy { reason, .. }
             | Self::NotFound { reason, .. }
             | Self::Invalid { reason, .. } => reason.clone(),
             Self::Store(error) => error.to_string(),
@@ -44,6 +48,15 @@ impl Error {
     /// Whether other credentials may help.
     pub fn is_about_credentials(&self) -> bool {
         matches!(self, Self::BadCredentials { .. } | Self::Refused { .. })
+    }
+
+    pub fn retry(&self) -> Retry {
+        match self {
+            Self::Busy { wait, .. } => Retry::After(*wait),
+            // The server has counted the download, and the next one would be the same.
+            Self::Refused { .. } | Self::Invalid { .. } => Retry::Late,
+            _ => Retry::Soon,
+        }
     }
 
     pub fn bad_url(url: &str, reason: impl Into<String>) -> Self {

@@ -7,6 +7,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use crate::{
     credentials::{SecretData, line},
     error::{Error, Result},
+    gate::Network,
     url::Host,
 };
 
@@ -73,7 +74,7 @@ impl Proxy {
         Self::from_variables(&host, variable).filter(Self::is_socks)
     }
 
-    pub(crate) fn is_socks(&self) -> bool {
+    pub fn is_socks(&self) -> bool {
         self.0.starts_with("socks5")
     }
 
@@ -129,8 +130,9 @@ fn is_bypassed(host: &Host, variable: impl Fn(&str) -> Option<String>) -> bool {
 /// may have a port. A domain with a leading dot matches only its subdomains. An entry that ends
 /// with `*` or a dot, such as `10.*`, matches the start of a host.
 fn is_exception(entry: &str, host: &Host) -> bool {
-    if let Some((network, length)) = entry.split_once('/') {
-        return is_in_network(host.name(), network, length).unwrap_or(false);
+    if entry.contains('/') {
+        let both = entry.parse::<Network>().ok().zip(host.name().parse().ok());
+        return both.is_some_and(|(network, address)| network.contains(address));
     }
     let entry = entry.strip_suffix(&format!(":{}", host.port())).unwrap_or(entry);
     let domain = entry.trim_start_matches(['*', '.']).trim_matches(['[', ']']);
@@ -139,15 +141,6 @@ fn is_exception(entry: &str, host: &Host) -> bool {
     let has_start =
         entry.ends_with(['*', '.']) && host.name().starts_with(entry.trim_end_matches('*'));
     has_start || !domain.is_empty() && (is_below || is_same)
-}
-
-fn is_in_network(address: &str, network: &str, length: &str) -> Option<bool> {
-    let (difference, bits) = match (address.parse().ok()?, network.parse().ok()?) {
-        (IpAddr::V4(a), IpAddr::V4(b)) => (u128::from(a.to_bits() ^ b.to_bits()), 32_u32),
-        (IpAddr::V6(a), IpAddr::V6(b)) => (a.to_bits() ^ b.to_bits(), 128),
-        _ => return None,
-    };
-    Some(difference.checked_shr(bits.checked_sub(length.parse().ok()?)?).unwrap_or(0) == 0)
 }
 
 #[cfg(test)]

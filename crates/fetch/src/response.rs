@@ -6,11 +6,15 @@ use sha2::{Digest as _, Sha256};
 use ureq::{Body, http};
 
 use crate::{
+    archive::gunzip,
     error::{Error, Result},
+    reason,
+    retry::Retry,
     url::redacted,
 };
 
-const EXCERPT_BYTES: u64 = 1024;
+/// The part of an error's body that may have its reason.
+const REASON_BYTES: u64 = 16 << 10;
 
 pub struct Response {
     pub status: u16,
@@ -18,6 +22,9 @@ pub struct Response {
     pub url: String,
     /// Whether the request had credentials.
     is_authorized: bool,
+    /// Whether the request asked for compression. Some servers label any `.tgz` as compressed.
+    accepts_gzip: bool,
+    secrets: Vec<String>,
     inner: http::Response<Body>,
 }
 
@@ -30,26 +37,66 @@ pub struct Saved {
 }
 
 impl Response {
-    pub(crate) fn new(url: &str, is_authorized: bool, inner: http::Response<Body>) -> Self {
-        Self { status: inner.status().as_u16(), url: url.to_owned(), is_authorized, inner }
+    /// `sent` has the headers of the request.
+    pub(crate) fn new(url: &str, sent: &[(&str, &str)], inner: http::Response<Body>) -> Self {
+        let sent = |name| sent.iter().find(|it| it.0.eq_ignore_ascii_case(name)).map(|it| it.1);
+        Self {
+            status: inner.status().as_u16(),
+            url: url.to_owned(),
+            is_authorized: sent("authorization").is_some(),
+            accepts_gzip: sent("accept-encoding") == Some("gzip"),
+            secrets: reason::secrets(url, sent("authorization")),
+            inner,
+        }
     }
 
     pub fn header(&self, name: &str) -> Option<&str> {
         self.inner.headers().get(name)?.to_str().ok()
     }
 
+    /// The earliest time for another request, if this one has failed.
+    pub fn retry(&self) -> Retry {
+        Retry::of(self.status, |name| self.header(name))
+    }
+
     /// Turns every status but 2xx into an error.
     pub fn success(self) -> Result<Self> {
-        let (url, reason) = (redacted(&self.url), format!("it answered {}", self.inner.status()));
-        Err(match self.status {
-            200..=299 => return Ok(self),
-            401 | 403 if !self.is_authorized => {
-                Error::Refused { url, reason: format!("{reason} to a request without credentials") }
-            }
-            401 | 403 => Error::Refused { url, reason },
-            404 | 410 => Error::NotFound { url, reason },
-            _ => Error::Unreachable { url, reason },
+        if self.status / 100 == 2 {
+            return Ok(self);
+        }
+        let (url, status, retry) = (redacted(&self.url), self.status, self.retry());
+        let lacks_login = retry == Retry::Late && !self.is_authorized;
+        let cause = if lacks_login { " to a request without credentials" } else { "" };
+        let reason = format!("it answered {}{cause}", self.answer());
+        Err(match (retry, status) {
+            (Retry::After(wait), _) => Error::Busy { url, reason, wait },
+            (Retry::Late, _) => Error::Refused { url, reason },
+            (Retry::Soon, 404 | 410) => Error::NotFound { url, reason },
+            (Retry::Soon, _) => Error::Unreachable { url, reason },
         })
+    }
+
+    /// The status, and the [`Response::explanation`] if it adds to that.
+    pub fn answer(self) -> String {
+        let status = self.inner.status().to_string();
+        let is_new = |it: &String| !status.to_lowercase().contains(&it.to_lowercase());
+        self.explanation().filter(is_new).map_or(status.clone(), |it| format!("{status} ({it})"))
+    }
+
+    /// The service's own reason for an error, as one short line. It lacks the request's
+    /// Authorization and query, but may repeat its path.
+    pub fn explanation(mut self) -> Option<String> {
+        let kind = self.header("content-type").unwrap_or_default().to_owned();
+        let (secrets, mut start) = (std::mem::take(&mut self.secrets), Vec::new());
+        // A part of the body is better than none.
+        drop(self.body().take(REASON_BYTES).read_to_end(&mut start));
+        reason::of_body(&kind, &start, &secrets)
+    }
+
+    fn body(self) -> Box<dyn Read> {
+        let is_packed = self.accepts_gzip && self.header("content-encoding") == Some("gzip");
+        let body = self.inner.into_body().into_reader();
+        if is_packed { Box::new(gunzip(body)) } else { Box::new(body) }
     }
 
     /// Reads a body of at most `limit` bytes.
@@ -61,31 +108,22 @@ impl Response {
 
     /// Copies a body of at most `limit` bytes. After an error `to` has a part of it.
     pub fn save(self, to: &mut impl Write, limit: u64) -> Result<Saved> {
-        let mut body = self.inner.into_body().into_reader();
+        let (url, mut body) = (self.url.clone(), self.body());
         let (mut hash, mut size, mut buffer) = (Sha256::new(), 0, vec![0; 64 * 1024]);
         loop {
             let count = body.read(&mut buffer).map_err(|it| Error::Unreachable {
-                url: redacted(&self.url),
+                url: redacted(&url),
                 reason: format!("the response ended early: {it}"),
             })?;
             size += count as u64;
             if count == 0 {
                 return Ok(Saved { digest: named(&hash.finalize()), size });
             } else if size > limit {
-                return Err(Error::invalid(&self.url, format!("it has more than {limit} bytes")));
+                return Err(Error::invalid(&url, format!("it has more than {limit} bytes")));
             }
             hash.update(&buffer[..count]);
             to.write_all(&buffer[..count]).map_err(Error::Store)?;
         }
-    }
-
-    /// The start of the body as one line, for a message.
-    pub fn excerpt(self) -> String {
-        let mut start = Vec::new();
-        // A part of the body is better than none.
-        drop(self.inner.into_body().into_reader().take(EXCERPT_BYTES).read_to_end(&mut start));
-        let text = String::from_utf8_lossy(&start).replace(char::is_control, " ");
-        text.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
     pub fn into_inner(self) -> http::Response<Body> {

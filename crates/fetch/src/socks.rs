@@ -1,15 +1,14 @@
-//! Connections through a SOCKS5 proxy for other protocols than HTTP (RFC 1928, RFC 1929).
+//! Plain connections through a proxy: with SOCKS5 (RFC 1928, RFC 1929), or with HTTP's CONNECT.
 
 use std::{
     io::{self, Read, Write},
-    net::{IpAddr, TcpStream, ToSocketAddrs},
+    net::{IpAddr, TcpStream},
     time::Duration,
 };
 
-use crate::{
-    access::{Access, CLOSED, is_local},
-    proxy::Proxy,
-};
+use crate::{access::Access, credentials::Login, proxy::Proxy};
+
+const MAX_HEAD_BYTES: usize = 16 << 10;
 
 const VERSION: u8 = 5;
 const NO_LOGIN: u8 = 0;
@@ -22,30 +21,61 @@ const IPV6: u8 = 4;
 
 impl Proxy {
     /// Connects to `host` through this proxy, which resolves the name. `timeout` limits each step
-    /// until then. With [`Access::Network`] the proxy must not be on this machine.
+    /// until then. With [`Access::Network`] the address of the proxy must be open.
     pub fn connect(
         &self,
         (host, port): (&str, u16),
         access: Access,
         timeout: Duration,
     ) -> io::Result<TcpStream> {
-        let proxy = self.to_ureq().ok().filter(|_| self.is_socks());
-        let proxy = proxy.ok_or_else(|| io::Error::other("ssh needs a socks5 proxy"))?;
-        let addresses = (proxy.host().trim_matches(['[', ']']), proxy.port()).to_socket_addrs()?;
-        let mut stream = Err(io::Error::other("its name has no address"));
-        for address in addresses {
-            if access == Access::Network && is_local(address.ip()) {
-                return Err(io::Error::other(CLOSED));
-            }
-            stream = stream.or_else(|_| TcpStream::connect_timeout(&address, timeout));
-        }
-        let mut stream = stream?;
+        let proxy = self.to_ureq().ok().filter(|_| !self.address().starts_with("https:"));
+        let proxy =
+            proxy.ok_or_else(|| io::Error::other("its address must not start with https"))?;
+        let mut stream = access.connect((proxy.host(), proxy.port()), None, timeout)?;
         stream.set_read_timeout(Some(timeout))?;
-        log_in(&mut stream, proxy.username().map(|it| (it, proxy.password().unwrap_or_default())))?;
-        request(&mut stream, host, port)?;
+        let login = proxy.username().map(|it| (it, proxy.password().unwrap_or_default()));
+        if self.is_socks() {
+            log_in(&mut stream, login)?;
+            request(&mut stream, host, port)?;
+        } else {
+            request_over_http(&mut stream, (host, port), login)?;
+        }
         stream.set_read_timeout(None)?;
         Ok(stream)
     }
+}
+
+fn request_over_http(
+    stream: &mut TcpStream,
+    (host, port): (&str, u16),
+    login: Option<(&str, &str)>,
+) -> io::Result<()> {
+    let server =
+        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+    let mut head = format!("CONNECT {server} HTTP/1.1\r\nHost: {server}\r\n");
+    if let Some((username, password)) = login {
+        let login = Login { username: username.to_owned(), password: password.to_owned() };
+        head.push_str(&format!("Proxy-Authorization: {}\r\n", login.header()));
+    }
+    stream.write_all((head + "\r\n").as_bytes())?;
+    match read_head(stream)?.split_whitespace().nth(1).and_then(|it| it.parse::<u16>().ok()) {
+        Some(200..=299) => Ok(()),
+        Some(status) => Err(io::Error::other(format!("it answered {status}"))),
+        None => Err(io::Error::other("it is not an HTTP proxy")),
+    }
+}
+
+/// Reads the head of an HTTP message, and no byte after it.
+pub(crate) fn read_head(mut stream: &TcpStream) -> io::Result<String> {
+    let (mut head, mut byte) = (Vec::new(), [0]);
+    while !head.ends_with(b"\r\n\r\n") {
+        if head.len() == MAX_HEAD_BYTES {
+            return Err(io::Error::other("the head of its message is too long"));
+        }
+        stream.read_exact(&mut byte)?;
+        head.extend(byte);
+    }
+    Ok(String::from_utf8_lossy(&head).into_owned())
 }
 
 fn log_in(stream: &mut TcpStream, login: Option<(&str, &str)>) -> io::Result<()> {

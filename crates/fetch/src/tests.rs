@@ -154,3 +154,64 @@ fn digest_after_a_tag_decides() {
     let refusal = registry.manifest("1@sha256:short").unwrap_err().to_string();
     assert!(refusal.contains("neither a tag nor") && !refusal.contains("URL"), "{refusal}");
 }
+
+#[test]
+fn errors_keep_the_reason_and_the_wait_of_the_registry() {
+    let server = Server::start();
+    let fail = |status, headers: &[&str]| {
+        let body = r#"{"errors":[{"code":"DENIED","message":"the token has expired"}]}"#;
+        server.respond("/v2/team/app/manifests/1", status, headers, body);
+        let error = registry(&server, None, true).manifest("1").unwrap_err();
+        assert!(error.to_string().contains("(DENIED: the token has expired)"), "{error}");
+        error.retry()
+    };
+    assert_eq!(fail(403, &[]), Retry::Late);
+    assert_eq!(fail(429, &["retry-after: 3600"]), Retry::After(std::time::Duration::from_hours(1)));
+}
+
+/// Sends the first line of a request to the proxy, and returns its whole response.
+fn through(proxy: &GateProxy, line: &str, inside: Option<&str>) -> String {
+    use std::io::Write as _;
+    let mut stream = std::net::TcpStream::connect(("127.0.0.1", proxy.port)).unwrap();
+    write!(stream, "{line} HTTP/1.1\r\n\r\n").unwrap();
+    if let Some(inside) = inside {
+        socks::read_head(&stream).unwrap();
+        write!(stream, "{inside} HTTP/1.1\r\n\r\n").unwrap();
+    }
+    std::io::read_to_string(stream).unwrap()
+}
+
+#[test]
+fn proxy_of_the_gate_checks_names_and_redirects() {
+    // It runs until the process ends, so that no closed server gets its port.
+    let open = Box::leak(Box::new(Server::start()));
+    let (closed, proxy) = (Server::start(), GateProxy::start().unwrap());
+    Gate::change(|it| it.open.push(open.host().parse().unwrap()));
+    open.put("/a", "found");
+    open.redirect("/away", &format!("{}/a", closed.url()));
+    assert!(through(&proxy, &format!("GET {}/a", open.url()), None).ends_with("found"));
+    assert!(
+        through(&proxy, &format!("CONNECT {}", open.host()), Some("GET /a")).ends_with("found")
+    );
+    for line in [
+        format!("GET {}/away", open.url()),
+        format!("GET {}/a", closed.url()),
+        format!("CONNECT {}", closed.host().replace("127.0.0.1", "localhost")),
+    ] {
+        assert!(through(&proxy, &line, None).starts_with("HTTP/1.1 502"), "{line}");
+        assert!(proxy.failure().unwrap().ends_with("closed to tenants"), "{line}");
+    }
+    assert_eq!(closed.requests(), []);
+}
+
+#[test]
+fn name_is_checked_before_the_proxy_of_the_hub_gets_it() {
+    let (server, proxy) = (Server::start(), Server::start());
+    let through = Proxy::new(&proxy.url(), None).unwrap();
+    let port = server.host().rsplit(':').next().unwrap().parse().unwrap();
+    let timeout = std::time::Duration::from_secs(5);
+    let error =
+        Access::Network.connect(("localhost", port), Some((&through, Access::Machine)), timeout);
+    assert!(error.unwrap_err().to_string().ends_with("closed to tenants"));
+    assert_eq!(proxy.requests(), []);
+}

@@ -27,9 +27,12 @@ pub enum Auth {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
+    pub method: String,
     /// With the query.
     pub path: String,
     pub authorization: Option<String>,
+    /// The status of the response.
+    pub status: u16,
 }
 
 /// Stops when it is dropped.
@@ -93,6 +96,13 @@ impl Server {
         lock(&self.state).replies.insert(path.to_owned(), Reply::ok(body));
     }
 
+    /// Sets the whole response for a path. `headers` has lines such as `retry-after: 1`.
+    pub fn respond(&self, path: &str, status: u16, headers: &[&str], body: impl Into<Vec<u8>>) {
+        let header = Some(headers.join("\r\n")).filter(|it| !it.is_empty());
+        let reply = Reply { status, header, body: body.into() };
+        lock(&self.state).replies.insert(path.to_owned(), reply);
+    }
+
     pub fn redirect(&self, path: &str, location: &str) {
         let reply = Reply::empty(307, Some(format!("location: {location}")));
         lock(&self.state).replies.insert(path.to_owned(), reply);
@@ -135,7 +145,9 @@ impl Server {
         );
         let digest = digest(manifest.as_bytes());
         for reference in [tag, &digest] {
-            self.put(&format!("/v2/{repository}/manifests/{reference}"), manifest.as_str());
+            let path = format!("/v2/{repository}/manifests/{reference}");
+            let header = format!("docker-content-digest: {digest}");
+            self.respond(&path, 200, &[&header], manifest.as_str());
         }
         lock(&self.state).tags.entry(repository.to_owned()).or_default().insert(tag.to_owned());
         digest
@@ -192,12 +204,23 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
     }
     let head: Vec<String> =
         reader.lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
-    let path = head.first().and_then(|it| it.split(' ').nth(1)).unwrap_or_default().to_owned();
-    let mut headers = head.iter().filter_map(|it| it.split_once(": "));
-    let authorization = headers.find(|it| it.0.eq_ignore_ascii_case("authorization"));
-    let request = Request { path, authorization: authorization.map(|it| it.1.to_owned()) };
-    let Reply { status, header, body } = lock(state).reply(&request, stream.local_addr()?);
-    lock(state).requests.push(request);
+    let word =
+        |at| head.first().and_then(|it| it.split(' ').nth(at)).unwrap_or_default().to_owned();
+    let sent = |name: &str| {
+        let mut headers = head.iter().filter_map(|it| it.split_once(": "));
+        headers.find(|it| it.0.eq_ignore_ascii_case(name)).map(|it| it.1.to_owned())
+    };
+    let authorization = sent("authorization");
+    let request = Request { method: word(0), path: word(1), authorization, status: 0 };
+    let Reply { mut status, header, mut body } = lock(state).reply(&request, stream.local_addr()?);
+    let known = sent("if-none-match").map(|it| format!("etag: {it}"));
+    if known.zip(header.as_ref()).is_some_and(|(it, header)| header.contains(&it)) {
+        status = 304;
+    }
+    if status == 304 || request.method == "HEAD" {
+        body.clear();
+    }
+    lock(state).requests.push(Request { status, ..request });
     let header = header.map(|it| it + "\r\n").unwrap_or_default();
     let length = body.len();
     let head = format!(

@@ -29,7 +29,7 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("metrics", &[]),
     ("store", &[]),
     ("archive", &["files"]),
-    ("apiserver", &["files", "metrics", "store"]),
+    ("apiserver", &["fetch", "files", "metrics", "store"]),
     ("net", &["api", "files"]),
     ("client", &["api", "fetch", "net"]),
     ("why", &["client"]),

@@ -15,6 +15,7 @@ use crate::{
     credentials::Login,
     error::{Error, Result},
     response::{Response, digest},
+    retry::Retry,
     url::{Host, redirected},
 };
 
@@ -89,10 +90,25 @@ impl Registry {
             match next {
                 None => return Ok(tags),
                 Some(_) if tags.len() > MAX_TAGS => break,
-                Some(next) => response = self.authorized(&next)?.success()?,
+                Some(next) => response = self.authorized("GET", &next)?.success()?,
             }
         }
         Err(self.invalid("its list of tags does not end".to_owned()))
+    }
+
+    /// Whether a tag or a digest still names the manifest with this digest. Docker Hub counts each
+    /// GET of a manifest as a pull, so this uses HEAD, and for a digest no request at all.
+    ///
+    /// After `false`, [`Registry::manifest`] has the answer, or the error with its reason.
+    pub fn still_names(&self, reference: &str, digest: &str) -> Result<bool> {
+        if !is_tag(reference) {
+            return Ok(reference.rsplit('@').next() == Some(digest));
+        }
+        let response = self.request("HEAD", &format!("manifests/{reference}"))?;
+        if response.status / 100 != 2 && matches!(response.retry(), Retry::After(_)) {
+            return response.success().map(|_| false);
+        }
+        Ok(response.status == 200 && response.header("docker-content-digest") == Some(digest))
     }
 
     /// Reads the manifest of a tag or a digest. For an index, that is the manifest for linux/amd64
@@ -151,19 +167,22 @@ impl Registry {
         Err(self.invalid(format!("the content of {expected} has the digest {found}")))
     }
 
-    /// Requests a path below the repository.
     fn get(&self, path: &str) -> Result<Response> {
-        let response = match self.authorized(&self.api(path)) {
+        self.request("GET", path)?.success()
+    }
+
+    /// Requests a path below the repository.
+    fn request(&self, method: &str, path: &str) -> Result<Response> {
+        match self.authorized(method, &self.api(path)) {
             Err(Error::Unreachable { .. }) if self.switch_to_plain_http() => {
-                self.authorized(&self.api(path))
+                self.authorized(method, &self.api(path))
             }
             Err(Error::Unreachable { url, reason }) if reason.contains("corrupt message") => {
                 let reason = "it does not use https; set spec.insecure for plain HTTP".to_owned();
                 Err(Error::Unreachable { url, reason })
             }
             other => other,
-        };
-        response?.success()
+        }
     }
 
     /// Returns false if plain HTTP is not allowed or already in use.
@@ -178,13 +197,13 @@ impl Registry {
     }
 
     /// Sends a request, and again with credentials if the registry itself asks for them.
-    fn authorized(&self, url: &str) -> Result<Response> {
+    fn authorized(&self, method: &str, url: &str) -> Result<Response> {
         let home = Host::of(&self.api(""));
         let is_home =
             |url: &str| home.as_ref().zip(Host::of(url)).is_some_and(|(it, to)| it.trusts(&to));
         let headers = [("accept", MANIFEST_TYPES)];
         let known = locks::lock(&self.session).authorization.clone().filter(|_| is_home(url));
-        let response = self.client.get(url, &headers, known.as_deref())?;
+        let response = self.client.follow(method, url, &headers, known.as_deref())?;
         if response.status != 401 || !is_home(url) || !is_home(&response.url) {
             return Ok(response);
         }
@@ -193,7 +212,7 @@ impl Registry {
             return Ok(response);
         };
         locks::lock(&self.session).authorization = Some(answer.clone());
-        self.client.get(url, &headers, Some(&answer))
+        self.client.follow(method, url, &headers, Some(&answer))
     }
 
     fn url(&self) -> String {

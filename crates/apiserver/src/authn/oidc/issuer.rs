@@ -52,7 +52,7 @@ impl Issuer {
             .tls_config(TlsConfig::builder().root_certs(roots).build());
         Ok(Self {
             url: url.to_owned(),
-            agent: config.build().into(),
+            agent: kogge_fetch::agent(config.build(), kogge_fetch::Access::Machine),
             threads: Arc::new(Semaphore::new(MAX_THREADS)),
         })
     }

@@ -1,5 +1,7 @@
 //! The errors of a chart's build. Flux has a reason for each variant.
 
+use kogge_fetch::Retry;
+
 pub type Result<T> = std::result::Result<T, Error>;
 
 #[derive(Debug, thiserror::Error)]
@@ -17,4 +19,16 @@ pub enum Error {
     Values { file: String, reason: String },
     #[error("could not add the dependency {name}")]
     Dependency { name: String, source: Box<Error> },
+}
+
+impl Error {
+    pub fn retry(&self) -> Retry {
+        match self {
+            Self::Fetch(error) => error.retry(),
+            Self::Dependency { source, .. } => source.retry(),
+            // A registry counts each attempt as a pull.
+            Self::Package(_) | Self::Values { .. } => Retry::Late,
+            Self::Reference(_) | Self::Index { .. } => Retry::Soon,
+        }
+    }
 }

@@ -19,4 +19,4 @@ pub use build::{Built, Request};
 pub use chart::Chart;
 pub use error::{Error, Result};
 pub use local::Source;
-pub use repository::{Repository, Settings};
+pub use repository::{Index, Repository, Settings};

@@ -22,6 +22,8 @@ use crate::{
 
 /// Four times Flux's limit. The index is never in memory.
 const MAX_INDEX_BYTES: u64 = 200 << 20;
+/// The hub holds the tag of each index in memory.
+const MAX_ETAG: usize = 256;
 
 /// The media types of a chart's layer: the current one, and that of Helm before 3.7.
 const LAYER_TYPES: [&str; 2] =
@@ -55,6 +57,14 @@ impl Settings {
     }
 }
 
+/// An index as the server has it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Index {
+    pub saved: Saved,
+    /// The server does not send the index again while it has this tag.
+    pub etag: Option<String>,
+}
+
 pub struct Repository {
     settings: Settings,
     client: Client,
@@ -72,20 +82,26 @@ impl Repository {
         Ok(Self { client: Client::new(&settings.options)?, settings, index: OnceCell::new() })
     }
 
-    /// Downloads the index, and writes its short form. Returns the digest and the size of the
-    /// original. Writes nothing if the digest is `known`.
-    pub fn fetch_index(&self, to: &mut File, known: Option<&str>) -> Result<Saved> {
+    /// Downloads the index, and writes its short form. Writes nothing if it is the `known` one.
+    pub fn fetch_index(&self, to: &mut File, known: Option<&Index>) -> Result<Index> {
         let url = resolve(&self.settings.url, "index.yaml");
+        let mut headers = vec![("accept-encoding", "gzip")];
+        headers.extend(known.and_then(|it| Some(("if-none-match", it.etag.as_deref()?))));
+        let response = self.get(&url, &headers)?;
+        if let Some(known) = known.filter(|_| response.status == 304) {
+            return Ok(known.clone());
+        }
+        let etag = response.header("etag").filter(|it| it.len() <= MAX_ETAG).map(str::to_owned);
         let mut original = tempfile::tempfile().map_err(store)?;
-        let saved = self.get(&url)?.save(&mut original, MAX_INDEX_BYTES)?;
-        if known != Some(&saved.digest) {
+        let saved = response.success()?.save(&mut original, MAX_INDEX_BYTES)?;
+        if known.is_none_or(|it| it.saved.digest != saved.digest) {
             original.rewind().map_err(store)?;
             let mut to = BufWriter::new(to);
             index::condense(BufReader::new(original), &mut to)
                 .map_err(|reason| Error::Index { url: redacted(&url), reason })?;
             to.flush().map_err(store)?;
         }
-        Ok(saved)
+        Ok(Index { saved, etag })
     }
 
     /// Finds the version of a chart that a version or a range selects.
@@ -120,7 +136,7 @@ impl Repository {
     /// Downloads the archive. An index may also name a chart in a registry.
     pub(crate) fn download(&self, entry: &Entry) -> Result<Vec<u8>> {
         if !entry.url.starts_with("oci://") {
-            return Ok(self.get(&entry.url)?.bytes(MAX_ARCHIVE_BYTES)?);
+            return Ok(self.get(&entry.url, &[])?.success()?.bytes(MAX_ARCHIVE_BYTES)?);
         }
         let tagged = entry.url.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
         let (repository, tag) = tagged.unwrap_or((&entry.url, &entry.version));
@@ -155,11 +171,11 @@ impl Repository {
         Ok(file)
     }
 
-    fn get(&self, url: &str) -> Result<kogge_fetch::Response> {
+    fn get(&self, url: &str, headers: &[(&str, &str)]) -> Result<kogge_fetch::Response> {
         let Settings { url: home, secret, passes_credentials, .. } = &self.settings;
         let is_home = Host::of(home).zip(Host::of(url)).is_some_and(|(it, to)| it.trusts(&to));
         let login = Login::from_secret(secret)?.filter(|_| is_home || *passes_credentials);
-        Ok(self.client.get(url, &[], login.map(|it| it.header()).as_deref())?.success()?)
+        Ok(self.client.get(url, headers, login.map(|it| it.header()).as_deref())?)
     }
 
     fn registry(&self, url: &str) -> Result<Registry> {

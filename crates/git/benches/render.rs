@@ -49,7 +49,7 @@ fn main() {
     let commit = timed("fetch", fetch);
     timed("fetch again, unchanged", fetch);
 
-    let renderer = Renderer::new(100_000);
+    let renderer = Renderer::new(1 << 30);
     let options = Options::default();
     let render = |commit: &str| {
         for i in 0..DIRECTORIES {

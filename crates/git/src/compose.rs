@@ -53,6 +53,8 @@ impl Repository {
         if let Some(remote) = &composition.submodules {
             let entries = submodules::fetch(self, &fetched, remote, &sparse)?;
             draft.write(Some(draft.root), entries)?;
+        } else {
+            self.retain_submodules(&[]);
         }
         if !sparse.is_empty() {
             draft.keep_only(&sparse)?;

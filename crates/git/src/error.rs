@@ -2,6 +2,9 @@
 //! of the user.
 
 use std::error::Error;
+use std::time::Duration;
+
+use kogge_fetch::Retry;
 
 /// An error of gix or the operating system.
 pub(crate) type Source = Box<dyn Error + Send + Sync>;
@@ -13,6 +16,11 @@ pub enum FetchError {
     RemoteGone { url: String, reason: String },
     #[error("could not reach {url}: {reason}")]
     Unreachable { url: String, reason: String },
+    /// The server is overloaded, or a rate limit is spent.
+    #[error("{url} accepts no requests for now: {reason}")]
+    Busy { url: String, reason: String, wait: Duration },
+    #[error("{url} is too large: {reason}")]
+    TooLarge { url: String, reason: String },
     #[error("{url} refused the credentials: {reason}")]
     AuthRefused { url: String, reason: String },
     #[error("could not verify the host key of {url}: {reason}")]
@@ -30,6 +38,16 @@ pub enum FetchError {
     Protocol { url: String, source: Source },
     #[error("could not use the local copy at {path}")]
     Store { path: String, source: Source },
+}
+
+impl FetchError {
+    pub fn retry(&self) -> Retry {
+        match self {
+            Self::Busy { wait, .. } => Retry::After(*wait),
+            Self::AuthRefused { .. } | Self::HostKey { .. } | Self::TooLarge { .. } => Retry::Late,
+            _ => Retry::Soon,
+        }
+    }
 }
 
 /// `; it has main, release-1.x`, or nothing.

@@ -37,7 +37,7 @@ pub use directory::Directory;
 pub use error::{ComposeError, FetchError, TreeError};
 pub use range::{Range, version_of};
 pub use reference::{Reference, Revision};
-pub use remote::{Access, Credentials, Remote};
+pub use remote::{Access, Credentials, Quota, Remote};
 pub use render::{
     BuildError, Confined, Decryption, KUSTOMIZATIONS, Lookup, Options, RenderedObject, Renderer,
     Start, Variables, add_keys, render, try_system_calls,

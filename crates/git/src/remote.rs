@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -25,9 +26,13 @@ pub struct Remote {
     pub access: Access,
     /// `None` for the proxy of the environment.
     pub proxy: Option<Proxy>,
-    /// Whether the URL may be an address of this machine, even with [`Access::Network`]. The URL of
-    /// a GitRepository may, for compatibility. It does not apply if there is a proxy.
-    pub may_be_local: bool,
+    pub quota: Option<Arc<dyn Quota>>,
+}
+
+/// The space on disk that the owner of a source has.
+pub trait Quota: fmt::Debug + Send + Sync {
+    /// Counts bytes that are about to be stored. The error is the reason why they do not fit.
+    fn charge(&self, bytes: u64) -> Result<(), String>;
 }
 
 impl Remote {
@@ -39,7 +44,7 @@ impl Remote {
             timeout: TIMEOUT,
             access: Access::Machine,
             proxy: None,
-            may_be_local: true,
+            quota: None,
         }
     }
 

@@ -4,6 +4,7 @@
 //! are not copied but read through `objects/info/alternates`, as after `git clone --shared`.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
@@ -23,6 +24,8 @@ const ATTEMPTS: usize = 3;
 
 /// The number of revisions after which a store is replaced.
 const MAX_REVISIONS: usize = 50;
+
+const SUBMODULES: &str = "submodules";
 
 /// The local cache of one source. Share it in an `Arc`: fetches run one at a time, and reads never
 /// wait for them.
@@ -71,7 +74,11 @@ impl Repository {
         let origin = origin::open(remote)?;
         let store = self.store().reading_through(origin.objects().as_deref())?;
         self.use_store(store.clone());
-        let revision = find(origin.as_ref(), &store, &wanted, remote)?;
+        let revision = find(origin.as_ref(), &store, &wanted, remote);
+        if matches!(revision, Err(FetchError::TooLarge { .. })) {
+            self.free_space(&store)?;
+        }
+        let revision = revision?;
         if store.revisions() > MAX_REVISIONS {
             let next = Store::init(&self.directory, store.generation + 1)?;
             let next = next.reading_through(origin.objects().as_deref())?;
@@ -128,8 +135,34 @@ impl Repository {
 
     /// The cache of a submodule.
     pub(crate) fn submodule(&self, url: &str) -> Result<Self, FetchError> {
-        let name = kogge_fetch::digest(url.as_bytes()).replace(':', "-");
-        Self::open_or_init(&self.directory.join("submodules").join(name))
+        Self::open_or_init(&self.submodule_path(url))
+    }
+
+    /// Removes the caches of all other submodules. The next call removes those for which this fails.
+    pub(crate) fn retain_submodules(&self, urls: &[String]) {
+        let kept: Vec<PathBuf> = urls.iter().map(|it| self.submodule_path(it)).collect();
+        let all = fs::read_dir(self.directory.join(SUBMODULES)).into_iter().flatten().flatten();
+        for path in all.map(|it| it.path()).filter(|it| !kept.contains(it)) {
+            drop(fs::remove_dir_all(path));
+        }
+    }
+
+    fn submodule_path(&self, url: &str) -> PathBuf {
+        self.directory.join(SUBMODULES).join(kogge_fetch::digest(url.as_bytes()).replace(':', "-"))
+    }
+
+    /// Drops old revisions in two steps, since their trees may still be read: the first call
+    /// replaces the store, and the second one removes it.
+    pub fn shrink(&self) -> Result<(), FetchError> {
+        let _one_at_a_time = locks::lock(&self.fetching);
+        self.free_space(&self.store())
+    }
+
+    fn free_space(&self, store: &Store) -> Result<(), FetchError> {
+        if store.revisions() > 1 {
+            return self.replace_store(store, Store::init(&self.directory, store.generation + 1)?);
+        }
+        remove_before(&self.directory, store.generation)
     }
 
     pub(crate) fn store(&self) -> Store {

@@ -2,7 +2,6 @@
 //!
 //! The URLs come from the repository's content, so they get no more rights than the URL that the
 //! user wrote. Credentials stay with their host. A repository from the network reads no local one.
-//! A tenant reaches the hub's own addresses only on the host of the GitRepository.
 
 use gix::ObjectId;
 use gix::objs::tree::EntryKind;
@@ -40,6 +39,7 @@ pub(crate) fn fetch(
         sparse.is_empty() || sparse.iter().any(|it| lies_in(path, it) || lies_in(it, path))
     };
     let (mut entries, mut to_fetch) = (Vec::new(), listed(tree, "", &remote.url)?);
+    let mut urls = Vec::new();
     while let Some(it) = to_fetch.pop() {
         if !is_needed(&it.path) {
             continue;
@@ -53,7 +53,9 @@ pub(crate) fn fetch(
         copy(&from, &to, module.id()).map_err(failed)?;
         to_fetch.extend(listed(&module, &it.path, &it.url)?);
         entries.push((it.path, EntryKind::Tree, module.id()));
+        urls.push(it.url);
     }
+    repository.retain_submodules(&urls);
     Ok(entries)
 }
 
@@ -134,7 +136,7 @@ fn remote_of(url: &str, home: &Remote) -> Result<Remote, FetchError> {
         return Ok(remote);
     }
     let credentials = Credentials { ca: home.credentials.ca.clone(), ..Credentials::default() };
-    Ok(Remote { credentials, may_be_local: false, ..remote })
+    Ok(Remote { credentials, ..remote })
 }
 
 #[cfg(test)]
@@ -173,7 +175,6 @@ mod tests {
         ] {
             let remote = remote_of(url, &home).unwrap();
             assert_eq!(remote.credentials.password.is_some(), has_them, "{url}");
-            assert_eq!(remote.may_be_local, has_them, "{url}");
         }
     }
 

@@ -40,6 +40,9 @@ pub async fn listen_locally(hub: &Hub, port: u16) -> anyhow::Result<Listener> {
 }
 
 fn start(hub: &Hub, listener: TcpListener) -> anyhow::Result<Listener> {
+    // The port has no authentication, and its series name the objects of all namespaces.
+    let port = listener.local_addr()?.port();
+    kogge_fetch::Gate::change(|it| it.own_ports.push(port));
     let registry = hub.server().metrics().clone();
     let answer = move |request| answer(request, registry.clone());
     Listener::start(listener, |it| plain_http::serve(it, CONNECTIONS, answer))

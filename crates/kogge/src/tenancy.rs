@@ -1,7 +1,11 @@
-//! The flags that limit the rights of Kustomizations and GitRepositories. Flux has flags with the
-//! same names and meaning.
+//! The flags that limit the rights of Kustomizations and sources. Flux's flags keep their names and
+//! their meaning.
 
+use std::net::SocketAddr;
+
+use kogge_fetch::{Gate, Network};
 use kogge_hub::{PolicyRights, Tenancy};
+use kogge_model::Quantity;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct TenancyArgs {
@@ -27,9 +31,42 @@ pub struct TenancyArgs {
     /// Let PropagationPolicies take over objects on a cluster that kogge did not create
     #[arg(long)]
     namespaced_overwrite: bool,
+    /// Forbid remote bases and files in all kustomizations
+    #[arg(
+        long,
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true"
+    )]
+    no_remote_bases: Option<bool>,
+    /// Networks, as 10.0.0.0/8,fd00::/8, that the hub does not reach for tenants
+    ///
+    /// Loopback, link-local and the metadata services of clouds are always closed.
+    #[arg(long, value_name = "CIDRS", value_delimiter = ',')]
+    closed_networks: Vec<Network>,
+    /// Closed addresses, as 127.0.0.1:3000, that the hub still reaches for tenants
+    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
+    open_addresses: Vec<SocketAddr>,
+    /// Disk space for the sources of all tenants; one namespace has a quarter [default: 32Gi]
+    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    source_storage: Option<u64>,
+}
+
+fn bytes(text: &str) -> Result<u64, &'static str> {
+    let size = text.parse::<Quantity>().ok().and_then(|it| it.units().try_into().ok());
+    size.filter(|it| *it > 0).ok_or("it is not a size such as 100Gi")
 }
 
 impl TenancyArgs {
+    /// Sets the gate of this process. Must run before a hub starts.
+    pub fn set_gate(&self) {
+        Gate::change(|gate| {
+            gate.closed.clone_from(&self.closed_networks);
+            gate.open.clone_from(&self.open_addresses);
+        });
+    }
+
     /// Returns the settings of these flags, with `defaults` for flags that are not set.
     pub fn or(&self, defaults: Tenancy) -> Tenancy {
         let account = self.default_service_account.clone();
@@ -41,6 +78,8 @@ impl TenancyArgs {
             cross_namespace_refs: self
                 .no_cross_namespace_refs
                 .map_or(defaults.cross_namespace_refs, |is_forbidden| !is_forbidden),
+            remote_bases: self.no_remote_bases.map_or(defaults.remote_bases, |it| !it),
+            source_storage: self.source_storage.unwrap_or(defaults.source_storage),
             policies: PolicyRights {
                 reserved: self.reserved_namespaces.clone().unwrap_or(defaults.policies.reserved),
                 overwrites: self.namespaced_overwrite || defaults.policies.overwrites,

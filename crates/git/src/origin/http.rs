@@ -13,10 +13,11 @@ use gix_transport::client::blocking_io::Transport;
 use gix_transport::client::blocking_io::http::{
     self, GetResponse, Http, PostBodyDataKind, PostResponse,
 };
-use kogge_fetch::{Access, Host, Options, Response, Tls, redirected};
+use kogge_fetch::{Host, Options, Response, Retry, Tls, redirected};
 use kogge_model::locks;
 
 use super::Fault;
+use super::meter::Meter;
 use super::wire::Connect;
 use crate::error::FetchError;
 use crate::remote::Remote;
@@ -37,9 +38,8 @@ impl Connector {
         url.set_user(None);
         url.set_password(None);
         let credentials = &remote.credentials;
-        let is_unlimited = remote.may_be_local && remote.proxy.is_none();
         let options = Options {
-            access: if is_unlimited { Access::Machine } else { remote.access },
+            access: remote.access,
             timeout: remote.timeout,
             tls: Tls { ca: credentials.ca.clone(), client: credentials.client.clone() },
             proxy: remote.proxy.clone(),
@@ -53,7 +53,11 @@ impl Connector {
 }
 
 impl Connect for Connector {
-    fn connect(&self, fault: &Fault) -> Result<Box<dyn Transport + Send>, FetchError> {
+    fn connect(
+        &self,
+        fault: &Fault,
+        meter: &Meter,
+    ) -> Result<Box<dyn Transport + Send>, FetchError> {
         let client = Client {
             http: self.http.clone(),
             home: Host::of(&self.url.to_string()),
@@ -61,6 +65,7 @@ impl Connect for Connector {
             redacted: self.redacted.clone(),
             redirected: None,
             fault: fault.clone(),
+            meter: meter.clone(),
         };
         Ok(Box::new(http::connect_http(client, self.url.clone(), Protocol::V2, false)))
     }
@@ -76,6 +81,7 @@ pub(super) struct Client {
     /// The URL of the repository after redirects. gix uses it for its next requests.
     redirected: Option<String>,
     fault: Fault,
+    meter: Meter,
 }
 
 impl Client {
@@ -118,8 +124,12 @@ impl Client {
             return Ok(response);
         }
         let (url, is_home) = (self.redacted.clone(), self.is_home(&response.url));
-        let status = response.into_inner().status();
-        let error = match status.as_u16() {
+        let (code, retry, status) = (response.status, response.retry(), response.answer());
+        if let Retry::After(wait) = retry {
+            let reason = format!("it answered {status}");
+            return Err(self.fail(FetchError::Busy { url, reason, wait }));
+        }
+        let error = match code {
             401 | 403 if self.authorization.is_none() => FetchError::AuthRefused {
                 url,
                 reason: format!(
@@ -172,7 +182,7 @@ impl Http for Client {
         let tail = url.strip_prefix(base_url).unwrap_or_default();
         self.redirected =
             response.url.strip_suffix(tail).filter(|it| *it != base_url).map(str::to_owned);
-        let exchange = Shared::new(Exchange::done(response));
+        let exchange = Shared::new(Exchange::done(response, &self.meter));
         Ok(GetResponse { headers: exchange.head(), body: exchange.tail() })
     }
 
@@ -220,15 +230,20 @@ struct Pending {
 }
 
 impl Exchange {
-    fn done(response: Response) -> Self {
+    fn done(response: Response, meter: &Meter) -> Self {
         let (response, mut head) = (response.into_inner(), Vec::new());
         for (name, value) in response.headers() {
             head.extend_from_slice(name.as_str().as_bytes());
             head.extend_from_slice(b": ");
-            head.extend_from_slice(value.as_bytes());
+            // gix refuses a content type with parameters, which git accepts.
+            let mut parts = value.as_bytes().split(|it| *it == b';' && name == "content-type");
+            head.extend_from_slice(parts.next().unwrap_or_default());
             head.push(b'\n');
         }
-        Self::Done { head: Cursor::new(head), body: Box::new(response.into_body().into_reader()) }
+        Self::Done {
+            head: Cursor::new(head),
+            body: Box::new(meter.reading(response.into_body().into_reader())),
+        }
     }
 }
 
@@ -252,7 +267,7 @@ impl Shared {
             && let Exchange::Pending(it) = std::mem::replace(&mut *exchange, Exchange::Failed)
         {
             let response = it.client.send(&it.url, &it.headers, Some(&it.body))?;
-            *exchange = Exchange::done(response);
+            *exchange = Exchange::done(response, &it.client.meter);
         }
         from(&mut exchange)
     }

@@ -1,9 +1,11 @@
 //! The sources of commits behind one trait: repositories on this machine, over HTTP and over SSH.
 
+mod handshake;
 mod http;
+mod identity;
 mod local;
+mod meter;
 mod ssh;
-mod tunnel;
 mod wire;
 
 use std::sync::{Arc, Mutex};

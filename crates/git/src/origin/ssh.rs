@@ -2,6 +2,7 @@
 //! kinds of keys.
 //!
 //! The errors that `ssh` prints go to a file. They distinguish a refused key from an unknown host.
+//! A tenant's `ssh` opens no connection itself, but gets one that has passed the gate.
 //! The connection is closed if the remote sends nothing for the timeout.
 
 use std::fs;
@@ -12,16 +13,16 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use base64::Engine as _;
 use gix_transport::Protocol;
 use gix_transport::client::blocking_io::Transport;
 use gix_transport::client::git::{ConnectMode, blocking_io::Connection};
-use kogge_fetch::Proxy;
+use kogge_fetch::{Proxy, Tunnel};
 use kogge_model::locks;
 use tempfile::TempDir;
 
 use super::Fault;
-use super::tunnel::Tunnel;
+use super::identity::{converted, is_encrypted, private_file};
+use super::meter::Meter;
 use super::wire::Connect;
 use crate::error::FetchError;
 use crate::remote::{Access, Credentials, Remote};
@@ -31,6 +32,8 @@ const USER: &str = "git";
 const PORT: u16 = 22;
 /// The file for ssh's standard error, in the directory of a session.
 const ERRORS: &str = "errors";
+/// Prints the passphrase for ssh. An argument or a variable would show it to other programs.
+const ASKPASS: &str = "#!/bin/sh\nexec cat \"${0%/*}/passphrase\"";
 
 pub(super) struct Connector {
     /// `ssh`, except in tests.
@@ -65,8 +68,8 @@ impl Connector {
                 "ssh needs a key; name a Secret with identity and known_hosts in secretRef";
             return Err(refused(reason));
         }
-        if identity.as_deref().is_some_and(is_encrypted) {
-            return Err(refused("identity is encrypted with a passphrase; use a key without one"));
+        if identity.as_deref().is_some_and(is_encrypted) && remote.credentials.password.is_none() {
+            return Err(refused("identity is encrypted; add its passphrase as password"));
         }
         // Without a key, ssh may take the user from the configuration of the machine.
         if url.user().is_none() && identity.is_some() {
@@ -83,14 +86,46 @@ impl Connector {
         })
     }
 
-    /// Connects through the proxy, if there is one.
+    /// Connects for ssh, if there is a proxy or the gate applies.
     fn tunnel(&self) -> Result<Option<Tunnel>, FetchError> {
-        let Some((proxy, access)) = &self.proxy else { return Ok(None) };
-        let tunnel = proxy.connect(server(&self.url), *access, self.timeout).and_then(Tunnel::to);
-        tunnel.map(Some).map_err(|error| FetchError::Unreachable {
-            url: self.redacted.clone(),
-            reason: format!("the proxy failed: {error}"),
-        })
+        let unreachable = |reason| FetchError::Unreachable { url: self.redacted.clone(), reason };
+        let proxy = match &self.proxy {
+            None if self.access == Access::Machine => return Ok(None),
+            Some((proxy, _)) if !proxy.is_socks() => {
+                return Err(unreachable("ssh needs a socks5 proxy".to_owned()));
+            }
+            proxy => proxy.as_ref().map(|(proxy, access)| (proxy, *access)),
+        };
+        let tunnel = self.access.connect(server(&self.url), proxy, self.timeout);
+        tunnel.and_then(Tunnel::to).map(Some).map_err(|it| unreachable(it.to_string()))
+    }
+
+    /// The name of the server in `known_hosts`. Without a tunnel, ssh also accepts an entry that
+    /// lacks the port.
+    fn host_alias(&self, directory: &Path) -> String {
+        let (host, port) = server(&self.url);
+        let host = host.trim_matches(['[', ']']).to_lowercase();
+        let is_known = |name: &str| {
+            let mut search = Command::new("ssh-keygen");
+            search.args(["-F", name, "-f"]).arg(directory.join("known_hosts"));
+            search.output().is_ok_and(|it| it.status.success())
+        };
+        let with_port = format!("[{host}]:{port}");
+        if port == PORT || !is_known(&with_port) && is_known(&host) { host } else { with_port }
+    }
+
+    /// Lets ssh read the passphrase of the key, or else forbids all prompts.
+    fn add_passphrase(&self, ssh: &mut Command, directory: &Path) -> io::Result<()> {
+        let needs_it = self.credentials.identity.as_deref().is_some_and(is_encrypted);
+        let Some(passphrase) = self.credentials.password.as_ref().filter(|_| needs_it) else {
+            ssh.args(["-o", "BatchMode=yes"]).env_remove("SSH_ASKPASS");
+            return Ok(());
+        };
+        private_file(directory, "passphrase", passphrase, 0o600)?;
+        ssh.env("SSH_ASKPASS", private_file(directory, "askpass", ASKPASS, 0o700)?);
+        ssh.env("SSH_ASKPASS_REQUIRE", "force");
+        ssh.args(["-o", "PreferredAuthentications=publickey", "-o", "NumberOfPasswordPrompts=1"]);
+        Ok(())
     }
 
     /// The command of ssh. Writes the key and the known hosts to `directory`.
@@ -102,31 +137,29 @@ impl Connector {
             ssh.args(["-F", "none", "-o", "PreferredAuthentications=publickey"]);
             ssh.env_remove("SSH_AUTH_SOCK").env_remove("SSH_SK_PROVIDER");
         }
+        self.add_passphrase(&mut ssh, directory)?;
         let mut option = |it: String| {
             ssh.args(["-o", &it]);
         };
-        option("BatchMode=yes".to_owned());
         option("LogLevel=ERROR".to_owned());
         option("SendEnv=GIT_PROTOCOL".to_owned());
         option(format!("ConnectTimeout={}", self.timeout.as_secs().max(1)));
         if let Some(identity) = &self.credentials.identity {
-            let file = private_file(directory, "identity", identity)?;
+            let identity = converted(identity).unwrap_or_else(|| identity.clone());
+            let file = private_file(directory, "identity", identity.trim_end(), 0o600)?;
             option(format!("IdentityFile={}", quoted(&file)));
             option("IdentitiesOnly=yes".to_owned());
             option("IdentityAgent=none".to_owned());
         }
         if let Some(known_hosts) = &self.credentials.known_hosts {
-            let file = private_file(directory, "known_hosts", known_hosts)?;
+            let file = private_file(directory, "known_hosts", known_hosts.trim_end(), 0o600)?;
             option(format!("UserKnownHostsFile={}", quoted(&file)));
             option("GlobalKnownHostsFile=/dev/null".to_owned());
             option("StrictHostKeyChecking=yes".to_owned());
         }
         if tunnel.is_some() {
             option("HostName=127.0.0.1".to_owned());
-            option(match server(&self.url) {
-                (host, PORT) => format!("HostKeyAlias={host}"),
-                (host, port) => format!("HostKeyAlias=[{host}]:{port}"),
-            });
+            option(format!("HostKeyAlias={}", self.host_alias(directory)));
         }
         if let Some(port) = tunnel.map(|it| it.port).or(self.url.port) {
             ssh.args(["-p", &port.to_string()]);
@@ -135,7 +168,7 @@ impl Connector {
         ssh.arg(self.url.user().map_or_else(|| host.to_owned(), |user| format!("{user}@{host}")));
         let path = gix::url::expand_path::for_shell(self.url.path.clone());
         ssh.arg(format!("git-upload-pack {}", shell_quoted(&path.to_string())));
-        ssh.env("GIT_PROTOCOL", "version=2").env_remove("SSH_ASKPASS");
+        ssh.env("GIT_PROTOCOL", "version=2");
         Ok(ssh)
     }
 }
@@ -154,28 +187,6 @@ fn proxy(url: &gix::Url, remote: &Remote) -> Option<(Proxy, Access)> {
     Some((Proxy::socks_from_environment(server(url))?, Access::Machine))
 }
 
-/// Whether a private key needs a passphrase. PEM marks it as `ENCRYPTED`, and OpenSSH's format
-/// names a cipher.
-fn is_encrypted(identity: &str) -> bool {
-    let lines = identity.lines().map(str::trim).filter(|it| !it.starts_with('-'));
-    let body = base64::engine::general_purpose::STANDARD.decode(lines.collect::<String>());
-    let key = body.unwrap_or_default();
-    let cipher = key.strip_prefix(b"openssh-key-v1\0\0\0\0");
-    identity.contains("ENCRYPTED") || cipher.is_some_and(|it| !it.starts_with(b"\x04none"))
-}
-
-/// Writes a file that only this user can read. ssh needs a line break at the end of a key.
-fn private_file(directory: &Path, name: &str, content: &str) -> io::Result<PathBuf> {
-    let path = directory.join(name);
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(&path)?;
-    writeln!(file, "{}", content.replace("\r\n", "\n").trim_end())?;
-    Ok(path)
-}
-
 /// Quotes a path for ssh_config, where a blank would end the name and a percent sign starts a
 /// token.
 fn quoted(path: &Path) -> String {
@@ -187,7 +198,11 @@ fn shell_quoted(text: &str) -> String {
 }
 
 impl Connect for Connector {
-    fn connect(&self, fault: &Fault) -> Result<Box<dyn Transport + Send>, FetchError> {
+    fn connect(
+        &self,
+        fault: &Fault,
+        meter: &Meter,
+    ) -> Result<Box<dyn Transport + Send>, FetchError> {
         let unreachable = |error: io::Error| {
             let reason = match error.kind() {
                 io::ErrorKind::NotFound => "ssh is not installed on this machine".to_owned(),
@@ -214,9 +229,10 @@ impl Connect for Connector {
             redacted: self.redacted.clone(),
             fault: fault.clone(),
             directory,
-            _tunnel: tunnel,
+            host: server(&self.url).0.to_owned(),
+            tunnel,
         };
-        let output = Output { stdout, session };
+        let output = meter.reading(Output { stdout, session });
         let path = self.url.path.clone();
         let none: Option<(String, Option<u16>)> = None;
         let connection = Connection::new(
@@ -260,7 +276,8 @@ struct Session {
     redacted: String,
     fault: Fault,
     directory: TempDir,
-    _tunnel: Option<Tunnel>,
+    host: String,
+    tunnel: Option<Tunnel>,
 }
 
 impl Session {
@@ -270,7 +287,12 @@ impl Session {
             return;
         }
         let errors = fs::read(self.directory.path().join(ERRORS)).unwrap_or_default();
-        let errors = String::from_utf8_lossy(&errors);
+        // A temporary file or port would make the message new at each attempt.
+        let key = self.directory.path().join("identity").display().to_string();
+        let mut errors = String::from_utf8_lossy(&errors).replace(&key, "identity");
+        if let Some(Tunnel { port, .. }) = &self.tunnel {
+            errors = errors.replace(&format!(" port {port}"), "").replace("127.0.0.1", &self.host);
+        }
         self.fault.note(cause(&self.redacted, &errors));
     }
 
@@ -577,7 +599,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_with_a_passphrase_is_refused() {
+    fn a_key_with_a_passphrase_needs_a_password() {
         let refusal = |identity: Option<String>| {
             let remote = Remote {
                 credentials: Credentials { identity, ..key() },
@@ -602,6 +624,52 @@ mod tests {
         for (name, format) in [("openssh", [].as_slice()), ("pem", ["-m", "PEM"].as_slice())] {
             let refused = refusal(Some(made(name, "secret", format).unwrap()));
             assert!(refused.contains("passphrase"), "{name}: {refused:?}");
+        }
+    }
+
+    /// Returns the errors of an ssh that prints the public key of its identity there.
+    fn loaded(identity: &str, password: Option<&str>) -> String {
+        let script =
+            "for it; do case $it in IdentityFile=*) key=$(echo $it | cut -d'\"' -f2);; esac; done
+                      ssh-keygen -y -f \"$key\" >&2; exit 255";
+        let (identity, password) = (Some(identity.to_owned()), password.map(str::to_owned));
+        let fake = fake(script, Credentials { identity, password, ..key() });
+        fake.wire.references(&fake.store, "refs/heads/").unwrap_err().to_string()
+    }
+
+    #[test]
+    fn keys_of_flux_load_and_errors_name_no_temporary_file() {
+        let place = tempfile::tempdir().unwrap();
+        let file = place.path().join("key");
+        let arguments = ["-q", "-t", "ed25519", "-a", "1", "-N", "a secret ", "-f"];
+        if Command::new("ssh-keygen").args(arguments).arg(&file).status().is_err() {
+            eprintln!("SKIPPED: ssh-keygen is not installed");
+            return;
+        }
+        let found = loaded(&fs::read_to_string(file).unwrap(), Some("a secret "));
+        assert!(found.contains("ssh-ed25519 AAAA"), "{found}");
+        // The example of RFC 8410, section 10.3.
+        let body = "MC4CAQAwBQYDK2VwBCIEINTuctv5E1hK1bbY8fdp+K06/nwoy/HU++CXqI9EdVhC";
+        let label = "PRIVATE KEY-----";
+        let found = loaded(&format!("-----BEGIN {label}\n{body}\n-----END {label}"), None);
+        assert!(found.contains("AAAAIBm/RAlphM3+hUG6wWfcO5bIUIaqMLa2ywxcOK1wMWbh"), "{found}");
+        let found = loaded("no key", None);
+        assert!(found.contains(r#"Load key "identity""#), "{found}");
+    }
+
+    #[test]
+    fn known_host_may_lack_its_port() {
+        let key =
+            "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBm/RAlphM3+hUG6wWfcO5bIUIaqMLa2ywxcOK1wMWbh";
+        let (place, remote) = (tempfile::tempdir().unwrap(), Remote::new("ssh://h:2222/x"));
+        let connector = Connector::new(remote.parsed().unwrap(), &remote).unwrap();
+        if Command::new("ssh-keygen").arg("-?").output().is_err() {
+            eprintln!("SKIPPED: ssh-keygen is not installed");
+            return;
+        }
+        for (names, alias) in [("h", "h"), ("h,[h]:2222", "[h]:2222"), ("other", "[h]:2222")] {
+            fs::write(place.path().join("known_hosts"), format!("{names} {key}\n")).unwrap();
+            assert_eq!(connector.host_alias(place.path()), alias);
         }
     }
 

@@ -11,23 +11,33 @@ use gix::remote::{Direction, ref_map};
 use gix::url::Scheme;
 use gix_transport::client::blocking_io::Transport;
 
+use super::handshake::Checked;
+use super::meter::Meter;
 use super::{Fault, Origin, Source};
 use crate::error::FetchError;
 use crate::reference::RemoteReference;
-use crate::remote::Remote;
+use crate::remote::{Access, Remote};
 
 /// The reference to the last fetched commit.
 const FETCHED: &str = "refs/kogge/brought";
 
+/// The largest object in a tenant's pack, which gix unpacks in memory. GitHub allows 100 MiB.
+const MAX_OBJECT_MIB: u32 = 256;
+
 /// Opens connections to one remote.
 pub(super) trait Connect {
-    /// Opens a connection. It records the causes of later errors in `fault`.
-    fn connect(&self, fault: &Fault) -> Result<Box<dyn Transport + Send>, FetchError>;
+    /// Opens a connection. It records the causes of later errors in `fault`, and reads through
+    /// `meter`.
+    fn connect(
+        &self,
+        fault: &Fault,
+        meter: &Meter,
+    ) -> Result<Box<dyn Transport + Send>, FetchError>;
 }
 
 pub(super) struct Wire {
     url: gix::Url,
-    redacted: String,
+    remote: Remote,
     connector: Box<dyn Connect>,
 }
 
@@ -38,7 +48,7 @@ impl Wire {
         if matches!(url.scheme, Scheme::Http | Scheme::Https) {
             url.set_user(None);
         }
-        Self { url, redacted: remote.redacted(), connector }
+        Self { url, remote: remote.clone(), connector }
     }
 
     /// Lists the references that match `spec` and passes the prepared fetch to `then`.
@@ -46,17 +56,24 @@ impl Wire {
         &self,
         store: &gix::Repository,
         spec: &str,
-        then: impl FnOnce(Prepare<'_>) -> Result<T, gix::Error>,
+        then: impl FnOnce(Prepare<'_>, &Meter) -> Result<T, gix::Error>,
     ) -> Result<T, FetchError> {
         let fault = Fault::default();
+        let meter = Meter::new(&self.remote, &fault);
         let failed = |error: gix::Error| {
-            fault.take().unwrap_or_else(|| FetchError::Protocol {
-                url: self.redacted.clone(),
-                source: Box::new(error),
-            })
+            let url = self.remote.redacted();
+            match fault.take() {
+                Some(cause) => cause,
+                None if is_above_limit(&error) => {
+                    let reason = format!("one of its files has more than {MAX_OBJECT_MIB} MiB");
+                    FetchError::TooLarge { url, reason }
+                }
+                None => FetchError::Protocol { url, source: Box::new(error) },
+            }
         };
         let run = || -> Result<Result<T, gix::Error>, FetchError> {
-            let transport = self.connector.connect(&fault)?;
+            let inner = self.connector.connect(&fault, &meter)?;
+            let transport = Checked { inner, url: self.remote.redacted(), fault: fault.clone() };
             let attempt = || {
                 let remote = store
                     .remote_at_without_url_rewrite(self.url.clone())?
@@ -66,7 +83,10 @@ impl Wire {
                     .to_connection_with_transport(transport)
                     // Uses no credential helpers of git and never prompts.
                     .with_credentials(|_| Ok(None));
-                then(connection.prepare_fetch(progress::Discard, ref_map::Options::default())?)
+                then(
+                    connection.prepare_fetch(progress::Discard, ref_map::Options::default())?,
+                    &meter,
+                )
             };
             Ok(attempt())
         };
@@ -79,7 +99,16 @@ impl Wire {
         from: &str,
         depth: NonZeroU32,
     ) -> Result<(), FetchError> {
-        self.exchange(store, &format!("+{from}:{FETCHED}"), |prepared| {
+        let mut store = store.clone();
+        if self.remote.access == Access::Network {
+            let limit = format!("gitoxide.objects.allocLimit={MAX_OBJECT_MIB}m");
+            let mut config = store.config_snapshot_mut();
+            config.append_config([limit.as_str()], gix::config::Source::Api).map_err(|it| {
+                FetchError::Protocol { url: self.remote.redacted(), source: Box::new(it) }
+            })?;
+        }
+        self.exchange(&store, &format!("+{from}:{FETCHED}"), |prepared, meter| {
+            meter.start_pack();
             let is_interrupted = AtomicBool::new(false);
             let prepared = prepared.with_shallow(Shallow::DepthAtRemote(depth));
             prepared.receive(progress::Discard, &is_interrupted).map(drop)
@@ -87,7 +116,7 @@ impl Wire {
     }
 }
 
-type Prepare<'a> = gix::remote::fetch::Prepare<'a, 'a, Box<dyn Transport + Send>>;
+type Prepare<'a> = gix::remote::fetch::Prepare<'a, 'a, Checked>;
 
 impl Origin for Wire {
     fn objects(&self) -> Option<std::path::PathBuf> {
@@ -103,7 +132,7 @@ impl Origin for Wire {
             Some(folder) => format!("+{folder}/*:refs/kogge/listed/*"),
             None => format!("+{prefix}:{FETCHED}"),
         };
-        let all = self.exchange(store, &spec, |it| Ok(it.ref_map().remote_refs.clone()))?;
+        let all = self.exchange(store, &spec, |it, _| Ok(it.ref_map().remote_refs.clone()))?;
         Ok(all.iter().filter_map(named).filter(|it| it.name.starts_with(prefix)).collect())
     }
 
@@ -117,6 +146,12 @@ impl Origin for Wire {
             }
         }
     }
+}
+
+/// Whether gix refused an object for [`MAX_OBJECT_MIB`].
+fn is_above_limit(error: &(dyn std::error::Error + 'static)) -> bool {
+    error.to_string().ends_with("too large to fit in memory")
+        || error.source().is_some_and(is_above_limit)
 }
 
 fn named(reference: &Ref) -> Option<RemoteReference> {

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::error::OUTSIDE;
 use super::mentions::{self, Kind, Mention, PLUGINS, is_same};
 use super::plain::{invalid, refuse_pointer, text};
-use super::remote::{Place, may_be_remote, place_of};
+use super::remote::{Place, is_url, may_be_remote, place_of};
 use super::{BuildError, Decryption, KUSTOMIZATIONS, scalars};
 use crate::error::TreeError;
 use crate::path::{join, lies_in, resolve, split};
@@ -43,6 +43,7 @@ pub(super) struct Top {
     pub reach: Reach,
     /// The parts of this machine that remote bases may use.
     pub access: Access,
+    pub remote_bases: bool,
 }
 
 /// The files of one build.
@@ -60,6 +61,7 @@ pub(super) struct BuildFiles {
     to_visit: Vec<(String, String)>,
     pub reach: Reach,
     access: Access,
+    remote_bases: bool,
     has_plugins: bool,
 }
 
@@ -98,6 +100,7 @@ impl BuildFiles {
             to_visit: Vec::new(),
             reach: top.reach,
             access: top.access,
+            remote_bases: top.remote_bases,
             has_plugins: false,
         };
         build.add_kustomizations(&directory)?;
@@ -176,7 +179,8 @@ impl BuildFiles {
             (scalars::objects(&content).unwrap_or_default(), false);
         for plugin in &mut plugins {
             mentions::visit_plugin(&mut plugin.value, &mut |it| {
-                let copy = if it.path.contains("../") { self.add(file, it)? } else { None };
+                let leaves = it.path.contains("../") || is_url(it.path);
+                let copy = if leaves { self.add(file, it)? } else { None };
                 has_changed |= copy.is_some();
                 Ok(copy)
             })?;
@@ -205,10 +209,7 @@ impl BuildFiles {
         };
         match place_of(path, self.access) {
             Place::Repository => {}
-            Place::Network => {
-                self.reach = Reach::Network;
-                return Ok(None);
-            }
+            Place::Network => return self.add_remote(kind).map_or(Ok(None), refuse),
             Place::Refused(reason) => return refuse(reason),
         }
         let directory = split(file).0;
@@ -238,12 +239,23 @@ impl BuildFiles {
             Node::Directory { .. } => refuse("is a directory, but a file is needed"),
             Node::Excluded(list) => refuse(&format!("is excluded by {list}")),
             Node::Submodule => refuse("is in a submodule, and spec.recurseSubmodules is not set"),
-            Node::Missing if may_be_remote(path) => {
+            Node::Missing if may_be_remote(path) && self.remote_bases => {
                 self.reach = Reach::Network;
                 Ok(None)
             }
             Node::Missing => refuse("is not in the repository"),
         }
+    }
+
+    /// Records that kustomize fetches a URL. Returns the reason if it must not.
+    fn add_remote(&mut self, kind: Kind) -> Option<&'static str> {
+        self.reach = Reach::Network;
+        if !self.remote_bases {
+            return Some("is remote, and the hub runs with --no-remote-bases");
+        }
+        // A generator would copy any response of the hub's network into an object.
+        let is_copied = self.access == Access::Network && matches!(kind, Kind::Data | Kind::Env);
+        is_copied.then_some("is a URL, which tenants cannot use in a generator; commit the file")
     }
 
     fn extend_reach(&mut self, path: &str) {

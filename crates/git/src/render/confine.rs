@@ -108,8 +108,8 @@ mod linux {
     use std::sync::Once;
 
     use landlock::{
-        ABI, Access, AccessFs, AccessNet, NetPort, RestrictionStatus, Ruleset, RulesetAttr,
-        RulesetCreatedAttr, RulesetError, RulesetStatus, Scope, path_beneath_rules,
+        ABI, Access, AccessFs, AccessNet, LandlockStatus, NetPort, RestrictionStatus, Ruleset,
+        RulesetAttr, RulesetCreatedAttr, RulesetError, RulesetStatus, Scope, path_beneath_rules,
     };
 
     use super::{Calls, Command, Confinement, Path, filter, io};
@@ -154,7 +154,14 @@ mod linux {
             Ok(RestrictionStatus { ruleset: RulesetStatus::NotEnforced, .. }) => {
                 warn("this kernel has no Landlock");
             }
-            Ok(_) => return true,
+            Ok(RestrictionStatus { landlock, .. }) => {
+                let is_old = matches!(landlock,
+                    LandlockStatus::Available { effective_abi, .. } if effective_abi < ABI::V4);
+                if is_old && confinement.port.is_some() {
+                    warn_of_loopback();
+                }
+                return true;
+            }
             Err(error) => warn(&error.to_string()),
         }
         false
@@ -272,6 +279,17 @@ mod linux {
         let name = real.file_name().unwrap_or_default().to_string_lossy().into_owned();
         real.file_name() != program.file_name()
             && !["kustomize", "kubectl", "helm"].iter().any(|it| name.contains(it))
+    }
+
+    /// Go uses no proxy for loopback, so only the kernel can keep it from there.
+    fn warn_of_loopback() {
+        static WARNED: Once = Once::new();
+        WARNED.call_once(|| {
+            tracing::warn!(
+                "remote bases of tenants can reach loopback, since Landlock limits connections only \
+                 from Linux 6.7 on; use a newer kernel, or --no-remote-bases"
+            );
+        });
     }
 
     /// Reports once that kustomize is not confined.

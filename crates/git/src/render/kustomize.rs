@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use kogge_fetch::GateProxy;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -12,7 +13,7 @@ use super::build_files::{BuildFiles, Reach, original_from, original_path};
 use super::confine::{CONFINED, Confinement};
 use super::mentions::Kind;
 use super::process::{self, Stopped};
-use super::{BuildError, Built, Options, RenderedObject, origin, scalars, secrets};
+use super::{BuildError, Built, Options, RenderedObject, origin, queue, scalars, secrets};
 use crate::path::{join, normal};
 use crate::remote::Access;
 
@@ -107,9 +108,10 @@ impl Run<'_> {
     }
 
     /// The environment of the program. Env files and remote bases can read it.
-    fn environment(&self) -> Vec<(&'static str, OsString)> {
+    fn environment(&self, gate: Option<&GateProxy>) -> Vec<(&'static str, OsString)> {
         let place = self.place.as_os_str();
         let protocols = match self.options.access {
+            _ if !self.options.remote_bases => "none",
             Access::Machine => "https:http:ssh",
             Access::Network => "https",
         };
@@ -120,19 +122,31 @@ impl Run<'_> {
             // `file` is missing, since it would allow access to the repositories of this machine.
             ("GIT_ALLOW_PROTOCOL", protocols.into()),
         ];
-        let proxy: &[&str] = if self.files.needs_network() { &PROXY } else { &[] };
+        // No server has the port 0. This helps on a kernel that cannot limit connections.
+        let port = gate.map(|it| it.port).or((!self.options.remote_bases).then_some(0));
+        if let Some(port) = port {
+            let names = PROXY.into_iter().filter(|it| !it.eq_ignore_ascii_case("no_proxy"));
+            environment.extend(names.map(|it| (it, format!("http://127.0.0.1:{port}").into())));
+        }
+        let proxy: &[&str] =
+            if self.files.needs_network() && port.is_none() { &PROXY } else { &[] };
         let inherited = ["PATH"].iter().chain(proxy);
         environment.extend(inherited.filter_map(|it| Some((*it, std::env::var_os(it)?))));
         environment
     }
 
-    /// Runs the program within its limits and returns its output.
+    /// Runs the program within its limits and returns its output. A tenant's program connects only to
+    /// the proxy of the gate.
     fn run(&self, program: &Path, arguments: Vec<OsString>) -> Result<String, BuildError> {
         let timeout = self.options.timeout;
-        let network = self.files.needs_network();
-        let keys = network && self.options.access == Access::Machine;
-        let confinement = Confinement { place: self.place, network, port: None, keys };
-        let ended = process::run(program, arguments, self.environment(), &confinement, timeout);
+        let connects = self.files.needs_network() && self.options.remote_bases;
+        let network = connects && self.options.access == Access::Machine;
+        let _permit = queue::acquire(&self.options.owner);
+        let gate = (connects && !network).then(GateProxy::start).transpose()?;
+        let port = gate.as_ref().map(|it| it.port);
+        let confinement = Confinement { place: self.place, network, port, keys: network };
+        let environment = self.environment(gate.as_ref());
+        let ended = process::run(program, arguments, environment, &confinement, timeout);
         let printed = ended.map_err(|stopped| {
             self.refused(match stopped {
                 Stopped::NotStarted(error) => {
@@ -156,7 +170,8 @@ impl Run<'_> {
         // The exit codes of a shell for a program that it cannot execute or find.
         let is_missing = matches!(printed.status.code(), Some(126 | 127));
         let cause = if is_missing && printed.is_confined { CONFINED } else { "" };
-        Err(self.refused(error + cause))
+        let failure = gate.and_then(|it| it.failure()).map(|it| format!("the hub {it}; "));
+        Err(self.refused(failure.unwrap_or_default() + &error + cause))
     }
 
     fn refused(&self, reason: String) -> BuildError {

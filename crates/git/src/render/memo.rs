@@ -13,12 +13,16 @@ use super::build_files::Reach;
 use super::finish::finish;
 use super::plan::Plan;
 use super::{BuildError, Built, Options, RenderedObject, build};
+use crate::remote::Access;
 use crate::tree::Tree;
+
+/// The bytes that a build or an object needs beside its texts.
+const OVERHEAD: usize = 128;
 
 /// Renders trees and caches the most recently used builds. Share it in an `Arc`.
 #[derive(Debug)]
 pub struct Renderer {
-    /// The number of objects in all cached builds.
+    /// The bytes of all cached builds.
     capacity: usize,
     cache: Mutex<Cache>,
 }
@@ -27,7 +31,6 @@ pub struct Renderer {
 struct Cache {
     /// Each build with the number of its last use.
     entries: BTreeMap<String, (u64, Arc<Entry>)>,
-    objects: usize,
     uses: u64,
     builds: u64,
 }
@@ -35,7 +38,7 @@ struct Cache {
 /// Leaves out the entries, since they contain Secrets.
 impl std::fmt::Debug for Cache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Cache").field("objects", &self.objects).finish_non_exhaustive()
+        f.debug_struct("Cache").field("builds", &self.builds).finish_non_exhaustive()
     }
 }
 
@@ -44,14 +47,19 @@ struct Entry {
     /// Each object with its file and line.
     objects: Vec<(Box<str>, Box<str>, usize)>,
     has_secret_patches: bool,
+    owner: String,
+    /// With those of its key.
+    bytes: usize,
 }
 
 impl Entry {
-    fn of(built: &Built) -> Self {
+    fn of(built: &Built, key: &str, owner: &str) -> Self {
         let pack =
             |it: &RenderedObject| (it.value.to_string().into(), it.file.as_str().into(), it.line);
-        let objects = built.objects.iter().map(pack).collect();
-        Self { objects, has_secret_patches: built.has_secret_patches }
+        let objects: Vec<(Box<str>, Box<str>, _)> = built.objects.iter().map(pack).collect();
+        let sizes = objects.iter().map(|(json, file, _)| json.len() + file.len() + OVERHEAD);
+        let (bytes, owner) = (sizes.sum::<usize>() + key.len() + OVERHEAD, owner.to_owned());
+        Self { objects, has_secret_patches: built.has_secret_patches, owner, bytes }
     }
 
     fn unpack(&self) -> Option<Built> {
@@ -62,15 +70,11 @@ impl Entry {
         let objects = self.objects.iter().map(unpack).collect::<Option<_>>()?;
         Some(Built { objects, has_secret_patches: self.has_secret_patches })
     }
-
-    /// Counts an empty build as one object, since it needs memory too.
-    fn weight(&self) -> usize {
-        self.objects.len().max(1)
-    }
 }
 
 impl Renderer {
-    /// Caches builds with up to `capacity` objects in total, and always the last one.
+    /// Caches builds with up to `capacity` bytes in total, and always the last one. A tenant has a
+    /// quarter of that.
     pub fn new(capacity: usize) -> Self {
         Self { capacity, cache: Mutex::default() }
     }
@@ -109,7 +113,8 @@ impl Renderer {
         tracing::debug!(path = tree.path(), "rendered");
         locks::lock(&self.cache).builds += 1;
         if reach < Reach::Network {
-            self.insert(key, Entry::of(&built));
+            let entry = Entry::of(&built, &key, &options.owner);
+            self.insert(key, entry, options);
         }
         Ok(built)
     }
@@ -125,19 +130,31 @@ impl Renderer {
         entry.unpack()
     }
 
-    fn insert(&self, key: String, entry: Entry) {
+    fn insert(&self, key: String, entry: Entry, options: &Options) {
         let mut cache = locks::lock(&self.cache);
         cache.uses += 1;
         let now = cache.uses;
-        cache.objects += entry.weight();
-        if let Some((_, before)) = cache.entries.insert(key, (now, Arc::new(entry))) {
-            cache.objects -= before.weight();
+        cache.entries.insert(key, (now, Arc::new(entry)));
+        if options.access == Access::Network {
+            cache.shrink(self.capacity / 4, |it| it.owner == options.owner);
         }
-        while cache.objects > self.capacity && cache.entries.len() > 1 {
-            let oldest = cache.entries.iter().min_by_key(|(_, (used, _))| *used);
-            let oldest = oldest.map(|(key, _)| key.clone());
-            let Some((_, gone)) = oldest.and_then(|it| cache.entries.remove(&it)) else { return };
-            cache.objects -= gone.weight();
+        cache.shrink(self.capacity, |_| true);
+    }
+}
+
+impl Cache {
+    /// Removes the oldest of the selected builds until they fit, or only the newest is left.
+    fn shrink(&mut self, limit: usize, is_selected: impl Fn(&Entry) -> bool) {
+        let selected = self.entries.values().filter(|it| is_selected(&it.1));
+        let mut sizes: Vec<_> = selected.map(|(used, entry)| (*used, entry.bytes)).collect();
+        sizes.sort_unstable();
+        let mut total = 0;
+        let first_too_many = sizes.iter().rev().enumerate().find(|(index, (_, bytes))| {
+            total += bytes;
+            *index > 0 && total > limit
+        });
+        if let Some((_, (last, _))) = first_too_many {
+            self.entries.retain(|_, (used, entry)| *used > *last || !is_selected(entry));
         }
     }
 }

@@ -7,6 +7,7 @@ use kogge_sops::Format;
 use serde_json::Value;
 
 use super::BuildError;
+use super::remote::is_url;
 
 /// The use of a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,6 +16,8 @@ pub(super) enum Kind {
     Base,
     /// A YAML file.
     Yaml,
+    /// An OpenAPI schema.
+    Schema,
     /// A file with any content.
     Data,
     /// A file with `KEY=value` on each line.
@@ -78,7 +81,7 @@ pub(super) fn visit(kustomization: &mut Value, visit: &mut Visit<'_>) -> Result<
         }
     }
     for it in named(kustomization, "openapi").flat_map(|it| named(it, "path")) {
-        replace(it, Kind::Data, visit)?;
+        replace(it, Kind::Schema, visit)?;
     }
     for (generator, is_secret) in GENERATORS {
         let visit = &mut |it: Mention<'_>| {
@@ -129,7 +132,8 @@ fn secret_format(file: Mention<'_>) -> Format {
 
 fn replace(value: &mut Value, kind: Kind, visit: &mut Visit<'_>) -> Result<(), BuildError> {
     // The text may be an inline patch or an inline configuration instead of a path.
-    let path = value.as_str().filter(|it| !it.is_empty() && !it.contains(['\n', '{']));
+    let is_inline = |it: &str| it.contains('\n') || it.contains('{') && !is_url(it);
+    let path = value.as_str().filter(|it| !it.is_empty() && !is_inline(it));
     let mention = path.map(|path| Mention { path, kind, is_secret: false, format: None });
     if let Some(other) = mention.map(visit).transpose()?.flatten() {
         *value = other.into();

@@ -43,6 +43,10 @@ pub struct Options {
     pub timeout: Duration,
     /// The parts of this machine that remote bases may use.
     pub access: Access,
+    /// Whether kustomize may fetch bases and files from other hosts.
+    pub remote_bases: bool,
+    /// The namespace that the build counts for, in the queue and in the cache.
+    pub owner: String,
 }
 
 impl Default for Options {
@@ -65,6 +69,8 @@ impl Default for Options {
             kustomize: None,
             timeout: TIMEOUT,
             access: Access::Machine,
+            remote_bases: true,
+            owner: String::new(),
         }
     }
 }

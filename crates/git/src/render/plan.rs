@@ -47,8 +47,8 @@ impl Plan {
             merge::append(&mut fields, "buildMetadata", [json!(origin::BUILD_METADATA)]);
         }
         let kustomization = Value::Object(fields);
-        let access = options.access;
-        let top = Top { file, shown, kustomization, keeps_origins, reach, access };
+        let (access, remote_bases) = (options.access, options.remote_bases);
+        let top = Top { file, shown, kustomization, keeps_origins, reach, access, remote_bases };
         Ok(Self::Build(Box::new(BuildFiles::of(source, top)?)))
     }
 

@@ -12,7 +12,6 @@ use std::thread;
 use std::time::Duration;
 
 use super::confine::{self, Confinement, Started};
-use super::queue;
 
 pub(super) const SHELL: &str = "/bin/sh";
 /// The memory of one process, in bytes. kustomize needs about 50 times the size of its input.
@@ -44,7 +43,7 @@ pub(super) enum Stopped {
 }
 
 /// Runs `program` with these arguments and this environment. If it exceeds a limit, ends it and all
-/// processes that it started. The time limit does not include the wait for other programs to end.
+/// processes that it started.
 pub(super) fn run(
     program: &Path,
     arguments: Vec<OsString>,
@@ -58,7 +57,6 @@ pub(super) fn run(
     }
     let mut command = command(program, environment, timeout);
     command.args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let _permit = queue::acquire();
     let started = confine::spawn(command, program, confinement).map_err(Stopped::NotStarted)?;
     let Started { mut child, is_confined } = started;
     let result = read(&mut child, timeout);

@@ -1,57 +1,65 @@
-//! Limits the number of concurrent builds. The others wait in a queue.
+//! Limits the number of concurrent builds. The others wait, and their namespaces take turns.
 
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::collections::VecDeque;
+use std::sync::Mutex;
+use std::sync::mpsc::{Receiver, Sender, channel};
 
 use kogge_model::locks;
 
 /// Each build may use its whole memory limit, and small machines have little more than two of
 /// these. kustomize uses several processors, so more concurrent builds would hardly be faster.
-const CONCURRENCY: u64 = 2;
+const CONCURRENCY: usize = 2;
 
-static QUEUE: Queue = Queue::new();
+static QUEUE: Mutex<Queue> = Mutex::new(Queue { running: 0, waiting: VecDeque::new() });
 
+#[derive(Default)]
 struct Queue {
-    counts: Mutex<Counts>,
-    ended: Condvar,
-}
-
-/// The numbers of builds since the start of this program.
-struct Counts {
-    queued: u64,
-    ended: u64,
+    running: usize,
+    /// The namespaces in the order of their turns, each with its builds. None is empty.
+    waiting: VecDeque<(String, VecDeque<Sender<()>>)>,
 }
 
 /// The permission to run a build until this is dropped.
-pub(super) struct Permit<'a>(&'a Queue);
+pub(super) struct Permit(());
 
-/// Waits until a build can run.
-pub(super) fn acquire() -> Permit<'static> {
-    QUEUE.acquire()
+/// Waits until a build of the namespace `owner` can run.
+pub(super) fn acquire(owner: &str) -> Permit {
+    let turn = locks::lock(&QUEUE).join(owner);
+    // The queue drops a sender only after it has sent.
+    let _ = turn.recv();
+    Permit(())
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        locks::lock(&QUEUE).leave();
+    }
 }
 
 impl Queue {
-    const fn new() -> Self {
-        Self { counts: Mutex::new(Counts { queued: 0, ended: 0 }), ended: Condvar::new() }
+    /// The channel gets a message when the build may start.
+    fn join(&mut self, owner: &str) -> Receiver<()> {
+        let (start, turn) = channel();
+        match self.waiting.iter_mut().find(|it| it.0 == owner) {
+            Some((_, builds)) => builds.push_back(start),
+            None => self.waiting.push_back((owner.to_owned(), [start].into())),
+        }
+        self.start_next();
+        turn
     }
 
-    fn counts(&self) -> MutexGuard<'_, Counts> {
-        locks::lock(&self.counts)
+    fn leave(&mut self) {
+        self.running -= 1;
+        self.start_next();
     }
 
-    fn acquire(&self) -> Permit<'_> {
-        let mut counts = self.counts();
-        let number = counts.queued;
-        counts.queued += 1;
-        let waits = |it: &mut Counts| number >= it.ended + CONCURRENCY;
-        drop(self.ended.wait_while(counts, waits).unwrap_or_else(PoisonError::into_inner));
-        Permit(self)
-    }
-}
-
-impl Drop for Permit<'_> {
-    fn drop(&mut self) {
-        self.0.counts().ended += 1;
-        self.0.ended.notify_all();
+    fn start_next(&mut self) {
+        if self.running < CONCURRENCY
+            && let Some((owner, mut builds)) = self.waiting.pop_front()
+        {
+            self.running += usize::from(builds.pop_front().is_some_and(|it| it.send(()).is_ok()));
+            self.waiting.extend((!builds.is_empty()).then_some((owner, builds)));
+        }
     }
 }
 
@@ -60,19 +68,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_build_waits_while_two_run() {
-        let queue = Queue::new();
-        let (first, second) = (queue.acquire(), queue.acquire());
-        std::thread::scope(|scope| {
-            let third = scope.spawn(|| drop(queue.acquire()));
-            while queue.counts().queued < 3 {
-                std::thread::yield_now();
-            }
-            assert!(!third.is_finished());
-            drop(second);
-            third.join().unwrap();
-        });
-        drop(first);
-        assert_eq!(queue.counts().ended, 3);
+    fn two_builds_run_and_namespaces_take_turns() {
+        let mut queue = Queue::default();
+        let builds = ["a", "a", "a", "a", "a", "b", "b", "c"].map(|it| (it, queue.join(it)));
+        let started = || -> String {
+            builds.iter().filter(|it| it.1.try_recv().is_ok()).map(|it| it.0).collect()
+        };
+        assert_eq!(started(), "aa");
+        for next in ["a", "b", "c", "a", "b", "a", ""] {
+            queue.leave();
+            assert_eq!(started(), next);
+        }
     }
 }

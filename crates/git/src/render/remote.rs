@@ -3,7 +3,9 @@
 //! kustomize tries to read a path as a URL before it looks for a file, and then passes it to git. A
 //! directory with the name `file:` could therefore give access to the repositories of this machine.
 
-use std::net::IpAddr;
+use std::net::SocketAddr;
+
+use kogge_fetch::Gate;
 
 use crate::remote::Access;
 
@@ -20,6 +22,11 @@ pub(super) enum Place {
 const WEB: [&str; 5] = ["https://", "http://", "gh:", "github.com:", "github.com/"];
 const SSH: [&str; 2] = ["ssh://", "git@"];
 
+/// Whether kustomize would read `path` from another host.
+pub(super) fn is_url(path: &str) -> bool {
+    place_of(path, Access::Machine) == Place::Network
+}
+
 /// The first place in which kustomize looks for `path`.
 pub(super) fn place_of(path: &str, access: Access) -> Place {
     let path = path.to_ascii_lowercase();
@@ -31,8 +38,8 @@ pub(super) fn place_of(path: &str, access: Access) -> Place {
         Access::Network if starts(&SSH) => {
             Place::Refused("needs SSH, but tenants cannot use the hub's SSH keys; use https")
         }
-        Access::Network if is_web && is_local(url) => {
-            Place::Refused("is an address of the hub's own machine")
+        Access::Network if is_web && is_closed(url) => {
+            Place::Refused("is an address of the hub's own machine, or another closed to tenants")
         }
         Access::Network if is_web => Place::Network,
         _ if path.contains("://") || path.contains("::") => {
@@ -42,28 +49,27 @@ pub(super) fn place_of(path: &str, access: Access) -> Place {
     }
 }
 
-/// Whether the host of a URL is a loopback or link-local address. Clouds serve credentials at
-/// link-local addresses. Does not detect names that resolve to such an address, or redirects.
-fn is_local(url: &str) -> bool {
-    let Some((_, rest)) = url.split_once("://") else {
+/// Whether the host of a URL is a closed address. Go uses no proxy for loopback, so the proxy of the
+/// gate cannot give this reason. That proxy checks names and redirects.
+fn is_closed(url: &str) -> bool {
+    let Some((scheme, rest)) = url.split_once("://") else {
         return false;
     };
     let authority = rest.split(['/', '?', '#', '\\']).next().unwrap_or_default();
     let host = authority.rsplit('@').next().unwrap_or_default();
+    let port = host.rsplit_once(':').and_then(|it| it.1.parse().ok());
+    let port = port.unwrap_or(if scheme == "https" { 443 } else { 80 });
     let host = match host.strip_prefix('[') {
         Some(address) => address.split(']').next().unwrap_or_default(),
         None => host.split(':').next().unwrap_or_default().trim_end_matches('.'),
     };
-    match host.parse::<IpAddr>().map(|it| it.to_canonical()) {
-        Ok(IpAddr::V4(it)) => it.is_loopback() || it.is_link_local() || it.is_unspecified(),
-        Ok(IpAddr::V6(it)) => it.is_loopback() || it.is_unicast_link_local() || it.is_unspecified(),
-        // The last part of a name is never a number. This is another form of an address, such as
-        // 127.1 or 0x7f000001.
-        Err(_) => {
-            let last = host.rsplit('.').next().unwrap_or_default();
-            last == "localhost" || last.starts_with(|it: char| it.is_ascii_digit())
-        }
+    if let Ok(address) = host.parse() {
+        return Gate::refusal(SocketAddr::new(address, port)).is_some();
     }
+    // The last part of a name is never a number. This is another form of an address, such as 127.1
+    // or 0x7f000001.
+    let last = host.rsplit('.').next().unwrap_or_default();
+    last == "localhost" || last.starts_with(|it: char| it.is_ascii_digit())
 }
 
 /// Whether a path that is missing from the repository may be a remote base without a scheme, such

@@ -41,6 +41,15 @@ impl<'a> PublicKey<'a> {
         (modulus.len() >= 256).then_some(Self::Rsa { modulus, exponent })
     }
 
+    /// The only hash with which the signatures of this key can be checked, if there is one.
+    pub fn only_hash(&self) -> Option<(Hash, &'static str)> {
+        match self {
+            Self::P256(_) => Some((Hash::Sha256, "SHA256")),
+            Self::P384(_) => Some((Hash::Sha384, "SHA384")),
+            Self::Rsa { .. } | Self::Ed25519(_) => None,
+        }
+    }
+
     /// Whether this key has signed `message`. `numbers` is the signature: one number for RSA, and
     /// two for the others. Ed25519 ignores `hash`.
     pub fn has_signed(&self, message: &[u8], hash: Hash, numbers: &[&[u8]]) -> bool {

@@ -291,13 +291,14 @@ fn remote_bases_can_be_fetched_within_the_confinement() {
 }
 
 #[test]
-fn git_of_a_tenant_supports_only_https() {
+fn git_of_a_tenant_supports_only_https_to_open_addresses() {
     if !has_git() {
         return;
     }
     let base = Fixture::with(&[("a.yaml", "a: 1\n")]);
     let (secure, _) = Server::start_tls(base.place.path().to_owned(), None);
-    let plain = Server::start(base.place.path().to_owned(), None);
+    let (closed, _) = Server::start_tls(base.place.path().to_owned(), None);
+    let (secure, plain) = (secure.open(), Server::start(base.place.path().to_owned(), None));
     let directory = open_directory();
     // A kustomization with plugins can open connections.
     let fixture = single("kustomization.yaml", "generators: []\n");
@@ -309,9 +310,45 @@ fn git_of_a_tenant_supports_only_https() {
     let head = base.fetch().commit;
     let listed = lists(&format!("{}/origin", secure.url));
     assert!(listed.contains(&head), "{listed}");
+    let error = lists(&format!("{}/origin", closed.url));
+    assert!(error.contains("closed to tenants") && closed.requests().is_empty(), "{error}");
     for url in [format!("{}/origin", plain.url), format!("file://{}", base.origin().display())] {
         let error = lists(&url);
         assert!(error.contains("not allowed"), "{error}");
+    }
+}
+
+#[test]
+fn plugin_that_a_build_makes_reaches_no_closed_address() {
+    if !has_kustomize() || !can_confine() {
+        return;
+    }
+    let server = kogge_testkit::registry::Server::start();
+    server.put("/a", "found");
+    let plugin = format!(
+        "apiVersion: builtin\nkind: ConfigMapGenerator\nmetadata: {{name: a}}\nfiles: [a={}/a]\n",
+        server.url()
+    );
+    let fixture = Fixture::with(&[
+        ("kustomization.yaml", "generators: [made]\n"),
+        ("made/kustomization.yaml", "resources: [plugin.yaml]\n"),
+        ("made/plugin.yaml", &plugin),
+    ]);
+    refused(&fixture, "", &Options { access: Access::Network, ..Options::default() });
+    refused(&fixture, "", &Options { remote_bases: false, ..Options::default() });
+    assert_eq!(server.requests(), []);
+    assert_eq!(rendered(&fixture, "", &Options::default())[0].value["data"]["a"], "found");
+}
+
+#[test]
+fn generators_of_tenants_read_no_url() {
+    let server = Server::start(PathBuf::new(), None).open();
+    let url = server.url.replace("localhost", "127.0.0.1");
+    for field in ["files", "envs"] {
+        let generator = format!("configMapGenerator: [{{name: a, {field}: ['{url}/a']}}]\n");
+        let tenant = Options { access: Access::Network, ..Options::default() };
+        let error = refused(&single("kustomization.yaml", &generator), "", &tenant);
+        assert!(error.contains("tenants cannot use in a generator"), "{error}");
     }
 }
 

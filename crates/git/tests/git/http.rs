@@ -5,10 +5,11 @@ use std::fs;
 use std::io::Read;
 use std::net::TcpListener;
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 
 use kogge_fetch::Proxy;
-use kogge_git::{Access, Credentials, FetchError, Reference, Remote};
+use kogge_git::{Access, Credentials, FetchError, Quota, Reference, Remote};
 
 use crate::{
     repo::http::Server,
@@ -374,4 +375,83 @@ fn ssh_connects_through_a_socks5_proxy() {
     let error = fetch("socks5", proxy::LOGIN, Access::Machine);
     assert!(!error.contains("proxy"), "{error}");
     assert_eq!(&greeting.join().unwrap().unwrap(), b"SSH-2.0");
+}
+
+#[test]
+fn old_server_sends_one_commit_and_may_name_a_charset() {
+    let Some((fixture, server)) = served(None) else { return };
+    let old = Remote::new(format!("{}/old/origin", server.url));
+    fixture.cache.fetch(&old, &Reference::branch("main")).unwrap();
+    assert_eq!(objects(&fixture), 5);
+    fixture.write("a.yaml", "a: new\n");
+    let commit = fixture.commit();
+    assert_eq!(fixture.cache.fetch(&old, &Reference::branch("main")).unwrap().commit, commit);
+}
+
+#[test]
+fn repository_with_other_hashes_is_refused_by_name() {
+    let Some((fixture, server)) = served(None) else { return };
+    git(fixture.place.path(), &["init", "-q", "-b", "main", "--object-format=sha256", "new"]);
+    git(&fixture.place.path().join("new"), &["commit", "-qm", "x", "--allow-empty"]);
+    let remote = Remote::new(format!("{}/new", server.url));
+    let error = fixture.cache.fetch(&remote, &Reference::branch("main")).unwrap_err();
+    assert!(format!("{error:?}").contains("kogge supports only SHA-1"), "{error:?}");
+}
+
+#[derive(Debug)]
+struct Full;
+
+impl Quota for Full {
+    fn charge(&self, _: u64) -> Result<(), String> {
+        Err("no space".to_owned())
+    }
+}
+
+#[test]
+fn full_quota_stops_a_pack_and_drops_old_revisions_but_not_the_one_in_use() {
+    let Some((fixture, server)) = served(None) else { return };
+    let (branch, free) = (Reference::branch("main"), remote(&server.open()));
+    let free = Remote { access: Access::Network, ..free };
+    let full = Remote { quota: Some(Arc::new(Full)), ..free.clone() };
+    let change = |text| (fixture.write("a.yaml", text), fixture.commit()).1;
+    fixture.cache.fetch(&free, &branch).unwrap();
+    let used = change("a: used\n");
+    fixture.cache.fetch(&free, &branch).unwrap();
+    let digest = fixture.cache.tree(&used, "").unwrap().digest();
+    fixture.cache.keep(&digest);
+    assert_eq!(fixture.cache.fetch(&full, &branch).unwrap().commit, used);
+    let new = change("a: new\n");
+    for _ in 0..2 {
+        let error = fixture.cache.fetch(&full, &branch).unwrap_err();
+        assert!(error.to_string().ends_with("is too large: no space"), "{error:?}");
+    }
+    assert!(!fixture.place.path().join("cache/1.git").exists());
+    assert!(fixture.cache.root(&digest, "").unwrap().read("a.yaml").is_ok());
+    assert_eq!(fixture.cache.fetch(&free, &branch).unwrap().commit, new);
+}
+
+#[test]
+fn proxy_with_connect_also_carries_plain_connections() {
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (target, address) = ((proxy::NAME, server.local_addr().unwrap().port()), proxy::start());
+    let connect = |login| {
+        let proxy = Proxy::new(&address, Some(login)).unwrap();
+        proxy.connect(target, Access::Machine, Duration::from_secs(30))
+    };
+    assert_eq!(connect(("user", "wrong")).unwrap_err().to_string(), "it answered 407");
+    connect(proxy::LOGIN).unwrap();
+}
+
+/// `openssl req -x509` makes such a certificate.
+#[test]
+fn server_whose_certificate_is_the_authority_in_the_secret_is_trusted() {
+    let Some((fixture, _)) = served(None) else { return };
+    let is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let (server, ca) = Server::with_certificate(fixture.place.path().to_owned(), None, is_ca);
+    let fetch = |ca| {
+        let credentials = Credentials { ca, ..Credentials::default() };
+        fixture.cache.fetch(&Remote { credentials, ..remote(&server) }, &Reference::branch("main"))
+    };
+    fetch(None).unwrap_err();
+    fetch(Some(ca)).unwrap();
 }

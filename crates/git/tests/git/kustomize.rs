@@ -315,7 +315,7 @@ fn a_component_that_is_added_later_is_built() {
         ignore_missing_components: true,
         ..Options::default()
     };
-    let renderer = Renderer::new(100);
+    let renderer = Renderer::new(1 << 20);
     let get = || renderer.render(&fixture.tree("app"), &options).unwrap().len();
     assert_eq!(get(), 1);
     fixture.write(
@@ -440,7 +440,7 @@ fn remote_files_and_files_of_other_directories_can_be_combined() {
         ("app/kustomization.yaml", &format!("resources: [{url}/a.yaml, ../shared/ns.yaml]\n")),
         ("shared/ns.yaml", &object("Namespace", "n")),
     ]);
-    let renderer = Renderer::new(100);
+    let renderer = Renderer::new(1 << 20);
     let get = || renderer.render(&fixture.tree("app"), &Options::default()).unwrap();
     let first = get();
     assert_eq!(names(&first), "ConfigMap remote\nNamespace n");
@@ -481,7 +481,7 @@ fn a_kustomization_is_built_again_only_if_its_files_change() {
         ("overlay/kustomization.yaml", "resources: [../base]\n"),
         ("README.md", "x"),
     ]);
-    let renderer = Renderer::new(100);
+    let renderer = Renderer::new(1 << 20);
     let get = || renderer.render(&fixture.tree("overlay"), &Options::default()).unwrap();
     let before = get();
     fixture.write("README.md", "y");

@@ -202,7 +202,7 @@ fn only_changed_directories_are_rendered_again() {
         ("b/b.yaml", &object("Secret", "b")),
         (".sourceignore", "x\n"),
     ]);
-    let renderer = Renderer::new(100);
+    let renderer = Renderer::new(1 << 20);
     let options = Options::default();
     let get =
         |path: &str, options: &Options| renderer.render(&fixture.tree(path), options).unwrap();
@@ -226,7 +226,7 @@ fn only_changed_directories_are_rendered_again() {
 #[test]
 fn kustomizations_that_differ_in_variables_share_a_build() {
     let fixture = single("a.yaml", &object("ConfigMap", "a-${x}"));
-    let renderer = Renderer::new(100);
+    let renderer = Renderer::new(1 << 20);
     let name = |value: Option<&str>| {
         let mut variables = Variables::default();
         let variables = value.is_some_and(|it| variables.set("x", it, true)).then_some(variables);
@@ -261,4 +261,24 @@ fn the_cache_is_bounded() {
     get("b");
     get("a");
     assert_eq!(renderer.builds(), 3);
+}
+
+#[test]
+fn the_cache_counts_bytes_and_a_tenant_displaces_only_its_own_builds() {
+    let large = format!("{}data: {{a: {}}}\n", object("ConfigMap", "a"), "a".repeat(10_000));
+    let (fixture, renderer) = (Fixture::with(&[("a.yaml", &large)]), Renderer::new(100_000));
+    let tree = fixture.tree("");
+    let is_built = |owner: &str, number: u32| {
+        let options = Options {
+            target_namespace: Some(format!("{owner}{number}")),
+            access: kogge_git::Access::Network,
+            owner: owner.to_owned(),
+            ..Options::default()
+        };
+        let before = renderer.builds();
+        renderer.render(&tree, &options).unwrap();
+        renderer.builds() > before
+    };
+    assert!(is_built("quiet", 0) && (0..100).all(|it| is_built("busy", it)));
+    assert!(!is_built("quiet", 0) && !is_built("busy", 98) && is_built("busy", 97));
 }

@@ -2,6 +2,7 @@
 //! the hub.
 
 pub(crate) mod context;
+pub(crate) mod disk;
 pub(crate) mod events;
 pub(crate) mod git;
 pub(crate) mod runner;

@@ -38,6 +38,10 @@ pub(crate) trait Controller: Send + Sync + 'static {
     /// The number of keys that are reconciled at a time.
     const CONCURRENCY: usize = 16;
 
+    /// Whether the namespace with the fewest running keys goes first. This is for controllers whose
+    /// keys a tenant can make slow.
+    const TAKES_TURNS: bool = false;
+
     /// The time in which the events about a key are gathered before it is reconciled.
     const DEBOUNCE: Duration = Duration::ZERO;
 
@@ -131,6 +135,7 @@ pub(crate) fn start<C: Controller>(
     let erased = Erased {
         name: C::NAME,
         concurrency: C::CONCURRENCY,
+        takes_turns: C::TAKES_TURNS,
         debounce: C::DEBOUNCE,
         paused_in_recovery: C::PAUSED_IN_RECOVERY,
         follows_requests: C::FOLLOWS_REQUESTS,
@@ -144,6 +149,7 @@ pub(crate) fn start<C: Controller>(
 struct Erased {
     name: &'static str,
     concurrency: usize,
+    takes_turns: bool,
     debounce: Duration,
     paused_in_recovery: bool,
     follows_requests: bool,
@@ -244,11 +250,16 @@ impl Queue {
     fn start_due(&mut self, running: &mut JoinSet<Finished>) {
         let now = Instant::now();
         while running.len() < self.controller.concurrency {
-            let Some((at, key)) = self.order.first().cloned() else { break };
-            if now < at {
-                break;
-            }
-            self.order.pop_first();
+            let mut due = self.order.iter().take_while(|(at, _)| *at <= now);
+            let load = |key: &ObjectKey| {
+                self.busy.keys().filter(|it| it.namespace == key.namespace).count()
+            };
+            let next = if self.controller.takes_turns {
+                due.min_by_key(|it| load(&it.1))
+            } else {
+                due.next()
+            };
+            let Some((at, key)) = next.cloned().and_then(|it| self.order.take(&it)) else { break };
             self.due.remove(&key);
             self.busy.insert(key.clone(), false);
             let causes = self.causes.remove(&key).unwrap_or_default();
@@ -428,6 +439,37 @@ mod tests {
         assert_eq!(locks::lock(&controller.0)[&key], 1);
         handle.succeeded().await;
         assert_eq!(locks::lock(&controller.0)[&key], 2);
+    }
+
+    /// Records the namespace of each key that starts. The first one is slow.
+    #[derive(Default)]
+    struct Turns(Mutex<String>);
+
+    impl Controller for Turns {
+        const NAME: &'static str = "turns";
+        const CONCURRENCY: usize = 2;
+        const TAKES_TURNS: bool = true;
+
+        fn affected_keys(&self, _: &Changed) -> Vec<ObjectKey> {
+            Vec::new()
+        }
+
+        async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
+            locks::lock(&self.0).push_str(&key.namespace);
+            tokio::time::sleep(Duration::from_secs(if key.name == "1" { 1000 } else { 1 })).await;
+            Ok(None)
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn namespace_without_a_running_key_goes_first() {
+        let (mut tasks, turns) = (JoinSet::new(), Arc::new(Turns::default()));
+        let handle = start(turns.clone(), watch::channel(None).1, &Registry::default(), &mut tasks);
+        for (namespace, name) in [("a", "1"), ("a", "2"), ("a", "3"), ("a", "4"), ("b", "5")] {
+            handle.enqueue(ObjectKey::new("", "ConfigMap", namespace, name));
+        }
+        handle.caught_up().await;
+        assert_eq!(*locks::lock(&turns.0), "aabaa");
     }
 
     /// The API server forbids its writes, as in a namespace that is being deleted.

@@ -70,15 +70,15 @@ impl SourceFiles {
 
     /// The directory `path` of the artifact. Blocks.
     pub fn tree(&self, git: &Git, path: &str) -> Result<Tree, Unavailable> {
-        let repository = git.repository(&self.key, &self.url);
+        let repository = git.stored(&self.key, &self.url);
         let repository = repository.map_err(|it| Unavailable::NoArtifact(chain(&it)))?;
         let Artifact { revision, digest, .. } = &self.artifact;
-        let root = match self.commit_id() {
+        let root = repository.and_then(|repository| match self.commit_id() {
             // An earlier release stored no digest.
             Some(commit) if digest.is_empty() => repository.tree(commit, "").ok(),
             Some(commit) => repository.root(digest, &format!("commit {commit}")),
             None => repository.root(digest, &format!("revision {revision}")),
-        };
+        });
         let lost =
             || format!("the hub has no copy of {revision} until the source is fetched again");
         let root = root.ok_or_else(|| Unavailable::NoArtifact(lost()))?;
@@ -94,7 +94,7 @@ impl SourceFiles {
     /// Describes the commit of a GitRepository's artifact. Blocks.
     pub fn commit(&self, git: &Git) -> Option<Commit> {
         let id = self.commit_id()?;
-        git.repository(&self.key, &self.url).ok()?.commit(id)
+        git.stored(&self.key, &self.url).ok()??.commit(id)
     }
 
     fn commit_id(&self) -> Option<&str> {

@@ -29,13 +29,17 @@ const LIST: &str = "trusted-namespaces";
 /// The ServiceAccount that every namespace has. On the hub it has no object.
 const DEFAULT: &str = "default";
 
-/// The limits for tenants. The default is the strictest.
+/// The limits for tenants. The default is that of `kogge hub`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenancy {
     /// The ServiceAccount of a Kustomization that names none. `None`: the hub's own rights.
     pub default_service_account: Option<String>,
     /// Whether a Kustomization may use a source of another namespace.
     pub cross_namespace_refs: bool,
+    /// Whether kustomize may fetch from other hosts, in any namespace.
+    pub remote_bases: bool,
+    /// The bytes that the sources of all tenants may have on disk.
+    pub source_storage: u64,
     /// The rights of PropagationPolicies on clusters.
     pub policies: PolicyRights,
 }
@@ -45,6 +49,8 @@ impl Default for Tenancy {
         Self {
             default_service_account: Some(DEFAULT.to_owned()),
             cross_namespace_refs: false,
+            remote_bases: true,
+            source_storage: 32 << 30,
             policies: PolicyRights::default(),
         }
     }
@@ -99,6 +105,7 @@ impl Tenancy {
             default_service_account: None,
             cross_namespace_refs: true,
             policies: PolicyRights::single_user(),
+            ..Self::default()
         }
     }
 

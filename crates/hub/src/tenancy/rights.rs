@@ -80,6 +80,15 @@ impl Tenants {
         self.tenancy.access(self.trust(namespace))
     }
 
+    /// The bytes that the sources of all tenants may have on disk. `None` for a trusted namespace.
+    pub fn source_storage(&self, namespace: &str) -> Option<u64> {
+        (self.access(namespace) == Access::Network).then_some(self.tenancy.source_storage)
+    }
+
+    pub fn remote_bases(&self) -> bool {
+        self.tenancy.remote_bases
+    }
+
     /// The parts of the machine that a build may use if it involves both namespaces.
     pub fn shared_access(&self, one: &str, other: &str) -> Access {
         let is_trusted = [one, other].iter().all(|it| self.access(it) == Access::Machine);

@@ -166,6 +166,22 @@ fn help_of_up() {
           --namespaced-overwrite
               Let PropagationPolicies take over objects on a cluster that kogge did not create
 
+          --no-remote-bases[=<BOOL>]
+              Forbid remote bases and files in all kustomizations
+
+              [possible values: true, false]
+
+          --closed-networks <CIDRS>
+              Networks, as 10.0.0.0/8,fd00::/8, that the hub does not reach for tenants
+
+              Loopback, link-local and the metadata services of clouds are always closed.
+
+          --open-addresses <ADDRESSES>
+              Closed addresses, as 127.0.0.1:3000, that the hub still reaches for tenants
+
+          --source-storage <SIZE>
+              Disk space for the sources of all tenants; one namespace has a quarter [default: 32Gi]
+
           --webhook-address <IP:PORT>
               Serve the webhooks of Receivers with plain HTTP, such as 0.0.0.0:9292 [default: off]
 

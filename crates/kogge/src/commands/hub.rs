@@ -141,6 +141,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         HubIdentity::from_file(file)?.restore(&dir)?;
     }
     let is_new = hub_identity::id(&dir)?.is_none();
+    args.tenancy.set_gate();
     let tenancy = args.tenancy.or(Tenancy::default());
     let audit = args.audit.open()?;
     let setup = Setup {

@@ -88,7 +88,11 @@ fn for_helm(mut objects: Vec<Value>) -> String {
 }
 
 fn transform(it: &HelmRelease, mut text: String) -> Result<Vec<Value>, String> {
-    let strict = || Options { access: Access::Network, ..Options::default() };
+    let strict = || Options {
+        access: Access::Network,
+        owner: it.metadata.namespace.clone(),
+        ..Options::default()
+    };
     for renderer in &it.spec.post_renderers {
         let (patches, images) =
             (renderer.kustomize.patches.clone(), renderer.kustomize.images.clone());

@@ -21,16 +21,27 @@ impl Server {
 
     /// Starts a server with TLS. Also returns the authority of its certificate in PEM.
     pub fn start_tls(root: PathBuf, authorization: Option<&str>) -> (Self, String) {
-        let issued = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-        let key =
-            rustls::pki_types::PrivateKeyDer::try_from(issued.signing_key.serialize_der()).unwrap();
+        Self::with_certificate(root, authorization, rcgen::IsCa::NoCa)
+    }
+
+    /// [`Server::start_tls`] with a certificate that may be marked as an authority.
+    pub fn with_certificate(
+        root: PathBuf,
+        authorization: Option<&str>,
+        is_ca: rcgen::IsCa,
+    ) -> (Self, String) {
+        let mut params = rcgen::CertificateParams::new(["localhost".to_owned()]).unwrap();
+        params.is_ca = is_ca;
+        let pair = rcgen::KeyPair::generate().unwrap();
+        let certificate = params.self_signed(&pair).unwrap();
+        let key = rustls::pki_types::PrivateKeyDer::try_from(pair.serialize_der()).unwrap();
         let config = rustls::ServerConfig::builder_with_provider(Arc::new(
             rustls::crypto::ring::default_provider(),
         ))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
-        .with_single_cert(vec![issued.cert.der().clone()], key)
+        .with_single_cert(vec![certificate.der().clone()], key)
         .unwrap();
         let config = Arc::new(config);
         let server = Self::over("https", root, authorization, move |stream| {
@@ -38,7 +49,7 @@ impl Server {
                 .map_err(std::io::Error::other)?;
             Ok(rustls::StreamOwned::new(session, stream))
         });
-        (server, issued.cert.pem())
+        (server, certificate.pem())
     }
 
     fn over<S: Read + Write>(
@@ -59,6 +70,13 @@ impl Server {
             }
         });
         Self { url, requests }
+    }
+
+    /// Lets tenants reach this server.
+    pub fn open(self) -> Self {
+        let port = self.url.rsplit(':').next().unwrap().parse().unwrap();
+        kogge_fetch::Gate::change(|it| it.open.push(([127, 0, 0, 1], port).into()));
+        self
     }
 
     /// The requests since the last call, such as `GET /r/info/refs`.
@@ -111,6 +129,8 @@ fn answer(
             "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: Basic\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
         );
     }
+    // An old server has only protocol 0, and adds a parameter to its content types.
+    let (path, is_old) = path.strip_prefix("/old").map_or((path, false), |it| (it, true));
     let length = header("content-length").and_then(|it| it.parse().ok()).unwrap_or(0);
     let mut body = vec![0; length];
     reader.read_exact(&mut body)?;
@@ -118,7 +138,7 @@ fn answer(
         .args(["-c", "safe.directory=*", "http-backend"])
         .env("GIT_PROJECT_ROOT", root)
         .env("GIT_HTTP_EXPORT_ALL", "1")
-        .env("GIT_PROTOCOL", header("git-protocol").unwrap_or_default())
+        .env("GIT_PROTOCOL", header("git-protocol").filter(|_| !is_old).unwrap_or_default())
         .env("REQUEST_METHOD", method)
         .env("PATH_INFO", path)
         .env("QUERY_STRING", query)
@@ -129,14 +149,21 @@ fn answer(
         .spawn()?;
     child.stdin.take().unwrap().write_all(&body)?;
     let output = child.wait_with_output()?.stdout;
+    respond(reader.get_mut(), &output, is_old)
+}
+
+/// Sends the output of a CGI program.
+fn respond(stream: &mut impl Write, output: &[u8], is_old: bool) -> std::io::Result<()> {
     let split = output.windows(4).position(|it| it == b"\r\n\r\n").unwrap_or(0);
     let head = String::from_utf8_lossy(&output[..split]).into_owned();
     let status = head.lines().find_map(|it| it.strip_prefix("Status: ")).unwrap_or("200 OK");
-    let rest: Vec<&str> = head.lines().filter(|it| !it.starts_with("Status: ")).collect();
+    let charset =
+        |it: &str| if is_old && it.starts_with("Content-Type") { "; charset=utf-8" } else { "" };
+    let rest = head.lines().filter(|it| !it.starts_with("Status: "));
+    let rest: Vec<String> = rest.map(|it| format!("{it}{}", charset(it))).collect();
     let body = &output[split + 4..];
     let head =
         format!("{}\r\nContent-Length: {}\r\nConnection: close", rest.join("\r\n"), body.len());
-    let stream = reader.get_mut();
     write!(stream, "HTTP/1.1 {status}\r\n{head}\r\n\r\n")?;
     stream.write_all(body)?;
     stream.flush()

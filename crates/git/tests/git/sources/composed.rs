@@ -72,19 +72,25 @@ fn with_password(server: &Server) -> Remote {
 #[test]
 fn nested_submodules_are_fetched_once_with_the_credentials_of_their_host() {
     let Some(fixture) = with_submodules(|_| "../base".into()) else { return };
-    let server = Server::start(fixture.place.path().to_owned(), Some("Basic YTpi"));
+    let server = Server::start(fixture.place.path().to_owned(), Some("Basic YTpi")).open();
     let remote = Remote { access: Access::Network, ..with_password(&server) };
     assert_eq!(composed(&fixture, &remote, &recursing(&remote)), WITH_SUBMODULES);
     server.requests();
     assert_eq!(composed(&fixture, &remote, &recursing(&remote)), WITH_SUBMODULES);
     assert!(server.requests().iter().all(|it| it.contains("/origin/")));
+    let caches =
+        || std::fs::read_dir(fixture.place.path().join("cache/submodules")).unwrap().count();
+    assert_eq!(caches(), 2);
+    composed(&fixture, &remote, &Composition::default());
+    assert_eq!(caches(), 0);
 }
 
 #[test]
 fn submodule_on_another_host_gets_no_credentials_and_has_the_limits_of_the_tenant() {
     let other = |root: &Path| Server::start(root.to_owned(), Some("Basic YTpi")).url + "/base";
     let Some(fixture) = with_submodules(other) else { return };
-    let remote = with_password(&Server::start(fixture.place.path().to_owned(), Some("Basic YTpi")));
+    let home = Server::start(fixture.place.path().to_owned(), Some("Basic YTpi")).open();
+    let remote = with_password(&home);
     let error = composed(&fixture, &remote, &recursing(&remote));
     assert!(error.starts_with("could not fetch the submodule deploy/base: "), "{error}");
     assert!(error.contains("none are given"), "{error}");

@@ -90,6 +90,7 @@ fn weak_expired_and_revoked_keys_are_refused() {
         ("notation", &["options.asc"], NOW, "critical subpacket"),
         ("text", &["options.asc"], NOW, "not one binary signature"),
         ("sha1", &["sha1.asc"], NOW, "another hash"),
+        ("other-hash", &["other-hash.asc"], NOW, "set `digest-algo SHA256`"),
         ("nistp521", &["nistp521.asc"], NOW, "kogge supports Ed25519"),
     ] {
         let text = file(&format!("{commit}.commit"));

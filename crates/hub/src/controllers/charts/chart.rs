@@ -30,6 +30,7 @@ pub(crate) struct ChartController(pub Charts);
 
 impl Controller for ChartController {
     const NAME: &'static str = "helmchart";
+    const TAKES_TURNS: bool = true;
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
@@ -44,7 +45,7 @@ impl Controller for ChartController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let Some(it) = self.0.stored::<HelmChartSpec>(key) else {
-            self.0.storage.forget(key);
+            self.0.forget(key);
             return Ok(None);
         };
         if it.typed.spec.suspend || it.typed.metadata.deletion_timestamp.is_some() {
@@ -99,11 +100,9 @@ impl Charts {
         let (built, source_revision) = self.build(it, known)?;
         let Some(built) = built else { return Ok(Outcome::Stored { new: None, source_revision }) };
         let new = describe(&built, &typed.spec);
-        let written = self.storage.create(key).and_then(|mut file| {
-            file.write_all(&built.archive)?;
-            self.storage.keep(key, &new.digest, file)
-        });
-        written.map_err(|it| Failure::of_storage(&it))?;
+        let file =
+            self.storage.create(key).and_then(|mut it| it.write_all(&built.archive).map(|()| it));
+        self.keep(key, &new.digest, file.map_err(|it| Failure::of_storage(&it))?)?;
         Ok(Outcome::Stored { new: Some(new), source_revision })
     }
 

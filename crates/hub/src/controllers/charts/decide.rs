@@ -6,16 +6,14 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition, ObjectMeta, find_condition,
     flux::{Artifact, HelmChartStatus},
-    parse_duration, set_condition, whole_seconds,
+    set_condition, whole_seconds,
 };
 
 use super::failure::{CONDITIONS, Failure};
-use crate::controllers::source::{REQUESTED_AT, Unsupported};
+use crate::controllers::source::{REQUESTED_AT, Unsupported, time_until_fetch};
 
-const DEFAULT_INTERVAL: Duration = Duration::from_mins(1);
 /// The shortest interval between two requests to a server.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_RETRY_INTERVAL: Duration = Duration::from_mins(15);
 
 const READY: &str = "Ready";
 const IN_STORAGE: &str = "ArtifactInStorage";
@@ -149,13 +147,12 @@ fn event(seen: &Observed<'_>, after: &HelmChartStatus) -> Option<(bool, String, 
         .then(|| (is_warning, reason.to_owned(), ready.message.clone()))
 }
 
-/// After a failure, the wait is as long as the failure has lasted, and so doubles each time.
+/// `None` for a registry, which has no conditions.
 fn next_check(seen: &Observed<'_>, after: &HelmChartStatus) -> Option<Duration> {
-    let interval = seen.interval.and_then(parse_duration).unwrap_or(DEFAULT_INTERVAL);
-    let ready = find_condition(&after.conditions, READY)?;
-    let lasted = ready.last_transition_time.map(|it| seen.now.duration_since(it).unsigned_abs());
-    let retry = lasted.filter(|_| !ready.is_true()).map(|it| it.min(MAX_RETRY_INTERVAL));
-    Some(retry.unwrap_or(interval).min(interval).max(MIN_INTERVAL))
+    find_condition(&after.conditions, READY)?;
+    let retry = seen.outcome.as_ref().err().map(|it| it.retry);
+    let source = (seen.metadata, seen.status.conditions.as_slice());
+    Some(time_until_fetch(seen.interval, retry, source, seen.now).max(MIN_INTERVAL))
 }
 
 #[cfg(test)]
@@ -250,6 +247,6 @@ mod tests {
     fn retries_slow_down_to_the_interval() {
         let mut chart = Chart::default();
         let mut wait = |at| chart.run(at, Err(failure("Failed"))).next_check.unwrap().as_secs();
-        assert_eq!([0, 1, 2, 4, 300, 9000].map(&mut wait), [1, 1, 2, 4, 300, 600]);
+        assert_eq!([0, 1, 2, 4, 9000].map(&mut wait), [1, 1, 2, 4, 600]);
     }
 }

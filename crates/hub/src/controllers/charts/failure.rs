@@ -2,6 +2,7 @@
 
 use kogge_charts::Error;
 use kogge_client::chain;
+use kogge_fetch::Retry;
 
 pub(super) const UNSUPPORTED: &str = "Unsupported";
 pub(super) const AUTHENTICATION: &str = "AuthenticationFailed";
@@ -21,11 +22,12 @@ pub(super) const CONDITIONS: [&str; 3] = ["FetchFailed", "BuildFailed", "Storage
 pub(super) struct Failure {
     pub reason: &'static str,
     pub message: String,
+    pub retry: Retry,
 }
 
 impl Failure {
     pub fn new(reason: &'static str, message: String) -> Self {
-        Self { reason, message }
+        Self { reason, message, retry: Retry::Soon }
     }
 
     pub fn of_repository(error: &Error) -> Self {
@@ -38,6 +40,11 @@ impl Failure {
 
     pub fn of_storage(error: &std::io::Error) -> Self {
         Self::new(STORAGE, format!("could not use the hub's copy: {error}"))
+    }
+
+    /// The file does not fit into its tenant's part of the disk.
+    pub fn no_space(message: String) -> Self {
+        Self { retry: Retry::Late, ..Self::new(STORAGE, message) }
     }
 
     /// `download` is the reason of a failed request.
@@ -53,7 +60,7 @@ impl Failure {
             Error::Values { .. } => VALUES,
             Error::Dependency { .. } => DEPENDENCY,
         };
-        Self::new(reason, chain(error))
+        Self { retry: error.retry(), ..Self::new(reason, chain(error)) }
     }
 
     /// One of [`CONDITIONS`].

@@ -10,12 +10,19 @@ mod failure;
 mod repository;
 mod storage;
 
-use std::path::PathBuf;
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
 
 use kogge_api::{Object, flux::HelmChartStatus};
 use kogge_client::{Error, ObjectKey};
+use kogge_git::Quota as _;
+use kogge_model::locks;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tempfile::NamedTempFile;
 
 pub(crate) use self::{chart::ChartController, repository::RepositoryController};
 use self::{
@@ -25,7 +32,7 @@ use self::{
 };
 use super::source::{API_VERSION, GROUP, Unsupported};
 use crate::{
-    engine::{context::Shared, events::Event, git::Git, runner::Requeue},
+    engine::{context::Shared, disk::Account, events::Event, git::Git, runner::Requeue},
     state::cache,
 };
 
@@ -38,6 +45,8 @@ pub(crate) struct Charts {
     hub: Shared,
     git: Git,
     storage: Storage,
+    /// The last index of each HelmRepository, for conditional requests.
+    indexes: Arc<Mutex<BTreeMap<ObjectKey, kogge_charts::Index>>>,
 }
 
 /// A HelmRepository or a HelmChart.
@@ -52,7 +61,25 @@ struct Stored<Spec> {
 impl Charts {
     /// Stores the files in `directory`, which may be deleted at any time.
     pub fn new(hub: Shared, git: Git, directory: PathBuf) -> Self {
-        Self { hub, git, storage: Storage::new(directory) }
+        Self { hub, git, storage: Storage::new(directory), indexes: Arc::default() }
+    }
+
+    fn account(&self, key: &ObjectKey) -> Account {
+        self.git.disk.account(key, self.hub.tenants.source_storage(&key.namespace))
+    }
+
+    /// Stores the file of an artifact, if its tenant has the space. Blocks.
+    fn keep(&self, key: &ObjectKey, digest: &str, file: NamedTempFile) -> Result<(), Failure> {
+        let size = file.as_file().metadata().map_err(|it| Failure::of_storage(&it))?.len();
+        self.account(key).charge(size).map_err(Failure::no_space)?;
+        self.storage.keep(key, digest, file).map_err(|it| Failure::of_storage(&it))
+    }
+
+    /// Removes the files of a deleted object.
+    fn forget(&self, key: &ObjectKey) {
+        self.storage.forget(key);
+        self.git.disk.forget(key);
+        locks::lock(&self.indexes).remove(key);
     }
 
     /// `None` if the object does not exist, or is left to clusters.
@@ -112,6 +139,7 @@ impl Charts {
         // A reader may still have the previous status.
         let previous = typed.status.artifact.as_ref().map_or("", |it| &it.digest);
         self.storage.retain(key, &[&artifact.digest, previous]);
+        self.account(key).measure(&self.storage.directory(key));
         Ok(plan.next_check)
     }
 }

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use kogge_api::{LocalReference, flux::HelmRepositorySpec, parse_duration};
-use kogge_charts::{Repository, Settings};
+use kogge_charts::{Index, Repository, Settings};
 use kogge_client::{Error, ObjectKey, object};
-use kogge_fetch::{Options, SecretData, Tls};
+use kogge_fetch::{Options, Saved, SecretData, Tls};
+use kogge_model::locks;
 
 use super::{
     Charts, GROUP, REPOSITORY, Stored,
@@ -24,6 +25,7 @@ pub(crate) struct RepositoryController(pub Charts);
 
 impl Controller for RepositoryController {
     const NAME: &'static str = "helmrepository";
+    const TAKES_TURNS: bool = true;
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
@@ -36,7 +38,7 @@ impl Controller for RepositoryController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let Some(it) = self.0.stored::<HelmRepositorySpec>(key) else {
-            self.0.storage.forget(key);
+            self.0.forget(key);
             return Ok(None);
         };
         let is_suspended = it.typed.spec.suspend && !it.typed.spec.is_oci();
@@ -123,14 +125,21 @@ impl Charts {
         if typed.spec.is_oci() {
             return Ok(Outcome::Registry);
         }
-        let known = current(&typed.status, &typed.metadata).map(|it| it.digest.as_str());
-        let known = known.filter(|it| self.storage.path(key, it).is_file());
+        let known = current(&typed.status, &typed.metadata).map(|it| it.digest.clone());
+        let known = known.filter(|it| self.storage.path(key, it).is_file()).map(|digest| {
+            let last = locks::lock(&self.indexes).get(key).cloned();
+            let last = last.filter(|it| it.saved.digest == digest);
+            last.unwrap_or(Index { saved: Saved { digest, size: 0 }, etag: None })
+        });
         let mut file = self.storage.create(key).map_err(|it| Failure::of_storage(&it))?;
-        let saved = self.repository(it).and_then(|it| it.fetch_index(file.as_file_mut(), known));
-        let saved = saved.map_err(|it| Failure::of_repository(&it))?;
-        if known != Some(&saved.digest) {
-            self.storage.keep(key, &saved.digest, file).map_err(|it| Failure::of_storage(&it))?;
+        let index =
+            self.repository(it).and_then(|it| it.fetch_index(file.as_file_mut(), known.as_ref()));
+        let index = index.map_err(|it| Failure::of_repository(&it))?;
+        let saved = index.saved.clone();
+        if known.is_none_or(|it| it.saved.digest != saved.digest) {
+            self.keep(key, &saved.digest, file)?;
         }
+        locks::lock(&self.indexes).insert(key.clone(), index);
         let new = NewArtifact {
             reason: "Succeeded",
             message: format!("stored artifact: revision '{}'", saved.digest),

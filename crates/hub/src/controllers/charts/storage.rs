@@ -44,7 +44,7 @@ impl Storage {
         drop(fs::remove_dir_all(self.directory(key)));
     }
 
-    fn directory(&self, key: &ObjectKey) -> PathBuf {
+    pub fn directory(&self, key: &ObjectKey) -> PathBuf {
         self.0.join(&key.kind).join(&key.namespace).join(&key.name)
     }
 }

@@ -91,7 +91,10 @@ impl KustomizationController {
         // well.
         let access = self.hub.tenants.shared_access(&it.metadata.namespace, &source.key.namespace);
         let access = if self.git.is_untrusted { Access::Network } else { access };
-        let options = Options { access, ignore: source.ignore.clone(), ..options };
+        let (remote_bases, owner) =
+            (self.hub.tenants.remote_bases(), it.metadata.namespace.clone());
+        let options =
+            Options { access, remote_bases, owner, ignore: source.ignore.clone(), ..options };
         let (git, path) = (self.git.clone(), it.spec.path.clone());
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {

@@ -307,6 +307,7 @@ fn is_kustomization(key: &ObjectKey) -> bool {
 
 impl Controller for KustomizationController {
     const NAME: &'static str = "kustomization";
+    const TAKES_TURNS: bool = true;
 
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         self.triggers.record(change)

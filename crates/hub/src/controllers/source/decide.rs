@@ -8,6 +8,7 @@ use kogge_api::{
     flux::{Artifact, SourceStatus, VerificationMode},
     parse_duration, set_condition,
 };
+use kogge_fetch::Retry;
 
 use super::{
     failure::{FETCH_FAILED, Failure, INCLUDE_UNAVAILABLE, SOURCE_VERIFIED, STORAGE_FAILED},
@@ -17,8 +18,6 @@ use crate::tenancy;
 
 /// The shortest interval between two requests to a remote.
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
-/// The longest wait after a failure.
-const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
 const READY: &str = "Ready";
 const OUTDATED: &str = "ArtifactOutdated";
@@ -169,10 +168,22 @@ pub(super) fn progressing<S: Clone>(
     Some(status)
 }
 
-/// The time until the next fetch.
-pub(super) fn time_until_fetch(interval: &str, failed: bool) -> Duration {
-    let interval = parse_duration(interval).unwrap_or(Duration::from_mins(1)).max(MIN_INTERVAL);
-    if failed { interval.min(MAX_RETRY_INTERVAL) } else { interval }
+/// The time until the next fetch of any kind of source. `retry` is set if the last one has failed,
+/// and `conditions` are those from before it.
+pub(crate) fn time_until_fetch(
+    interval: Option<&str>,
+    retry: Option<Retry>,
+    (metadata, conditions): (&ObjectMeta, &[Condition]),
+    now: Timestamp,
+) -> Duration {
+    let interval = interval.and_then(parse_duration).unwrap_or(Duration::from_mins(1));
+    let interval = interval.max(MIN_INTERVAL);
+    let failed = find_condition(conditions, READY).filter(|it| it.status == ConditionStatus::False);
+    let since = failed.and_then(|it| it.last_transition_time).unwrap_or(now);
+    let lasted = now.duration_since(since).try_into().unwrap_or_default();
+    retry.map_or(interval, |it| {
+        it.wait(lasted, interval, (&metadata.namespace, &metadata.name, now))
+    })
 }
 
 #[cfg(test)]
@@ -267,8 +278,17 @@ mod tests {
     }
 
     #[test]
-    fn sub_minute_intervals_are_kept() {
-        assert_eq!(time_until_fetch("1s", false), Duration::from_secs(1));
-        assert_eq!(time_until_fetch("10m", true), MAX_RETRY_INTERVAL);
+    fn failed_source_waits_as_long_as_it_has_failed() {
+        let failed = Err(failure(FETCH_FAILED, "Gone"));
+        let status = plan(&SourceStatus::default(), &failed, 0).status.unwrap();
+        let wait = |interval, retry, second| {
+            let source = (&ObjectMeta::default(), status.conditions.as_slice());
+            let now = Timestamp::from_second(second).unwrap();
+            time_until_fetch(Some(interval), retry, source, now).as_secs()
+        };
+        assert_eq!(wait("1s", None, 100), 1);
+        assert_eq!(wait("10m", Some(Retry::Soon), 0), 1);
+        assert!((100..125).contains(&wait("10m", Some(Retry::Soon), 100)));
+        assert!((60..75).contains(&wait("1s", Some(Retry::Late), 0)));
     }
 }

@@ -1,6 +1,7 @@
 //! The reasons why a fetch made no artifact, in the words of Flux's conditions.
 
 use kogge_client::chain;
+use kogge_fetch::Retry;
 use kogge_git::{ComposeError, FetchError};
 
 pub(super) const FETCH_FAILED: &str = "FetchFailed";
@@ -12,6 +13,7 @@ pub(super) const URL_INVALID: &str = "URLInvalid";
 pub(super) const INVALID_MODE: &str = "InvalidVerificationMode";
 const UNSUPPORTED: &str = "Unsupported";
 const AUTHENTICATION_FAILED: &str = "AuthenticationFailed";
+const TOO_LARGE: &str = "TooLarge";
 const GIT_FAILED: &str = "GitOperationFailed";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,11 +26,19 @@ pub(super) struct Failure {
     pub revision: Option<String>,
     /// Whether an included source has another artifact than before.
     pub has_new_includes: bool,
+    pub retry: Retry,
 }
 
 impl Failure {
     pub fn new(condition: &'static str, reason: &'static str, message: String) -> Self {
-        Self { condition, reason, message, revision: None, has_new_includes: false }
+        Self {
+            condition,
+            reason,
+            message,
+            revision: None,
+            has_new_includes: false,
+            retry: Retry::Soon,
+        }
     }
 
     pub fn fetch(reason: &'static str, message: String) -> Self {
@@ -41,6 +51,15 @@ impl Failure {
 
     pub fn authentication(message: String) -> Self {
         Self::fetch(AUTHENTICATION_FAILED, message)
+    }
+
+    /// The source does not fit into its tenant's part of the disk.
+    pub fn no_space(message: String) -> Self {
+        Self::new(STORAGE_FAILED, TOO_LARGE, message).retrying(Retry::Late)
+    }
+
+    pub fn retrying(self, retry: Retry) -> Self {
+        Self { retry, ..self }
     }
 
     pub fn at(self, revision: &str) -> Self {
@@ -61,9 +80,10 @@ impl From<FetchError> for Failure {
             | FetchError::BadCredentials { .. } => AUTHENTICATION_FAILED,
             FetchError::BadUrl { .. } => URL_INVALID,
             FetchError::Store { .. } => STORAGE_FAILED,
+            FetchError::TooLarge { .. } => return Self::no_space(chain(&error)),
             _ => GIT_FAILED,
         };
-        Self::fetch(reason, chain(&error))
+        Self::fetch(reason, chain(&error)).retrying(error.retry())
     }
 }
 
@@ -72,6 +92,10 @@ impl From<ComposeError> for Failure {
         match error {
             ComposeError::Store(error) => error.into(),
             ComposeError::Include { .. } => Self::new(STORAGE_FAILED, "CopyFailure", chain(&error)),
+            ComposeError::Submodule { ref source, .. } => {
+                let retry = source.downcast_ref().map(FetchError::retry).unwrap_or_default();
+                Self::fetch(GIT_FAILED, chain(&error)).retrying(retry)
+            }
             _ => Self::fetch(GIT_FAILED, chain(&error)),
         }
     }

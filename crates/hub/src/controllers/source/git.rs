@@ -1,5 +1,7 @@
 //! Fetches a GitRepository: finds the commit, verifies its signatures, and composes its tree.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
 use kogge_api::flux::{
     Artifact, GitObserved, GitRepository, GitRepositorySpec, SourceStatus, Verification,
@@ -7,7 +9,8 @@ use kogge_api::flux::{
 };
 use kogge_client::ObjectKey;
 use kogge_git::{
-    Composition, Credentials, Reference, Remote, Repository, Revision, SignatureError, TrustedKeys,
+    Composition, Credentials, Quota as _, Reference, Remote, Repository, Revision, SignatureError,
+    TrustedKeys,
 };
 
 use super::{
@@ -18,7 +21,7 @@ use super::{
     inputs::Inputs,
     timeout,
 };
-use crate::engine::git::Git;
+use crate::engine::{disk::Account, git::Git};
 
 pub(super) struct GitFetch {
     key: ObjectKey,
@@ -67,17 +70,31 @@ impl Fetch for GitFetch {
         })
     }
 
-    fn run(self, git: &Git) -> Result<Fetched<GitObserved>, Failure> {
+    fn run(mut self, git: &Git, account: &Account) -> Result<Fetched<GitObserved>, Failure> {
+        self.charge_to(account);
         let repository = git.repository(&self.key, &self.remote.url)?;
         let in_use = self.before.artifact.as_ref().map_or("", |it| it.digest.as_str());
         let was_lost = repository.root(in_use, "").is_none();
         repository.keep(in_use);
         let revision = repository.fetch(&self.remote, &self.reference)?;
+        // An include is a copy, whose size is known only afterwards.
+        if self.settings.included_artifacts != self.before.observed.included_artifacts
+            && let Err(message) = account.charge(0)
+        {
+            repository.shrink()?;
+            return Err(Failure::no_space(message));
+        }
         Ok(Fetched { was_lost, ..self.finish(git, &repository, &revision)? })
     }
 }
 
 impl GitFetch {
+    pub fn charge_to(&mut self, account: &Account) {
+        for remote in [&mut self.remote].into_iter().chain(&mut self.submodules) {
+            remote.quota = Some(Arc::new(account.clone()));
+        }
+    }
+
     /// Makes the artifact of a fetched revision. Blocks.
     pub fn finish(
         &self,

@@ -13,24 +13,32 @@ mod oci;
 mod revision;
 mod unsupported;
 
-use std::time::Duration;
+use std::{
+    fs,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use kogge_api::{Object, flux::SourceStatus, parse_duration};
 use kogge_client::{Error, ObjectKey, object};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-pub(crate) use self::{decide::REQUESTED_AT, unsupported::Unsupported};
 use self::{
-    decide::{Fetched, Observed, decide, progressing, time_until_fetch},
+    decide::{Fetched, Observed, decide, progressing},
     failure::Failure,
     git::GitFetch,
     inputs::{Inputs, References},
     oci::OciFetch,
 };
+pub(crate) use self::{
+    decide::{REQUESTED_AT, time_until_fetch},
+    unsupported::Unsupported,
+};
 use crate::{
     engine::{
         context::Shared,
+        disk::Account,
         events::Event,
         git::Git,
         runner::{Controller, Requeue},
@@ -60,18 +68,20 @@ trait Fetch: Send + Sized + 'static {
     fn prepare(inputs: &Inputs<'_>, it: &Source<Self>) -> Result<Self, Failure>;
 
     /// Blocks.
-    fn run(self, git: &Git) -> Result<Fetched<Self::Settings>, Failure>;
+    fn run(self, git: &Git, account: &Account) -> Result<Fetched<Self::Settings>, Failure>;
 }
 
 pub(crate) struct SourceController {
     hub: Shared,
     git: Git,
     references: References,
+    /// Whether the copies of earlier runs of the hub were checked.
+    has_swept: AtomicBool,
 }
 
 impl SourceController {
     pub fn new(hub: Shared, git: Git) -> Self {
-        Self { hub, git, references: References::default() }
+        Self { hub, git, references: References::default(), has_swept: AtomicBool::new(false) }
     }
 
     fn prepare<F: Fetch>(
@@ -93,7 +103,7 @@ impl SourceController {
     ) -> Result<Requeue, Error> {
         let Ok(it) = serde_json::from_value::<Source<F>>(object.clone()) else { return Ok(None) };
         let fetched = match self.prepare::<F>(key, object, &it) {
-            Ok(fetch) => self.run(key, &it, fetch).await,
+            Ok(fetch) => self.run(key, object, &it, fetch).await,
             Err(failure) => Err(failure),
         };
         let unsupported = Unsupported::of(&key.kind, &object["spec"]);
@@ -109,17 +119,57 @@ impl SourceController {
                 .events
                 .record(event.with_revision(&artifact.revision).with("digest", &artifact.digest));
         }
-        Ok(Some(time_until_fetch(object::text(object, "/spec/interval"), fetched.is_err())))
+        let (interval, retry) =
+            (object["spec"]["interval"].as_str(), fetched.err().map(|it| it.retry));
+        Ok(Some(time_until_fetch(interval, retry, (metadata, &status.conditions), now)))
+    }
+
+    fn account(&self, key: &ObjectKey) -> Account {
+        self.git.disk.account(key, self.hub.tenants.source_storage(&key.namespace))
+    }
+
+    /// Removes the copies that no source uses: those with the name of `key`, or all if it has none.
+    /// Counts the others.
+    async fn sweep(&self, key: &ObjectKey) {
+        let (hub, git, only) = (self.hub.clone(), self.git.clone(), key.clone());
+        let sweep = move || {
+            for (namespace, name, path) in git.copies() {
+                if !only.name.is_empty() && (&namespace, &name) != (&only.namespace, &only.name) {
+                    continue;
+                }
+                let uses_it = |key: &ObjectKey| {
+                    let source = hub.cache.value(key);
+                    source.is_some_and(|it| git.path(key, object::text(&it, "/spec/url")) == path)
+                };
+                let sources = [GIT, OCI].map(|kind| ObjectKey::new(GROUP, kind, &namespace, &name));
+                match sources.into_iter().find(uses_it) {
+                    Some(key) => {
+                        git.disk
+                            .account(&key, hub.tenants.source_storage(&namespace))
+                            .measure(&path);
+                    }
+                    // The next start of the hub removes it if this fails.
+                    None => drop(fs::remove_dir_all(path)),
+                }
+            }
+        };
+        drop(tokio::task::spawn_blocking(sweep).await);
     }
 
     async fn run<F: Fetch>(
         &self,
         key: &ObjectKey,
+        object: &Value,
         it: &Source<F>,
         fetch: F,
     ) -> Result<Fetched<F::Settings>, Failure> {
-        let git = self.git.clone();
-        let mut running = tokio::task::spawn_blocking(move || fetch.run(&git));
+        let (git, account) = (self.git.clone(), self.account(key));
+        let path = git.path(key, object::text(object, "/spec/url"));
+        let mut running = tokio::task::spawn_blocking(move || {
+            let fetched = fetch.run(&git, &account);
+            account.measure(&path);
+            fetched
+        });
         let ended = if let Ok(ended) = tokio::time::timeout(SLOW, &mut running).await {
             ended
         } else {
@@ -159,6 +209,13 @@ fn timeout(given: Option<&str>) -> Duration {
 
 impl Controller for SourceController {
     const NAME: &'static str = "source";
+    const TAKES_TURNS: bool = true;
+
+    /// The first change comes when the cache is complete.
+    fn index(&self, _: &Changed) -> Vec<ObjectKey> {
+        let is_first = !self.has_swept.swap(true, Ordering::Relaxed);
+        Vec::from_iter(is_first.then(|| ObjectKey::new(GROUP, GIT, "", "")))
+    }
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
@@ -176,13 +233,17 @@ impl Controller for SourceController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         self.references.forget(key);
+        let Some(object) = self.hub.cache.value(key) else {
+            self.git.forget(key);
+            self.sweep(key).await;
+            return Ok(None);
+        };
         if self.hub.cache.is_left_to_clusters(key) {
             return Ok(None);
         }
-        let Some(object) = self.hub.cache.value(key) else {
-            self.git.forget(key);
-            return Ok(None);
-        };
+        if object["status"]["observedGeneration"] != object["metadata"]["generation"] {
+            self.sweep(key).await;
+        }
         if object["spec"]["suspend"] == true || object::is_deleting(&object) {
             return Ok(None);
         }

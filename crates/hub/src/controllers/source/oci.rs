@@ -5,9 +5,10 @@ use kogge_api::flux::{
 };
 use kogge_client::{ObjectKey, chain};
 use kogge_fetch::{
-    Client, Error, Location, Login, Manifest, Options, Registry, Tls, archive, archive::Files,
+    Client, Error, Location, Login, Manifest, Options, Registry, Retry, Tls, archive,
+    archive::Files,
 };
-use kogge_git::{Range, version_of};
+use kogge_git::{Quota as _, Range, version_of};
 use regex::bytes::RegexBuilder;
 
 use super::{
@@ -17,7 +18,7 @@ use super::{
     inputs::Inputs,
     timeout,
 };
-use crate::engine::git::Git;
+use crate::engine::{disk::Account, git::Git};
 
 /// The largest layer, and the most that it may unpack to. Both are held in memory.
 const MAX_BYTES: u64 = 100 << 20;
@@ -56,30 +57,44 @@ impl Fetch for OciFetch {
         })
     }
 
-    fn run(self, git: &Git) -> Result<Fetched<OciObserved>, Failure> {
+    fn run(self, git: &Git, account: &Account) -> Result<Fetched<OciObserved>, Failure> {
         let repository = git.repository(&self.key, &self.url)?;
         let known = self.before.artifact.clone().unwrap_or_default();
         let was_lost = repository.root(&known.digest, "").is_none();
         repository.keep(&known.digest);
-        let (revision, manifest) = self.resolve()?;
         let is_same_layer = self.settings.layer_selector == self.before.observed.layer_selector;
-        let digest = if revision == known.revision && is_same_layer && !was_lost {
-            known.digest
+        let (name, is_stored) = (self.select()?, is_same_layer && !was_lost);
+        let last = known.revision.rsplit('@').next().unwrap_or_default();
+        let is_current = is_stored
+            && revision_of(&name, last) == known.revision
+            && self.registry.still_names(&name, last).map_err(|it| failure(PULL_FAILED, &it))?;
+        let artifact = if is_current {
+            Artifact { last_update_time: None, ..known }
         } else {
-            let files = self.pull(&manifest).map_err(|it| it.at(&revision))?;
-            repository.import(&files, &revision)?.digest()
+            let manifest = self.registry.manifest(&name).map_err(|it| failure(PULL_FAILED, &it))?;
+            let revision = revision_of(&name, &manifest.digest);
+            let digest = if is_stored && revision == known.revision {
+                known.digest
+            } else {
+                let files = self.pull(&manifest).map_err(|it| after_pull(it).at(&revision))?;
+                if let Err(message) = account.charge(files.values().map(|it| it.len() as u64).sum())
+                {
+                    repository.shrink()?;
+                    return Err(Failure::no_space(message).at(&revision));
+                }
+                repository.import(&files, &revision)?.digest()
+            };
+            Artifact { revision, digest, metadata: manifest.annotations, ..Artifact::default() }
         };
-        let metadata = manifest.annotations;
-        let artifact = Artifact { revision, digest, metadata, ..Artifact::default() };
         Ok(Fetched { artifact, settings: self.settings, verified: None, was_lost, warning: None })
     }
 }
 
 impl OciFetch {
-    /// Returns the revision that `spec.ref` selects, and its manifest.
-    fn resolve(&self) -> Result<(String, Manifest), Failure> {
+    /// Returns the tag or the digest that `spec.ref` selects.
+    fn select(&self) -> Result<String, Failure> {
         let OciRef { digest, semver, tag, .. } = &self.reference;
-        let name = if !digest.is_empty() {
+        Ok(if !digest.is_empty() {
             digest.clone()
         } else if !semver.is_empty() {
             let tags = self.registry.tags().map_err(|it| failure(READ_FAILED, &it))?;
@@ -89,11 +104,7 @@ impl OciFetch {
             tag.clone()
         } else {
             "latest".to_owned()
-        };
-        let manifest = self.registry.manifest(&name).map_err(|it| failure(PULL_FAILED, &it))?;
-        let has_digest = !digest.is_empty() || name.contains('@');
-        let revision = if has_digest { name } else { format!("{name}@{}", manifest.digest) };
-        Ok((revision, manifest))
+        })
     }
 
     fn pull(&self, manifest: &Manifest) -> Result<Files, Failure> {
@@ -115,6 +126,16 @@ impl OciFetch {
         }
         Ok(files)
     }
+}
+
+/// The revision of a tag or a digest, whose manifest has `digest`.
+fn revision_of(name: &str, digest: &str) -> String {
+    if name.contains(':') { name.to_owned() } else { format!("{name}@{digest}") }
+}
+
+/// A registry counts each attempt that reads the manifest as a pull.
+fn after_pull(failure: Failure) -> Failure {
+    if failure.retry == Retry::Soon { failure.retrying(Retry::Late) } else { failure }
 }
 
 fn no_layer(manifest: &Manifest, wanted: &str) -> String {
@@ -191,9 +212,9 @@ fn login(
 
 fn failure(reason: &'static str, error: &Error) -> Failure {
     if error.is_about_credentials() {
-        return Failure::authentication(chain(error));
+        return Failure::authentication(chain(error)).retrying(error.retry());
     }
-    Failure::fetch(reason, chain(error))
+    Failure::fetch(reason, chain(error)).retrying(error.retry())
 }
 
 #[cfg(test)]

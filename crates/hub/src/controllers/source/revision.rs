@@ -30,6 +30,7 @@ impl SourceController {
         if let Some(remote) = fetch.submodules.as_mut().filter(|_| !is_trusted) {
             (remote.credentials, remote.access) = (Credentials::default(), Access::Network);
         }
+        fetch.charge_to(&self.account(key));
         let (git, key, references) = (self.git.clone(), key.clone(), references(name));
         let fetched = tokio::task::spawn_blocking(move || first(&git, &key, fetch, references));
         let fetched = fetched.await.map_err(|it| it.to_string())?.map_err(|it| it.message)?;

@@ -132,6 +132,7 @@ struct Fleet {
 
 impl Fleet {
     async fn start(args: &Args, dir: &Path, out: &mut dyn Write) -> anyhow::Result<Self> {
+        args.tenancy.set_gate();
         let tenancy = args.tenancy.or(Tenancy::single_user());
         let (life, encryption) = (hub::CERTIFICATE_LIFE, hub::EncryptionArgs::default());
         let (series_limit, flags) = (kogge_hub::SERIES_LIMIT, Vec::new());

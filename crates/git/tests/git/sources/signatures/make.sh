@@ -52,6 +52,8 @@ with backdated 'faked-system-time 20251201T000000!' ignore-time-conflict
 with limited 'default-sig-expire 7d' 'comment a header'
 with notation 'sig-notation !limit@example.com=1'
 with text textmode
+key other-hash nistp256 sign never && gpg --export --armor "$key" > "$out/other-hash.asc"
+with other-hash 'digest-algo SHA512'
 key sha1 rsa2048 sign never && echo 'digest-algo SHA1' >> "$GNUPGHOME/gpg.conf" && finish sha1
 
 git config gpg.format ssh

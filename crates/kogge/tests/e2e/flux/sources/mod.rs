@@ -2,10 +2,13 @@
 
 mod git;
 mod oci;
+mod services;
+mod tenants;
 
 use std::{fs, path::Path};
 
-use kogge_testkit::{Process, process::Leash};
+use kogge_fetch::archive;
+use kogge_testkit::{Process, process::Leash, registry::Server};
 
 use crate::common::{Kubectl, SOON, kogge};
 
@@ -23,9 +26,17 @@ fn config_map(name: &str, value: &str) -> String {
     )
 }
 
-fn start(data: &Path) -> Process {
+/// Pushes files as the artifact `name`, and returns the fields of an OCIRepository for it.
+fn artifact(registry: &Server, name: &str, files: &[(&str, &str)]) -> String {
+    let files = files.iter().map(|(path, text)| ((*path).to_owned(), text.as_bytes().to_vec()));
+    let layer = archive::write(&files.collect());
+    registry.push(name, "latest", ("config", b"{}"), &[("layer", &layer)], &[]);
+    format!("url: 'oci://{}/{name}', insecure: true", registry.host())
+}
+
+fn start(data: &Path, flags: &[&str]) -> Process {
     let mut command = kogge();
-    command.args(["hub", "--port", "0", "--data-dir"]).arg(data);
+    command.args(["hub", "--port", "0", "--data-dir"]).arg(data).args(flags);
     let log = data.with_extension("log");
     drop(fs::remove_file(&log));
     let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
@@ -36,10 +47,14 @@ fn start(data: &Path) -> Process {
 impl Hub {
     /// `None` without kubectl.
     fn start() -> Option<Self> {
+        Self::start_with(&[])
+    }
+
+    fn start_with(flags: &[&str]) -> Option<Self> {
         let dir = tempfile::tempdir().expect("temp dir");
         let data = dir.path().join("data");
         let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let process = start(&data);
+        let process = start(&data, flags);
         let namespace = "apiVersion: v1\nkind: Namespace\nmetadata: {name: kogge-system}";
         kubectl.send("apply", namespace);
         Some(Self { kubectl, process, dir })
@@ -49,7 +64,14 @@ impl Hub {
         let data = self.dir.path().join("data");
         self.process.kill().expect("it ends");
         fs::remove_dir_all(data.join("hub/git")).expect("the cache exists");
-        self.process = start(&data);
+        self.process = start(&data, &[]);
+    }
+
+    /// The names of the copies of sources on the hub's disk.
+    fn copies(&self) -> Vec<String> {
+        let all =
+            fs::read_dir(self.dir.path().join("data/hub/git")).into_iter().flatten().flatten();
+        all.map(|it| it.file_name().to_string_lossy().into_owned()).collect()
     }
 
     /// Applies a source. `spec` has the fields other than the interval.

@@ -1,0 +1,51 @@
+//! Sources spare their servers: registries count pulls, and Git hosts count refused logins.
+
+use kogge_fetch::archive;
+use kogge_testkit::{registry::Server, wait_until};
+
+use super::{Hub, artifact};
+use crate::common::SOON;
+
+#[test]
+fn sources_repeat_no_download_and_wait_as_their_servers_ask() {
+    let Some(hub) = Hub::start() else { return };
+    let server = Server::start();
+    let (url, registry) = (server.url(), server.host());
+    let plain = ["content-type: text/plain"];
+    server.respond("/refused/info/refs", 401, &plain, "the token has expired");
+    server.respond("/busy/info/refs", 429, &["retry-after: 600"], "");
+    let limit = r#"{"errors":[{"code":"TOOMANYREQUESTS","message":"the pull limit is spent"}]}"#;
+    server.respond("/v2/spent/manifests/latest", 429, &["retry-after: 3600"], limit);
+    let index = archive::gzip(b"apiVersion: v1\nentries: {}\n");
+    server.respond("/index.yaml", 200, &["etag: \"1\"", "content-encoding: gzip"], index);
+    for name in ["refused", "busy"] {
+        hub.source("GitRepository", name, "1s", &format!("url: '{url}/{name}'"));
+    }
+    let spent = format!("url: 'oci://{registry}/spent', insecure: true");
+    hub.source("OCIRepository", "spent", "1s", &spent);
+    hub.source("HelmRepository", "charts", "1s", &format!("url: '{url}'"));
+    let pinned = artifact(&server, "pinned", &[("a", "a")]);
+    let digest = server.push("pinned", "1", ("", b""), &[("", &archive::write(&[].into()))], &[]);
+    hub.source("OCIRepository", "pinned", "1s", &format!("{pinned}, ref: {{digest: '{digest}'}}"));
+    hub.source("OCIRepository", "tag", "1s", &artifact(&server, "tag", &[("a", "a")]));
+
+    let requests = |path: &str| -> Vec<String> {
+        let all = server.requests().into_iter().filter(|it| it.path.starts_with(path));
+        all.map(|it| format!("{} {}", it.method, it.status)).collect()
+    };
+    let has_passed = || ["/v2/tag/manifests", "/index"].iter().all(|it| requests(it).len() > 3);
+    wait_until(SOON, "three intervals pass", || has_passed().then_some(()));
+    let paths = ["/refused", "/busy", "/v2/spent", "/v2/pinned/m", "/v2/tag/m", "/index"];
+    let found = paths.map(|it| requests(it).into_iter().take(2).collect::<Vec<_>>().join(", "));
+    let expected =
+        ["GET 401", "GET 429", "GET 429", "GET 200", "GET 200, HEAD 200", "GET 200, GET 304"];
+    assert_eq!(found, expected);
+    hub.reports("gitrepo/refused", "(the token has expired)");
+    hub.reports("ocirepo/spent", "(TOOMANYREQUESTS: the pull limit is spent)");
+    hub.reports("helmrepo/charts", "Ready=True");
+
+    let before = hub.get("ocirepo/tag", ".status.artifact.revision");
+    artifact(&server, "tag", &[("a", "b")]);
+    let has_moved = || hub.get("ocirepo/tag", ".status.artifact.revision") != before;
+    wait_until(SOON, "the moved tag is pulled", || has_moved().then_some(()));
+}

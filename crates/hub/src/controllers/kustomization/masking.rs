@@ -144,8 +144,9 @@ fn restore(planned: &mut Value, masked: &Value, real: &Value) {
             for (index, item) in items.iter_mut().enumerate() {
                 let is_same =
                     |it: &Value| it == item || it["name"].is_string() && it["name"] == item["name"];
-                let at = known.iter().position(is_same).unwrap_or(index);
-                if let Some((masked, real)) = known.get(at).zip(real.get(at)) {
+                let by_position = item["name"].is_null().then_some(index);
+                let at = known.iter().position(is_same).or(by_position);
+                if let Some((masked, real)) = at.and_then(|it| known.get(it).zip(real.get(it))) {
                     restore(item, masked, real);
                 }
             }

@@ -93,3 +93,13 @@ proptest! {
         prop_assert_eq!(value(&written), Some(object), "{}", written);
     }
 }
+
+#[test]
+fn indented_block_keeps_its_text_at_any_depth() {
+    let text = "  a\nb";
+    let value = json!({"map": text, "list": [text, {"map": text}]});
+    for version in [Version::V2, Version::V3] {
+        let written = write(&Node::from_json(&value), version);
+        assert_eq!(read(&written, version).expect(&written)[0].to_json().as_ref(), Some(&value));
+    }
+}

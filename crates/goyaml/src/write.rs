@@ -10,7 +10,8 @@ const WIDTH: usize = 80;
 
 /// Writes a document that ends with a line break.
 pub fn write(document: &Node, version: Version) -> String {
-    let mut writer = Writer { out: String::new(), version };
+    let mut writer =
+        Writer { out: String::new(), version, step: if version == Version::V2 { 2 } else { 4 } };
     writer.node(document, 0, true);
     writer.new_line(0);
     writer.out
@@ -19,6 +20,8 @@ pub fn write(document: &Node, version: Version) -> String {
 struct Writer {
     out: String,
     version: Version,
+    /// The indentation of the next node, counted from its parent's.
+    step: usize,
 }
 
 impl Writer {
@@ -61,6 +64,7 @@ impl Writer {
                 Item::Entry(key, node) if is_map => self.field(key, node, indent),
                 Item::Entry(_, node) => {
                     self.word("-");
+                    self.step = 2;
                     self.node(node, indent + 2, true);
                 }
             }
@@ -82,6 +86,7 @@ impl Writer {
             (Version::V2, _) => indent + 2,
             (Version::V3, _) => (indent / 4 + 1) * 4,
         };
+        self.step = below - indent;
         self.node(node, below, false);
     }
 
@@ -118,7 +123,8 @@ impl Writer {
     fn literal(&mut self, text: &str, indent: usize) {
         self.word("|");
         if text.starts_with([' ', '\n']) {
-            self.out.push(if self.version == Version::V2 { '2' } else { '4' });
+            // Go's version 3 always writes 4, and cannot read that in a list.
+            self.out.push_str(&self.step.to_string());
         }
         match text.strip_suffix('\n') {
             None => self.out.push('-'),

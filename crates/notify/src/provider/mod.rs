@@ -21,6 +21,9 @@ pub use self::{
 };
 use crate::{Event, signature::sign};
 
+/// Shorter parts of an address are words such as `api` and `hooks`.
+const SHORTEST_SECRET: usize = 6;
+
 /// The decoded fields of a Secret.
 pub type SecretData = BTreeMap<String, Vec<u8>>;
 
@@ -160,6 +163,18 @@ impl Destination {
             Some(host) => error.replace(host, "the host"),
             None => error.to_owned(),
         }
+    }
+
+    /// Also removes the token, the values of headers, and the path of a chat's or a webhook's
+    /// address, which is often its secret.
+    pub fn redact_response(&self, text: &str) -> String {
+        let url = web_address(&self.address).filter(|_| !self.service.sets_status());
+        let path = url.as_ref().and_then(Uri::path_and_query).map_or("", |it| it.as_str());
+        let headers = self.headers.iter().flat_map(|it| it.1.split(' '));
+        let parts = headers.chain(path.split(['/', '?', '&', '=']));
+        let secrets =
+            self.token.as_deref().into_iter().chain(parts.filter(|it| SHORTEST_SECRET <= it.len()));
+        secrets.fold(self.redact(text), |text, it| text.replace(it, "***"))
     }
 
     fn hook(&self, event: &Event, is_signed: bool) -> Request {

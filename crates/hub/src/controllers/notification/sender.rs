@@ -1,6 +1,6 @@
 //! Sends the notifications of a Provider one after the other, and retries those that fail.
 //!
-//! Errors contain neither the address nor the body of a response, which may repeat the address.
+//! Errors have the service's reason without the secrets of the Provider, which a response may repeat.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,8 +11,9 @@ use kogge_api::{
     parse_duration,
 };
 use kogge_client::ObjectKey;
-use kogge_fetch::{Client, Options, Proxy, SecretData, Tls};
+use kogge_fetch::{Client, Host, Options, Proxy, Response, Retry, SecretData, Tls, redirected};
 use kogge_notify::provider::{Destination, Notification, Request, Service};
+use tokio::time::Instant;
 
 use super::{GROUP, Outbox, outbox::Delivery, read, secret};
 use crate::engine::{
@@ -29,11 +30,13 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
 const LONGEST_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// The waits before the retries of one notification, in seconds.
-const RETRIES: [u64; 5] = [1, 2, 4, 8, 16];
+const RETRIES: usize = 5;
 
-/// The longest wait that a server may request with `Retry-After`, in seconds.
-const LONGEST_RETRY: u64 = 60;
+/// The time between two checks whether a waiting Provider has changed.
+const CHANGE_CHECK: Duration = Duration::from_secs(5);
+
+/// A repository may have been renamed more than once.
+const MAX_REDIRECTS: usize = 3;
 
 const LARGEST_RESPONSE: u64 = 1 << 20;
 
@@ -50,13 +53,13 @@ pub(super) struct Sender {
 
 struct Failure {
     message: String,
-    /// The shortest wait before a retry, in seconds. `None` if a retry cannot help.
-    retry_after: Option<u64>,
+    /// `None` if a retry cannot help.
+    retry: Option<Retry>,
 }
 
 impl From<String> for Failure {
     fn from(message: String) -> Self {
-        Self { message, retry_after: None }
+        Self { message, retry: None }
     }
 }
 
@@ -80,7 +83,7 @@ impl Sender {
     }
 
     async fn deliver(&self, key: &ObjectKey, delivery: &Arc<Delivery>) -> Result<(), String> {
-        let mut waits = RETRIES.into_iter();
+        let (mut retries, mut lasted) = (0..RETRIES, Duration::from_secs(1));
         // Each try reads the objects again, since a user may have mended or suspended them.
         while let Some(provider) = read::<Provider>(&self.hub, key).filter(|it| !it.spec.suspend)
             && read::<Alert>(&self.hub, &alert_key(&delivery.filter.alert))
@@ -98,10 +101,21 @@ impl Sender {
                 self.status.enqueue(key.clone());
             }
             let Err(failure) = result else { break };
-            let (least, wait) = failure.retry_after.zip(waits.next()).ok_or(failure.message)?;
-            tokio::time::sleep(Duration::from_secs(wait.max(least.min(LONGEST_RETRY)))).await;
+            let (retry, _) = failure.retry.zip(retries.next()).ok_or(failure.message)?;
+            let wait = retry.wait(lasted, Duration::MAX, (key, (self.hub.now)()));
+            lasted += lasted;
+            self.pause(key, generation, wait).await;
         }
         Ok(())
+    }
+
+    /// A rate limit may last an hour, so a change of the Provider ends the wait.
+    async fn pause(&self, key: &ObjectKey, generation: i64, wait: Duration) {
+        let end = Instant::now() + wait;
+        let is_same = |it: Provider| it.metadata.generation == generation;
+        while Instant::now() < end && read(&self.hub, key).is_some_and(is_same) {
+            tokio::time::sleep_until(end.min(Instant::now() + CHANGE_CHECK)).await;
+        }
     }
 
     async fn try_once(&self, provider: Provider, delivery: Arc<Delivery>) -> Result<(), Failure> {
@@ -176,24 +190,43 @@ impl Connection {
 
     /// Returns the body of a successful response.
     fn request(&self, it: &Request) -> Result<Vec<u8>, Failure> {
-        let method = if it.body.is_some() { "POST" } else { "GET" };
-        let headers: Vec<(&str, &str)> = it.headers.iter().map(|it| (&*it.0, &*it.1)).collect();
-        let response = self.client.send(method, &it.url, &headers, it.body.as_deref());
-        let response = response.map_err(|error| Failure {
+        let response = self.follow(it).map_err(|error| Failure {
             message: format!("the request failed: {}", self.destination.redact(&error.reason())),
-            retry_after: Some(0),
+            retry: Some(Retry::Soon),
         })?;
         let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::BAD_GATEWAY);
         if status.is_success() {
             // The notification has arrived, also if the response ends early.
             return Ok(response.bytes(LARGEST_RESPONSE).unwrap_or_default());
         }
-        let may_pass = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
-        let requested = response.header("retry-after").and_then(|it| it.parse().ok());
-        Err(Failure {
-            message: format!("the server responded with {status}"),
-            retry_after: requested.or(may_pass.then_some(0)),
-        })
+        // GitLab answers 409 while it updates another status of the commit.
+        let may_pass = status.is_server_error() || status == StatusCode::CONFLICT;
+        let retry = Some(response.retry()).filter(|it| may_pass || matches!(it, Retry::After(_)));
+        let reason =
+            response.explanation().map(|it| format!(": {}", self.destination.redact_response(&it)));
+        let message = format!("the server responded with {status}{}", reason.unwrap_or_default());
+        Err(Failure { message, retry })
+    }
+
+    /// Repeats a request at the target of a redirect, if that is the same server.
+    fn follow(&self, it: &Request) -> kogge_fetch::Result<Response> {
+        let method = if it.body.is_some() { "POST" } else { "GET" };
+        let headers: Vec<(&str, &str)> = it.headers.iter().map(|it| (&*it.0, &*it.1)).collect();
+        let (home, mut url, mut redirects) = (Host::of(&it.url), it.url.clone(), 0..MAX_REDIRECTS);
+        loop {
+            let response = self.client.send(method, &url, &headers, it.body.as_deref())?;
+            // After 302 and 303 the server may have acted on the request.
+            let location =
+                response.header("location").filter(|_| matches!(response.status, 301 | 307 | 308));
+            let next = location.and_then(|it| redirected(&url, it));
+            let is_home = |to: &String| {
+                home.as_ref().zip(Host::of(to)).is_some_and(|(it, to)| it.trusts(&to))
+            };
+            match next.filter(is_home).zip(redirects.next()) {
+                Some((next, _)) => url = next,
+                None => return Ok(response),
+            }
+        }
     }
 }
 

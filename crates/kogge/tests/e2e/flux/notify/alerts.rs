@@ -133,7 +133,9 @@ fn failing_providers_are_reported_and_delay_no_others() {
                 respond(200, "")
             }
             "POST /hidden/flaky" if tries.fetch_add(1, Ordering::Relaxed) == 0 => respond(503, ""),
-            "POST /hidden/gone" => respond(404, &request.line),
+            "POST /hidden/gone" => {
+                (404, "text/plain", format!("archived: {}", request.line).into_bytes())
+            }
             _ => respond(200, ""),
         }
     });
@@ -155,12 +157,33 @@ fn failing_providers_are_reported_and_delay_no_others() {
     drop(closed);
     server.wait("POST /hidden/slow", &applied);
 
-    let reason = "the server responded with 404 Not Found";
+    let reason = "the server responded with 404 Not Found: archived: POST /***/gone";
     assert_eq!(hub.wait_condition(SYSTEM, "provider/gone", "Delivered", "404"), reason);
     let events = hub.kubectl.wait(&["get", "events", "-n", SYSTEM], reason);
     for text in [events, hub.process.log()] {
         assert!(!text.contains("hidden") && !text.contains(TOKEN), "{text}");
     }
+}
+
+#[test]
+fn notification_survives_a_rename_a_rate_limit_and_a_conflict() {
+    let Some(hub) = Hub::start() else { return };
+    let tries = AtomicUsize::new(0);
+    let server = Server::start(move |request| match &*request.line {
+        "POST /old" => (301, "text/plain\r\nlocation: /new", Vec::new()),
+        _ => match tries.fetch_add(1, Ordering::Relaxed) {
+            0 => {
+                (403, "text/plain\r\nx-ratelimit-remaining: 0\r\nx-ratelimit-reset: 1", Vec::new())
+            }
+            1 => respond(409, ""),
+            _ => respond(200, ""),
+        },
+    });
+    hub.apply(&alerting(SYSTEM, "moved", "generic", &format!("{}/old", server.url)));
+    hub.apply(&[source(SYSTEM, "repo", &hub.file_url())]);
+    hub.wait_condition(SYSTEM, "provider/moved", "Delivered", "arrived");
+    let sent = server.requests("POST /new");
+    assert_eq!([&sent[1].body, &sent[2].body], [&sent[0].body; 2]);
 }
 
 #[test]

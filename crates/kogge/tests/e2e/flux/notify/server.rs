@@ -22,7 +22,7 @@ pub struct Request {
     pub body: Vec<u8>,
 }
 
-/// The status, the content type and the body of a response.
+/// The status, the content type and the body of a response. Further headers may follow the type.
 pub type Response = (u16, &'static str, Vec<u8>);
 
 pub struct Server {

@@ -133,7 +133,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let mut stop = Stop::listen()?;
     let oidc = args.oidc.start()?;
-    let sign_in = args.oidc.sign_in(oidc.as_deref())?;
+    let sign_in = args.oidc.sign_in(oidc.as_ref())?;
     let dir = args.data_dir.clone().map_or_else(data_dir::default, Ok)?;
     data_dir::create(&dir)?;
     data_dir::refuse_restoring(&dir)?;

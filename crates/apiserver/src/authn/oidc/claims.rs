@@ -74,7 +74,8 @@ impl ClaimRules {
         let Some(claim) = &self.groups_claim else { return Ok(Vec::new()) };
         if claims[claim].is_null() && !claims["_claim_names"][claim].is_null() {
             return Err(format!(
-                "the claim {claim} is a distributed claim, which is not supported"
+                "the claim {claim} is a distributed claim, which is not supported; Entra sends \
+                 one for more than 200 groups, so send only the groups of the application"
             ));
         }
         let groups = strings(&claims[claim])

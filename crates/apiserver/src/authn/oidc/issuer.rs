@@ -98,8 +98,11 @@ impl Issuer {
             }
             let tokens = json(url, request.send_form(form))?;
             let error = tokens["error"].as_str().unwrap_or("no ID token");
+            let reason = tokens["error_description"].as_str().unwrap_or_default();
             let token = tokens["id_token"].as_str().map(str::to_owned);
-            token.ok_or_else(|| format!("{url} responded with {error}"))
+            token.ok_or_else(|| {
+                format!("{url} responded with {error} {reason:.300}").trim_end().to_owned()
+            })
         })
         .await
     }

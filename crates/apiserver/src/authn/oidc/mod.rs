@@ -77,6 +77,12 @@ impl Oidc {
         self.fetched.borrow().error.is_some()
     }
 
+    /// Returns the reason why the hub would refuse an ID token.
+    pub async fn refusal(&self, token: &str, now: Timestamp) -> Option<String> {
+        let Some(jwt) = Jwt::parse(token) else { return Some("it is not a JWT".to_owned()) };
+        self.user(&jwt, now).await.err()
+    }
+
     /// Returns the user of a token, or the reason for its refusal.
     pub(super) async fn user(&self, jwt: &Jwt<'_>, now: Timestamp) -> Result<User, String> {
         self.rules.check_validity(jwt, now)?;

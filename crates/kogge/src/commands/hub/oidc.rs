@@ -6,7 +6,7 @@ use std::{fs, path::PathBuf, sync::Arc};
 use anyhow::{Context as _, anyhow, ensure};
 use clap::builder::NonEmptyStringValueParser as NonEmpty;
 use futures::{FutureExt as _, future::BoxFuture};
-use kogge_apiserver::authn::oidc::{Algorithm, ClaimRules, Issuer, IssuerError, Oidc};
+use kogge_apiserver::authn::oidc::{Algorithm, ClaimRules, IssuerError, Oidc};
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "OpenID Connect")]
@@ -87,7 +87,7 @@ impl OidcArgs {
     }
 
     /// Returns the console's sign-in with the issuer that [`Self::start`] has returned.
-    pub fn sign_in(&self, oidc: Option<&Oidc>) -> anyhow::Result<Option<kogge_web::Oidc>> {
+    pub fn sign_in(&self, oidc: Option<&Arc<Oidc>>) -> anyhow::Result<Option<kogge_web::Oidc>> {
         let (Some(oidc), Some(id)) = (oidc, &self.client_id) else { return Ok(None) };
         let read = |it: &PathBuf| {
             let failed = || format!("could not read --oidc-client-secret-file {}", it.display());
@@ -96,25 +96,42 @@ impl OidcArgs {
             Ok(secret)
         };
         let secret = self.client_secret_file.as_ref().map(read).transpose()?;
+        let groups_claim = self.groups_claim.clone();
         let provider =
-            Box::new(OidcClient { issuer: oidc.issuer().clone(), id: id.clone(), secret });
+            Box::new(OidcClient { oidc: oidc.clone(), id: id.clone(), secret, groups_claim });
         Ok(Some(kogge_web::Oidc { provider, client_id: id.clone(), scopes: self.scopes.clone() }))
     }
 }
 
 struct OidcClient {
-    issuer: Issuer,
+    oidc: Arc<Oidc>,
+    groups_claim: Option<String>,
     id: String,
     secret: Option<String>,
 }
 
 impl kogge_web::Provider for OidcClient {
     fn authorization_endpoint(&self) -> BoxFuture<'_, Result<String, String>> {
-        self.issuer.authorization_endpoint().boxed()
+        self.oidc.issuer().authorization_endpoint().boxed()
     }
 
     fn redeem(&self, form: Vec<(&'static str, String)>) -> BoxFuture<'_, Result<String, String>> {
-        self.issuer.redeem(form, self.id.clone(), self.secret.clone()).boxed()
+        Box::pin(async move {
+            let token =
+                self.oidc.issuer().redeem(form, self.id.clone(), self.secret.clone()).await?;
+            // The API answers only 401. This user has signed in at the issuer, and may see the reason.
+            if let Some(reason) = self.oidc.refusal(&token, crate::clock::now()).await {
+                return Err(format!("the hub does not accept the issuer's token: {reason}"));
+            }
+            let claims = kogge_client::object::claims(&token).unwrap_or_default();
+            if let Some(claim) = self.groups_claim.as_ref().filter(|it| claims[it].is_null()) {
+                tracing::warn!(
+                    claim,
+                    "an ID token has no groups; Dex needs --oidc-scopes email,groups"
+                );
+            }
+            Ok(token)
+        })
     }
 }
 

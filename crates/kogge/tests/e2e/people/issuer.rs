@@ -140,6 +140,7 @@ impl Issuer {
             url: self.url.clone(),
             jwk: key.jwk(),
             id_token: key.sign("ES256", &self.claims(&json!({}))),
+            overfull: key.sign("ES256", &self.claims(&json!({"_claim_names": {"groups": "a"}}))),
             refreshes: self.refreshes.clone(),
         };
         let extensions =
@@ -169,6 +170,8 @@ struct Documents {
     url: String,
     jwk: Value,
     id_token: String,
+    /// The token for the code `overfull`, whose user has too many groups.
+    overfull: String,
     refreshes: Arc<AtomicUsize>,
 }
 
@@ -190,10 +193,16 @@ impl ExtraRoutes for Documents {
             "/realm/keys" => json!({"keys": [{"kty": "OKP"}, self.jwk]}),
             "/realm/token" => {
                 return Box::pin(
-                    refresh(request, self.id_token.clone(), self.refreshes.clone()).map(Ok),
+                    refresh(
+                        request,
+                        [self.id_token.clone(), self.overfull.clone()],
+                        self.refreshes.clone(),
+                    )
+                    .map(Ok),
                 );
             }
             _ => json!({"issuer": self.url, "jwks_uri": format!("{}/keys", self.url),
+                "authorization_endpoint": format!("{}/authorize", self.url),
                 "token_endpoint": format!("{}/token", self.url)}),
         };
         Box::pin(future::ok(Response::new(Body::whole(document.to_string()))))
@@ -202,7 +211,7 @@ impl ExtraRoutes for Documents {
 
 async fn refresh(
     request: Request<Incoming>,
-    id_token: String,
+    [id_token, overfull]: [String; 2],
     count: Arc<AtomicUsize>,
 ) -> Response<Body> {
     let form = request.into_body().collect().await.unwrap().to_bytes();
@@ -210,6 +219,10 @@ async fn refresh(
     let tokens = if String::from_utf8_lossy(&form).split('&').any(|it| it == valid) {
         let next = format!("once-{}", count.fetch_add(1, Ordering::SeqCst) + 1);
         json!({"id_token": id_token, "access_token": "unused", "refresh_token": next})
+    } else if String::from_utf8_lossy(&form).contains("code=overfull") {
+        json!({"id_token": overfull})
+    } else if form.starts_with(b"grant_type=authorization_code") {
+        json!({"error": "invalid_client", "error_description": "the secret has expired"})
     } else {
         json!({"error": "invalid_grant"})
     };

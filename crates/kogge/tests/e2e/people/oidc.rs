@@ -109,6 +109,29 @@ fn invalid_claims_and_reserved_names_are_refused() {
 }
 
 #[test]
+fn console_shows_why_a_sign_in_fails() {
+    let (dir, mut issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
+    issuer.serve(&Key::p256());
+    let flags = "--oidc-signing-algs=ES256 --oidc-groups-claim=groups";
+    let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
+    let url = hub.kubectl.line("config view --minify -o jsonpath={..server}").ok();
+    let options = kogge_fetch::Options::new(kogge_fetch::Access::Machine);
+    let browser = kogge_fetch::Client::new(&options).unwrap().without_verification();
+    for (code, reason) in
+        [("other", "the secret has expired"), ("overfull", "more than 200 groups")]
+    {
+        let started = browser.send("GET", &format!("{url}/ui/oidc/start"), &[], None).unwrap();
+        let cookie = started.header("set-cookie").unwrap().split(';').next().unwrap();
+        let state =
+            started.header("location").unwrap().split('&').find(|it| it.starts_with("state="));
+        let callback = format!("{url}/ui/oidc/callback?code={code}&{}", state.unwrap());
+        let page = browser.send("GET", &callback, &[("cookie", cookie)], None).unwrap();
+        let page = String::from_utf8(page.bytes(1 << 20).unwrap()).unwrap();
+        assert!(page.contains(reason), "{page}");
+    }
+}
+
+#[test]
 fn rotated_key_is_accepted_at_once_and_kept_while_fetches_fail() {
     let (dir, mut issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
     let (old, new, claims) = (Key::p256(), Key::p256(), issuer.claims(&json!({})));

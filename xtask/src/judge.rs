@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use kogge_testbed::tools::{NEWEST, OLDEST};
 use kogge_testkit::{cache, skip};
 
-use crate::{cluster, go::Module, run, test};
+use crate::{cluster, go::Module, run, test, tools};
 
 const ARGO_ROLLOUTS: &str = "github.com/argoproj/argo-rollouts";
 const ARGO_VERSION: &str = "v1.8.5";
@@ -30,12 +30,14 @@ enum Judge {
     },
     /// The real controller of Argo Rollouts: its health, its stages and its fields. Needs root and Go
     Operators,
+    /// The real Gitea and MinIO: sources, webhooks, commit statuses and backups. Needs micromamba
+    Services,
 }
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let mut tests = run::cargo(&["test", "--workspace", "--features", "kogge-testbed/judge"]);
-    cluster::prepare(NEWEST)?;
     let filter = match &args.judge {
+        Judge::Services => return services(),
         Judge::Real { filter } => {
             cluster::prepare(OLDEST)?;
             filter.as_deref().unwrap_or("judge::")
@@ -45,9 +47,18 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
             "operators::"
         }
     };
+    cluster::prepare(NEWEST)?;
     test::build()?;
     // The scenarios share a fleet, so they run in one process, and one at a time.
     tests.args(["--test", "real", "--", filter, "--test-threads=1", "--nocapture"]);
+    test::run_tests(tests.env(skip::REQUIRE, "1"))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn services() -> anyhow::Result<ExitCode> {
+    tools::fetch();
+    let mut tests = run::cargo(&["test", "--workspace", "--test", "e2e", "notify::services::"]);
+    tests.env("KOGGE_SERVICES", kogge_testbed::tools::services()?);
     test::run_tests(tests.env(skip::REQUIRE, "1"))?;
     Ok(ExitCode::SUCCESS)
 }

@@ -123,6 +123,14 @@ fn fill(dir: &Path, recipe: impl FnOnce(&Path) -> anyhow::Result<()>) -> anyhow:
     Ok(fs::write(dir.join("complete"), "")?)
 }
 
+/// Downloads Gitea and MinIO once. Returns the folder with the two programs.
+pub fn services() -> anyhow::Result<PathBuf> {
+    const PACKAGES: &str = "gitea=1.25.5 minio-server=2025.01.20.14.49.07";
+    let (dir, _lock) = (named("services", &[PACKAGES]), lock()?);
+    fill(&dir, |it| conda(it, PACKAGES))?;
+    Ok(dir.join("bin"))
+}
+
 /// Unpacks packages of conda-forge, and keeps only their programs, which need no library of conda.
 fn conda(dir: &Path, packages: &str) -> anyhow::Result<()> {
     check_program("micromamba")?;

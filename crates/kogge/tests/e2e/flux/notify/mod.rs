@@ -3,6 +3,7 @@
 mod alerts;
 mod receivers;
 mod server;
+mod services;
 
 use std::{fs, path::PathBuf};
 

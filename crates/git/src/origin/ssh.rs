@@ -633,7 +633,7 @@ mod tests {
             "for it; do case $it in IdentityFile=*) key=$(echo $it | cut -d'\"' -f2);; esac; done
                       ssh-keygen -y -f \"$key\" >&2; exit 255";
         let (identity, password) = (Some(identity.to_owned()), password.map(str::to_owned));
-        let fake = fake(script, Credentials { identity, password, ..key() });
+        let fake = fake(script, Credentials { password, identity, ..key() });
         fake.wire.references(&fake.store, "refs/heads/").unwrap_err().to_string()
     }
 

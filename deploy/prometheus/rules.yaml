@@ -78,7 +78,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: A certificate of the hub expires within 30 days.
-      description: The certificate `{{ $labels.certificate }}` expires in {{ $value | humanizeDuration }}. A restart renews `serving`. Only a new hub replaces `ca`.
+      description: The certificate `{{ $labels.certificate }}` expires in {{ $value | humanizeDuration }}. A restart renews `serving`. `kogge identity ca rotate` replaces `ca`.
       runbook: docs/operations/faults.md#the-hub-does-not-answer
 
   - alert: KoggeAuditLogFailing

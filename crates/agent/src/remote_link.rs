@@ -13,10 +13,7 @@ mod tests;
 mod tunnel;
 
 use std::{
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -76,10 +73,8 @@ struct Inner {
     /// The member that relays the connection.
     relay: Mutex<Option<String>>,
     recovery_hints: watch::Sender<RecoveryHints>,
-    /// The hub's last [`Receipt`] has asked for metrics.
-    sends_metrics: AtomicBool,
-    /// The term in the hub's last [`Receipt`]. Each receipt counts as a change.
-    term: watch::Sender<Option<i64>>,
+    /// The hub's last receipt. Each one counts as a change.
+    receipt: watch::Sender<Receipt>,
 }
 
 impl RemoteLink {
@@ -96,8 +91,7 @@ impl RemoteLink {
             logged: Mutex::default(),
             relay: Mutex::default(),
             recovery_hints: watch::Sender::new(recovery_hints),
-            sends_metrics: AtomicBool::new(false),
-            term: watch::Sender::new(None),
+            receipt: watch::Sender::default(),
         });
         let sending = AbortOnDrop(tokio::spawn(inner.clone().send_for_ever()));
         Self { inner, _sending: sending }
@@ -126,8 +120,13 @@ impl RemoteLink {
 
     /// Returns when a receipt of the hub has a term for which `is_successor` holds.
     pub async fn replaced(&self, is_successor: impl Fn(i64) -> bool) {
+        self.received(|it| it.term.is_some_and(&is_successor)).await;
+    }
+
+    /// Returns when the hub's last receipt meets a condition.
+    pub async fn received(&self, condition: impl FnMut(&Receipt) -> bool) {
         // The sender lives as long as `self`.
-        let _ = self.inner.term.subscribe().wait_for(|it| it.is_some_and(&is_successor)).await;
+        let _ = self.inner.receipt.subscribe().wait_for(condition).await;
     }
 
     /// Returns when the hub dismisses this agent.
@@ -163,7 +162,7 @@ impl HubLink for RemoteLink {
 
     fn report(&self, report: Report) {
         let is_metrics = matches!(report, Report::Metrics(_));
-        if is_metrics && !self.inner.sends_metrics.load(Ordering::Relaxed) {
+        if is_metrics && !self.inner.receipt.borrow().metrics {
             return;
         }
         self.inner.outbox().put(report);
@@ -248,6 +247,14 @@ impl Inner {
             Fault::Forbidden(_) => {
                 self.set_contact(HubContact::OtherHub, &format!("{chain}; {KEEPS_STATE}"));
             }
+            Fault::Unauthorized(_) => self.set_contact(
+                HubContact::OtherHub,
+                &format!(
+                    "the hub no longer accepts the agent's certificate; to admit the agent again, \
+                     run on the hub: kogge token create {}; {KEEPS_STATE}",
+                    self.cluster
+                ),
+            ),
             _ => self.set_contact(HubContact::Unreachable, &chain),
         }
     }
@@ -309,9 +316,7 @@ impl Inner {
             let sent = timeout(REQUEST_TIMEOUT, client.post_bytes(&path, body)).await;
             let failed = match sent {
                 Ok(Ok(receipt)) => {
-                    let receipt: Receipt = serde_json::from_str(&receipt).unwrap_or_default();
-                    self.sends_metrics.store(receipt.metrics, Ordering::Relaxed);
-                    self.term.send_replace(receipt.term);
+                    self.receipt.send_replace(serde_json::from_str(&receipt).unwrap_or_default());
                     None
                 }
                 Ok(Err(error)) => Some(error.chain()),
@@ -349,7 +354,8 @@ pub enum HubContact {
     Unreachable,
     /// The connection is open, but the hub sends nothing.
     Silent,
-    /// A hub with another certificate authority or another store answers.
+    /// A hub with another certificate authority or another store answers, or the hub refuses the
+    /// agent's certificate.
     OtherHub,
 }
 

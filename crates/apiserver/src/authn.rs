@@ -1,19 +1,21 @@
 //! Authentication by client certificate or bearer token. Callers without either are anonymous.
 //!
 //! Reading order: `chain` (the order of the methods), `jwt`, `accounts` (tokens of
-//! ServiceAccounts), `oidc` (ID tokens).
+//! ServiceAccounts), `oidc` (ID tokens), `revocation`, `credential` (requests that stay open).
 
 pub(crate) mod accounts;
 mod chain;
+mod credential;
 mod jwt;
 pub mod oidc;
+pub mod revocation;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use x509_parser::{der_parser::Oid, oid_registry, prelude::FromDer};
 
-pub(crate) use self::chain::Authenticators;
+pub(crate) use self::{chain::Authenticators, credential::Credential};
 use crate::{
     pki,
     user::{CERTIFICATE_URIS, User},
@@ -49,7 +51,11 @@ pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
 /// The holder of a client certificate.
 pub(crate) struct CertifiedUser {
     pub user: Arc<User>,
+    pub issued: Timestamp,
     pub expires: Timestamp,
+    pub key_id: String,
+    /// The certificates of the server's authorities on which it depends.
+    pub anchors: Vec<String>,
 }
 
 /// The user of a client certificate. The common name is its name, each organization a group, and
@@ -72,5 +78,12 @@ pub(crate) fn user_of_certificate(der: &[u8]) -> Option<CertifiedUser> {
     });
     // The end of the year 9999 stands for no expiry, and is beyond the range of a Timestamp.
     let expires = Timestamp::from_second(certificate.validity().not_after.timestamp());
-    Some(CertifiedUser { user, expires: expires.unwrap_or(Timestamp::MAX) })
+    let start = Timestamp::from_second(certificate.validity().not_before.timestamp());
+    Some(CertifiedUser {
+        user,
+        issued: start.and_then(|it| it.checked_add(pki::BACKDATED)).unwrap_or(Timestamp::MIN),
+        expires: expires.unwrap_or(Timestamp::MAX),
+        key_id: pki::digest(certificate.public_key().raw),
+        anchors: Vec::new(),
+    })
 }

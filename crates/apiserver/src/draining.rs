@@ -1,34 +1,49 @@
-//! The signal that the server stops.
+//! The signal that an open request must end.
 
 use tokio::sync::watch;
 
-use crate::right::Right;
+use crate::{authn::Credential, right::Right};
 
-/// Ends running watches when the server stops. An extension of each request.
+/// Ends open requests when the server stops, or when their credential ends. An extension of each
+/// request.
 #[derive(Clone)]
 pub struct Draining {
     stopping: watch::Receiver<bool>,
+    credential: Option<Credential>,
     /// Set in the requests of a [`Delegate`](crate::Delegate).
     pub(crate) right: Option<Right>,
 }
 
 impl Draining {
     pub(crate) fn new(stopping: watch::Receiver<bool>) -> Self {
-        Self { stopping, right: None }
+        Self { stopping, credential: None, right: None }
     }
 
-    /// Returns when the server stops.
+    pub(crate) fn with(&self, credential: Option<Credential>) -> Self {
+        Self { credential, ..self.clone() }
+    }
+
+    /// Returns when the server stops, or the caller's credential ends.
     pub async fn begun(&mut self) {
-        // An error means that the server has been dropped, which also stops it.
-        let _ = self.stopping.wait_for(|stopping| *stopping).await;
+        self.reason().await;
     }
 
-    /// Returns the reason when the server stops, or the caller loses the right to the request.
+    /// Like `begun`, but also ends if the caller loses the right to the request. Returns the reason.
     pub async fn interrupted(mut self) -> String {
         let mut right = self.right.take();
         tokio::select! {
-            () = self.begun() => "the hub stops".to_owned(),
+            reason = self.reason() => reason,
             refusal = Right::lost(right.as_mut()) => refusal.message,
+        }
+    }
+
+    async fn reason(&mut self) -> String {
+        let Self { stopping, credential, .. } = self;
+        // An error means that the server has been dropped, which also stops it.
+        let stops = async { drop(stopping.wait_for(|stopping| *stopping).await) };
+        tokio::select! {
+            () = stops => "the hub stops".to_owned(),
+            refusal = Credential::ended(credential.as_mut()) => refusal.message,
         }
     }
 }

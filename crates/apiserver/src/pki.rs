@@ -1,6 +1,7 @@
-//! The certificate authority of a server. It is kept on disk.
+//! The certificate authority of a server. It is kept on disk, and `rotation` replaces it.
 
 mod request;
+mod rotation;
 mod users;
 
 use std::{
@@ -15,11 +16,13 @@ use rcgen::{
     KeyUsagePurpose, date_time_ymd,
 };
 use ring::hmac;
+use serde::{Deserialize, Serialize};
 
+pub(crate) use self::request::{BACKDATED, USER_UID, digest, uris};
 pub use self::request::{
-    CertificateInfo, CertificateSubject, KeyAndRequest, certificate_info, request, spki_sha256,
+    CertificateInfo, CertificateSubject, KeyAndRequest, certificate_info, key_id, request,
 };
-pub(crate) use self::request::{USER_UID, uris};
+pub use self::rotation::CurrentAuthority;
 pub use self::users::{KeyUsage, UserRequest};
 
 const CERTIFICATE: &str = "ca.crt";
@@ -33,6 +36,10 @@ pub enum PkiError {
     Certificate(#[from] rcgen::Error),
     #[error("not a PEM certificate")]
     NotACertificate,
+    #[error("the last rotation of the CA is not finished")]
+    Rotating,
+    #[error("no rotation of the CA is under way")]
+    NotRotating,
 }
 
 /// A certificate with its key, both PEM.
@@ -43,52 +50,64 @@ pub struct Identity {
 }
 
 /// A certificate authority for the servers and clients of one installation.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Authority {
     certificate_pem: String,
     key_pem: String,
+    /// The authority that this one replaces, until the rotation is finished.
+    previous: Option<Box<Self>>,
+    /// Certificates in which an authority signs the key of its successor, the newest first.
+    links: Vec<String>,
+    /// The certificates of all earlier authorities.
+    earlier: Vec<String>,
 }
 
 impl Authority {
     /// Creates an authority that is valid for ten years.
     pub fn create(name: &str, now: Timestamp) -> Result<Self, PkiError> {
-        let mut params = CertificateParams::new(Vec::new())?;
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![
-            KeyUsagePurpose::KeyCertSign,
-            KeyUsagePurpose::CrlSign,
-            KeyUsagePurpose::DigitalSignature,
-        ];
-        set_validity(&mut params, now, 10);
         let key = KeyPair::generate()?;
-        let certificate = params.self_signed(&key)?;
-        Ok(Self { certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })
+        let certificate = authority_params(name, now)?.self_signed(&key)?;
+        Ok(Self::first(certificate.pem(), key.serialize_pem()))
+    }
+
+    /// An authority that was never rotated.
+    pub fn first(certificate_pem: String, key_pem: String) -> Self {
+        Self { certificate_pem, key_pem, previous: None, links: Vec::new(), earlier: Vec::new() }
+    }
+
+    /// Reads the authority in `dir`, if there is one.
+    pub fn load(dir: &Path) -> Result<Option<Self>, PkiError> {
+        // In this order, since a rotation writes its own file first.
+        let files = (read(&dir.join(CERTIFICATE))?, read(&dir.join(KEY))?);
+        if let Some(rotated) = Self::load_rotated(dir)? {
+            return Ok(Some(rotated));
+        }
+        Ok(files.0.zip(files.1).map(|(certificate, key)| Self::first(certificate, key)))
     }
 
     /// Loads the authority from `dir`. Creates it if it is missing. Only the owner can read its
     /// files.
     pub fn load_or_create(dir: &Path, name: &str, now: Timestamp) -> Result<Self, PkiError> {
-        let at = |file: &str| dir.join(file);
-        let failed = |path: &Path| {
-            let path = path.to_owned();
-            move |source| PkiError::File { path, source }
-        };
-        let (certificate, key) = (at(CERTIFICATE), at(KEY));
-        // The key is written last, so that an interrupted start is repeated.
-        if certificate.exists() && key.exists() {
-            let certificate_pem = fs::read_to_string(&certificate).map_err(failed(&certificate))?;
-            let key_pem = fs::read_to_string(&key).map_err(failed(&key))?;
-            return Ok(Self { certificate_pem, key_pem });
-        }
-        let authority = Self::create(name, now)?;
+        let authority = Self::load(dir)?.map_or_else(|| Self::create(name, now), Ok)?;
         fs::create_dir_all(dir).map_err(failed(dir))?;
-        let write = |path: &Path, pem: &str| {
-            kogge_files::replace(path, pem.as_bytes()).map_err(failed(path))
-        };
-        write(&certificate, &authority.certificate_pem)?;
-        write(&key, &authority.key_pem)?;
+        authority.write_pem_files(dir)?;
         Ok(authority)
+    }
+
+    /// The key is written last, so that an interrupted first start is repeated.
+    fn write_pem_files(&self, dir: &Path) -> Result<(), PkiError> {
+        for (file, pem) in [(CERTIFICATE, &self.certificate_pem), (KEY, &self.key_pem)] {
+            let path = dir.join(file);
+            if read(&path)?.as_ref() != Some(pem) {
+                kogge_files::replace(&path, pem.as_bytes()).map_err(failed(&path))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn key_pem(&self) -> &str {
+        &self.key_pem
     }
 
     pub fn certificate_pem(&self) -> &str {
@@ -106,7 +125,8 @@ impl Authority {
         let (text, tag) = sealed.rsplit_once('.')?;
         let tag = URL_SAFE_NO_PAD.decode(tag).ok()?;
         let written = format!("{purpose}:{text}");
-        hmac::verify(&self.sealing_key(), written.as_bytes(), &tag).ok().map(|()| text)
+        let is_by = |it: &Self| hmac::verify(&it.sealing_key(), written.as_bytes(), &tag).is_ok();
+        self.trusted().any(is_by).then_some(text)
     }
 
     /// The key of ServiceAccounts' tokens. Its label has no colon, so no seal can reveal it.
@@ -120,11 +140,15 @@ impl Authority {
     }
 
     /// Issues a certificate for a server with these names and addresses. It is valid for a year.
+    /// Its chain also leads to earlier authorities, which clients may still have.
     pub fn server(&self, names: &[String], now: Timestamp) -> Result<Identity, PkiError> {
         let mut params = CertificateParams::new(names.to_vec())?;
         let name = names.first().map_or("kogge", String::as_str);
         params.distinguished_name.push(DnType::CommonName, name);
-        self.sign(params, ExtendedKeyUsagePurpose::ServerAuth, now)
+        set_validity(&mut params, now, 1);
+        let mut identity = self.sign(params, ExtendedKeyUsagePurpose::ServerAuth)?;
+        identity.certificate_pem += &self.links.concat();
+        Ok(identity)
     }
 
     /// Issues a client certificate that is valid for a year. The user is the common name, the group
@@ -133,20 +157,20 @@ impl Authority {
         let mut params = CertificateParams::new(Vec::new())?;
         params.distinguished_name.push(DnType::OrganizationName, group);
         params.distinguished_name.push(DnType::CommonName, user);
-        self.sign(params, ExtendedKeyUsagePurpose::ClientAuth, now)
+        set_validity(&mut params, now, 1);
+        request::set_start(&mut params, now);
+        self.sign(params, ExtendedKeyUsagePurpose::ClientAuth)
     }
 
     fn sign(
         &self,
         mut params: CertificateParams,
         purpose: ExtendedKeyUsagePurpose,
-        now: Timestamp,
     ) -> Result<Identity, PkiError> {
         params.key_usages =
             vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
         params.extended_key_usages = vec![purpose];
         params.use_authority_key_identifier_extension = true;
-        set_validity(&mut params, now, 1);
         let key = KeyPair::generate()?;
         let certificate = params.signed_by(&key, &self.issuer()?)?;
         Ok(Identity { certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })
@@ -156,6 +180,31 @@ impl Authority {
         let key = KeyPair::from_pem(&self.key_pem)?;
         Ok(Issuer::from_ca_cert_pem(&self.certificate_pem, key)?)
     }
+}
+
+fn authority_params(name: &str, now: Timestamp) -> Result<CertificateParams, PkiError> {
+    let mut params = CertificateParams::new(Vec::new())?;
+    params.distinguished_name.push(DnType::CommonName, name);
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![
+        KeyUsagePurpose::KeyCertSign,
+        KeyUsagePurpose::CrlSign,
+        KeyUsagePurpose::DigitalSignature,
+    ];
+    set_validity(&mut params, now, 10);
+    Ok(params)
+}
+
+fn read(path: &Path) -> Result<Option<String>, PkiError> {
+    match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some).map_err(failed(path)),
+    }
+}
+
+fn failed(path: &Path) -> impl FnOnce(io::Error) -> PkiError + use<> {
+    let path = path.to_owned();
+    move |source| PkiError::File { path, source }
 }
 
 /// Sets the validity: from yesterday, for clocks that are slow, until `years` from now.

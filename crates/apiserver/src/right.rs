@@ -1,6 +1,7 @@
 //! The right of a request that stays open, such as a watch, a log or a shell.
 //!
-//! Kubernetes authorizes such a request once. Here it ends with its right.
+//! Kubernetes authorizes such a request once. Here it ends with its right, and with its
+//! credential.
 
 use std::sync::{Arc, Weak};
 
@@ -8,14 +9,15 @@ use http::{HeaderMap, header, request::Parts};
 use tokio::sync::watch;
 
 use crate::{
-    authz, impersonation::impersonate, request::RequestInfo, state::State, status::Failure,
-    user::User,
+    authn::Credential, authz, impersonation::impersonate, request::RequestInfo, state::State,
+    status::Failure, user::User,
 };
 
 #[derive(Clone)]
 pub(crate) struct Right {
     request: Arc<Authorized>,
     changes: watch::Receiver<()>,
+    credential: Option<Credential>,
     refusal: Option<Failure>,
 }
 
@@ -49,19 +51,23 @@ impl Right {
         let mut changes = state.rights_changed.subscribe();
         // The roles may have changed since the request was authorized.
         changes.mark_changed();
-        Self { request: Arc::new(request), changes, refusal: None }
+        let credential = parts.extensions.get::<Credential>().cloned();
+        Self { request: Arc::new(request), changes, credential, refusal: None }
     }
 
-    /// 403 once the roles have denied the request, or 404 once the kind of a watch has gone.
+    /// 401 once the credential has ended, 403 once the roles have denied the request, or 404 once
+    /// the kind of a watch has gone.
     pub fn refusal(&mut self) -> Option<&Failure> {
         if self.changes.has_changed().unwrap_or(false) {
             self.changes.mark_unchanged();
             self.refusal = self.request.check().err().or(self.refusal.take());
         }
+        let ended = self.credential.as_mut().and_then(Credential::refusal);
+        self.refusal = ended.or(self.refusal.take());
         self.refusal.as_ref()
     }
 
-    /// Waits for a [refusal](Self::refusal).
+    /// Waits for a [refusal](Self::refusal) by the roles. `Draining` waits for the credential.
     pub async fn lost(right: Option<&mut Self>) -> Failure {
         let Some(right) = right else { return std::future::pending().await };
         loop {

@@ -38,6 +38,8 @@ Examples:
 pub const TOKEN: &str = "\
 Examples:
   kogge token create eu-1         Print the command that joins cluster eu-1; valid for an hour
+  kogge token create eu-1 --region eu --labels env=prod
+                                  The cluster joins with this region and label
   kogge token create --ttl 24h    A token for a cluster of any name, valid for a day
   kogge token create eu-1 --helm  Print only the command that installs the agent's chart
   kogge token list
@@ -219,6 +221,8 @@ pub const IDENTITY: &str = "\
 Examples:
   kogge identity export hub-identity.json
                                   Back up the hub's keys; keep the file secret
+  kogge identity revoke jane.crt  End one client certificate
+  kogge identity ca rotate        Begin to replace the hub's CA
   kogge identity recovered --dry-run
                                   The objects that each cluster would delete or change
   kogge identity recovered        End the recovery after you restored the hub's objects";

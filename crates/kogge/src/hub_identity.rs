@@ -1,7 +1,7 @@
 //! The identity of a hub: the keys that agents and members trust, and the id of its store. It can
 //! be exported without the hub's state, and restored to an empty disk.
 //!
-//! Its files in a data directory are `hub/id`, `hub/pki/ca.{crt,key}`, `hub/gossip/fleet.json` and,
+//! Its files in a data directory are `hub/id`, `hub/pki/`, `hub/gossip/fleet.json` and,
 //! if the hub created the store's encryption keys, `hub/encryption.yaml`.
 
 use std::{
@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use kogge_apiserver::pki;
+use kogge_apiserver::pki::{self, Authority};
 use kogge_hub::Recovering;
 use kogge_net::{check_keys, compare_keys, keys_file};
 use kogge_store::encryption::Keys;
@@ -25,8 +25,11 @@ use crate::data_dir::{self, ENCRYPTION_FILE};
 /// Version 2 has no encryption keys.
 const VERSION: u32 = 3;
 const OLDEST: u32 = 2;
+/// The version after a rotation of the CA. Earlier releases can read all other identities.
+const ROTATED: u32 = 4;
 
 const ID: &str = "hub/id";
+const PKI: &str = "hub/pki";
 pub const STORE: &str = "hub/store/store.redb";
 
 /// The hint in errors about the file.
@@ -42,6 +45,9 @@ pub struct HubIdentity {
     /// The certificate authority of servers and agents, PEM.
     ca_certificate: String,
     ca_key: String,
+    /// The whole CA, once it was rotated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    rotated_ca: Option<Authority>,
     /// The file with the fleet's signing keys, base64. They sign members and fences.
     fleet_keys: String,
     /// The file with the store's encryption keys. `None` if there is none, or if the user provides
@@ -68,13 +74,15 @@ impl HubIdentity {
         let Some(id) = id(dir)? else {
             bail!("no hub has run in {}; set its directory with --data-dir", dir.display());
         };
-        let [ca_certificate, ca_key, fleet_keys] = files(dir).map(|it| read_file(&it));
+        let (pki, [.., fleet_keys]) = (dir.join(PKI), files(dir));
+        let ca = Authority::load(&pki)?.with_context(|| format!("{} has no CA", pki.display()))?;
         Ok(Self {
-            version: VERSION,
+            version: if ca.was_rotated() { ROTATED } else { VERSION },
             id: id.to_string(),
-            ca_certificate: String::from_utf8(ca_certificate?)?,
-            ca_key: String::from_utf8(ca_key?)?,
-            fleet_keys: STANDARD.encode(fleet_keys?),
+            ca_certificate: ca.certificate_pem().to_owned(),
+            ca_key: ca.key_pem().to_owned(),
+            rotated_ca: Some(ca).filter(Authority::was_rotated),
+            fleet_keys: STANDARD.encode(read_file(&fleet_keys)?),
             encryption_config: encryption_config(dir)?,
         })
     }
@@ -95,10 +103,10 @@ impl HubIdentity {
         };
         let Versioned { version } =
             serde_json::from_slice(bytes).map_err(|it| invalid(it.into()))?;
-        if !(OLDEST..=VERSION).contains(&version) {
+        if !(OLDEST..=ROTATED).contains(&version) {
             bail!(
                 "{file} has version {version} of the identity format, and this kogge supports up \
-                 to {VERSION}: use the kogge that exported it, or a newer one"
+                 to {ROTATED}: use the kogge that exported it, or a newer one"
             );
         }
         let identity: Self = serde_json::from_slice(bytes).map_err(|it| invalid(it.into()))?;
@@ -154,7 +162,11 @@ impl HubIdentity {
         if present.is_none() && dir.join(STORE).exists() {
             bail!("{} has a store of an unknown hub; {HELP}", dir.display());
         }
-        for (path, content) in files(dir).iter().zip(&content) {
+        // The first two files are those of the CA. They differ before and after its rotation.
+        let (ca, stored) = (self.authority(), Authority::load(&dir.join(PKI))?);
+        let is_same_ca = stored.is_some_and(|it| it == ca || it.succeeds(&ca) || ca.succeeds(&it));
+        for (path, content) in files(dir).iter().zip(&content).skip(if is_same_ca { 2 } else { 0 })
+        {
             // Two versions of the fleet's keys, from before and after a rotation, match.
             let matches = |it: &[u8]| it == content || compare_keys(it, content).is_some();
             if fs::read(path).is_ok_and(|it| !matches(&it)) {
@@ -183,6 +195,11 @@ impl HubIdentity {
         Ok(())
     }
 
+    fn authority(&self) -> Authority {
+        let first = || Authority::first(self.ca_certificate.clone(), self.ca_key.clone());
+        self.rotated_ca.clone().unwrap_or_else(first)
+    }
+
     /// Writes the missing files. The file with the id comes last.
     fn fill(&self, dir: &Path, id: Uuid, content: &[Vec<u8>; 3]) -> anyhow::Result<()> {
         // An existing file stays, since its keys may have been rotated after the export.
@@ -190,6 +207,13 @@ impl HubIdentity {
             && encryption_config(dir)?.is_none()
         {
             write_private(&dir.join(ENCRYPTION_FILE), text.as_bytes())?;
+        }
+        let pki = dir.join(PKI);
+        if let Some(ca) = &self.rotated_ca
+            && Authority::load(&pki)?.is_none_or(|it| ca.succeeds(&it))
+        {
+            data_dir::create(&pki)?;
+            ca.save(&pki)?;
         }
         fill(dir, id, content)
     }
@@ -288,7 +312,7 @@ mod tests {
         let (pki, gossip) = (dir.path().join("hub/pki"), dir.path().join("hub/gossip"));
         let id = Uuid::from_u128(id);
         let now = Timestamp::UNIX_EPOCH;
-        pki::Authority::load_or_create(&pki, "test", now).expect("made");
+        Authority::load_or_create(&pki, "test", now).expect("made");
         kogge_net::Authority::load_or_create(&gossip, &id.to_string(), now).expect("made");
         write_id(dir.path(), id).expect("written");
         write_private(&dir.path().join(ENCRYPTION_FILE), Keys::generate("key1").as_bytes())
@@ -401,7 +425,7 @@ mod tests {
             &["exported is not the identity of a hub", "missing field", "identity export"],
         );
         let faults: [(Change, &str); 6] = [
-            (|it| it.version = 4, "has version 4 of the identity format"),
+            (|it| it.version = 5, "has version 5 of the identity format"),
             (|it| it.id = "one".into(), "not the identity of a hub: id is not a UUID"),
             (|it| it.ca_certificate = "x".into(), "caCertificate"),
             (|it| it.ca_key = "x".into(), "caKey is not a private key"),

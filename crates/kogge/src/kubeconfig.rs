@@ -80,6 +80,17 @@ pub fn write(path: &Path, kubeconfig: &Value) -> anyhow::Result<()> {
     written.with_context(|| format!("could not write {}", path.display()))
 }
 
+/// Replaces the CA, the certificate and the key of an entry in all contexts of a file.
+pub fn replace_credentials(path: &Path, old: &Entry, new: &Entry) -> anyhow::Result<()> {
+    let mut text = document::read(path)?.to_string();
+    for (old, new) in
+        [(&old.ca, &new.ca), (&old.certificate, &new.certificate), (&old.key, &new.key)]
+    {
+        text = text.replace(&STANDARD.encode(old), &STANDARD.encode(new));
+    }
+    write(path, &serde_json::from_str(&text)?)
+}
+
 /// The server that a command connects to.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Target {

@@ -2,23 +2,27 @@
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use anyhow::{Context as _, bail};
 use jiff::Timestamp;
 use kogge_apiserver::{
     ApiServer, User,
-    pki::Authority,
+    authn::revocation::issue_time,
+    pki::{Authority, CurrentAuthority},
     serve::{self, Extensions, Serving, TlsConfig},
     user::{ADMIN, CLUSTER_ADMINS},
 };
 use kogge_client::Resource;
-use kogge_hub::pull::CLUSTERS;
+use kogge_hub::{Hub, pull::CLUSTERS};
 use serde_json::json;
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, task::JoinSet};
 
-use crate::kubeconfig::Entry;
+use crate::{
+    clock,
+    kubeconfig::{self, Entry},
+};
 
 /// The port to listen on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +38,7 @@ pub enum Port {
 pub struct ServerOptions<'a> {
     /// The name of the kubeconfig context and of the certificate authority.
     pub name: &'a str,
-    /// The directory of the certificate authority.
+    /// The directory of the certificate authority, unless the extensions have one.
     pub pki: &'a Path,
     pub address: IpAddr,
     pub port: Port,
@@ -59,7 +63,9 @@ pub async fn serve(
 ) -> anyhow::Result<Endpoint> {
     let listener = bind(options.address, options.port).await?;
     let address = listener.local_addr().context("could not read the address of a listener")?;
-    let authority = authority(options.pki, options.name, now)?;
+    let given = extensions.token_authority.clone();
+    let current = given.map_or_else(|| authority(options.pki, options.name, now), Ok)?;
+    let authority = current.get();
     let mut names: Vec<String> =
         ["localhost", "127.0.0.1", "kubernetes", "kubernetes.default"].map(String::from).into();
     if !options.address.is_unspecified() {
@@ -70,12 +76,14 @@ pub async fn serve(
     names.dedup();
     let tls = TlsConfig {
         identity: authority.server(&names, now)?,
-        client_authority_pem: Some(authority.certificate_pem().to_owned()),
+        client_authority_pem: Some(authority.trusted_pem()),
         expiry_grace_group: extensions.extra_routes.as_ref().map(|_| CLUSTERS.to_owned()),
     };
     grant_admins(server).await?;
-    let admin = authority.client(ADMIN, CLUSTER_ADMINS, now)?;
-    let extensions = Extensions { token_authority: Some(authority.clone()), ..extensions };
+    let admin =
+        authority.client(ADMIN, CLUSTER_ADMINS, issue_time(&**server.store(), ADMIN, now))?;
+    let extensions =
+        Extensions { token_authority: Some(current), server_names: names, ..extensions };
     let serving = serve::listen_with(server.clone(), listener, &tls, extensions)?;
     let host = options.names.first().cloned().unwrap_or_else(|| reachable(address).to_string());
     let host = if host.contains(':') { format!("[{host}]") } else { host };
@@ -113,8 +121,45 @@ async fn grant_admins(server: &ApiServer) -> anyhow::Result<()> {
 }
 
 /// Returns the certificate authority of a server with this name. Creates it if there is none.
-pub fn authority(pki: &Path, name: &str, now: Timestamp) -> anyhow::Result<Authority> {
-    Ok(Authority::load_or_create(pki, &format!("kogge {name}"), now)?)
+pub fn authority(pki: &Path, name: &str, now: Timestamp) -> anyhow::Result<CurrentAuthority> {
+    Ok(CurrentAuthority::open(pki, &format!("kogge {name}"), now)?)
+}
+
+/// Writes the admin's kubeconfig, and [renews](renew_kubeconfig) it.
+pub fn keep_kubeconfig(hub: &Hub, path: &Path, admin: Entry) -> anyhow::Result<JoinSet<()>> {
+    kubeconfig::write(path, &kubeconfig::build(std::slice::from_ref(&admin)))?;
+    Ok(renew_kubeconfig(hub, path.to_owned(), admin))
+}
+
+/// Renews the admin's credentials in a kubeconfig at each rotation of the hub's CA, until the
+/// result is dropped.
+pub fn renew_kubeconfig(hub: &Hub, path: PathBuf, mut admin: Entry) -> JoinSet<()> {
+    let mut task = JoinSet::new();
+    let Some(current) = hub.extensions().token_authority else { return task };
+    task.spawn(async move {
+        let mut seen = admin.ca.clone();
+        loop {
+            current.replaced(&seen).await;
+            let authority = current.get();
+            authority.certificate_pem().clone_into(&mut seen);
+            match renewed(&path, &admin, &authority) {
+                Ok(renewed) => admin = renewed,
+                Err(error) => tracing::error!(
+                    error = format!("{error:#}"),
+                    "could not renew the admin's kubeconfig; a restart of the hub writes it"
+                ),
+            }
+        }
+    });
+    task
+}
+
+fn renewed(path: &Path, admin: &Entry, authority: &Authority) -> anyhow::Result<Entry> {
+    let identity = authority.client(ADMIN, CLUSTER_ADMINS, clock::now())?;
+    let (ca, certificate) = (authority.certificate_pem().to_owned(), identity.certificate_pem);
+    let renewed = Entry { ca, certificate, key: identity.key_pem, ..admin.clone() };
+    kubeconfig::replace_credentials(path, admin, &renewed)?;
+    Ok(renewed)
 }
 
 /// Returns an address that a client on this machine can connect to: localhost for `0.0.0.0` and

@@ -7,7 +7,8 @@ token: ""
 # Instead of `token`: a Secret with the key token.
 existingSecret: ""
 
-# The hub reads these when the cluster joins. Afterwards, edit the Cluster on the hub.
+# The hub reads these when the cluster joins. Afterwards, edit the Cluster on the hub. All but the
+# name need a token from `kogge token create --any-labels`. Other tokens have their own values.
 cluster:
   name: ""
   region: ""

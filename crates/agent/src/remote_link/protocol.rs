@@ -42,6 +42,9 @@ pub struct Receipt {
     /// The term of the cluster's newest leader. `None` without an election, and from older hubs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub term: Option<i64>,
+    /// The id of the key of the hub's CA. An agent that has another CA renews its certificate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authority: Option<String>,
 }
 
 /// The end of an agent's work.

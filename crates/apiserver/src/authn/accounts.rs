@@ -12,7 +12,14 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::jwt::{self, Jwt};
-use crate::{depth, object::meta, pki::Authority, user::User};
+use crate::{depth, object::meta, pki::CurrentAuthority, user::User};
+
+/// No ID token has this algorithm.
+pub(super) const ALGORITHM: &str = "HS256";
+
+/// The annotation of a Secret whose token a rotation of the authority has replaced. It has the id
+/// of the replaced token, which stays valid until the rotation is finished.
+pub(crate) const REPLACED_TOKEN: &str = "kogge.dev/replaced-token";
 
 /// The issuer of tokens, and the audience that the server itself accepts, as with kubeadm.
 pub(crate) const AUDIENCE: &str = "https://kubernetes.default.svc.cluster.local";
@@ -36,11 +43,11 @@ pub(crate) struct Grant<'a> {
 }
 
 #[derive(Clone)]
-pub(crate) struct AccountTokens(hmac::Key);
+pub(crate) struct AccountTokens(CurrentAuthority);
 
 impl AccountTokens {
-    pub fn new(authority: &Authority) -> Self {
-        Self(authority.token_key())
+    pub fn new(authority: &CurrentAuthority) -> Self {
+        Self(authority.clone())
     }
 
     pub fn issue(&self, grant: &Grant, now: Timestamp) -> String {
@@ -58,23 +65,42 @@ impl AccountTokens {
             claims[OBJECTS][text(&object["kind"]).to_lowercase()] =
                 json!({"name": meta(object, "name"), "uid": meta(object, "uid")});
         }
-        jwt::encode(&json!({"alg": "HS256"}), &claims, |it| hmac::sign(&self.0, it))
+        let key = self.0.get().token_key();
+        jwt::encode(&json!({"alg": ALGORITHM}), &claims, |it| hmac::sign(&key, it))
     }
 
     /// Returns the token if this server has signed it.
     pub fn own<'a>(&self, token: &'a str) -> Option<OwnToken<'a>> {
-        let jwt = Jwt::parse(token)?;
-        hmac::verify(&self.0, jwt.signed.as_bytes(), &jwt.signature).ok()?;
-        Some(OwnToken(jwt))
+        let (jwt, authority) = (Jwt::parse(token)?, self.0.get());
+        let signer = authority.trusted().position(|it| {
+            hmac::verify(&it.token_key(), jwt.signed.as_bytes(), &jwt.signature).is_ok()
+        })?;
+        Some(OwnToken(jwt, 0 < signer))
     }
 }
 
-/// A token with a valid signature of this server.
-pub(crate) struct OwnToken<'a>(Jwt<'a>);
+/// Whether a token names this very Secret. Its signature is not verified.
+pub(crate) fn names_secret(token: &str, secret: &Value) -> bool {
+    Jwt::parse(token).is_some_and(|it| it.claims[OBJECTS]["secret"]["uid"] == meta(secret, "uid"))
+}
+
+/// A token with a valid signature of this server, and whether the previous authority has signed it.
+pub(crate) struct OwnToken<'a>(Jwt<'a>, bool);
 
 impl OwnToken<'_> {
     pub fn audiences(&self) -> Vec<String> {
         self.0.audiences()
+    }
+
+    /// The id of a token that the previous authority has signed.
+    pub fn replaced_id(&self) -> Option<&str> {
+        self.0.claims["jti"].as_str().filter(|_| self.1)
+    }
+
+    fn is_in(&self, secret: &Value) -> bool {
+        let (token, annotations) = (&secret["data"]["token"], &secret["metadata"]["annotations"]);
+        let is_replaced = self.replaced_id().is_some_and(|it| annotations[REPLACED_TOKEN] == it);
+        *token == STANDARD.encode(self.0.text) || (is_replaced && !text(token).is_empty())
     }
 
     /// Whether the token was issued for this very object, and not for an earlier one of its name.
@@ -97,7 +123,7 @@ impl OwnToken<'_> {
                     let key = format!("authentication.kubernetes.io/{kind}-{field}").to_lowercase();
                     user.extra.insert(key, vec![meta(&bound, field).to_owned()]);
                 }
-            } else if !self.0.expires() && bound["data"]["token"] != STANDARD.encode(self.0.text) {
+            } else if !self.0.expires() && !self.is_in(&bound) {
                 return Err("the token was removed from its Secret".into());
             }
         }
@@ -119,7 +145,7 @@ impl OwnToken<'_> {
     }
 }
 
-/// Reads a ServiceAccount, or an object of one of the [`BOUND_KINDS`].
+/// Reads a ServiceAccount, a ConfigMap, or an object of one of the [`BOUND_KINDS`].
 pub(crate) fn stored(store: &dyn Store, kind: &str, namespace: &str, name: &str) -> Option<Value> {
     let key = match kind {
         "Node" => format!("/core/nodes/{name}"),
@@ -137,6 +163,7 @@ mod tests {
     use kogge_store::{Change, Embedded, Expect, Op};
 
     use super::*;
+    use crate::pki::Authority;
 
     #[tokio::test]
     async fn token_of_a_node_is_valid_until_it_expires() {
@@ -149,7 +176,7 @@ mod tests {
             let change = Change::Put(object.to_string().into());
             store.txn(vec![Op { key: key.into(), expect: Expect::Absent, change }]).await.unwrap();
         }
-        let tokens = AccountTokens::new(&Authority::create("test", at(0)).unwrap());
+        let tokens = AccountTokens::new(&Authority::create("test", at(0)).unwrap().into());
         let grant = Grant { account, bound: Some(node), audiences: &[], expires: Some(at(600)) };
         let token = tokens.issue(&grant, at(0));
         let user = |second| tokens.own(&token).unwrap().user(&store, at(second));

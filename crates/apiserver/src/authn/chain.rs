@@ -6,21 +6,24 @@ use std::sync::Arc;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::{HeaderMap, header};
 use jiff::Timestamp;
+use kogge_model::CERTIFICATE_GRACE;
 use kogge_store::Store;
 
 use super::{
     CertifiedUser, TokenAuthenticator,
-    accounts::{AUDIENCE, AccountTokens},
+    accounts::{ALGORITHM, AUDIENCE, AccountTokens},
     jwt::Jwt,
     oidc::Oidc,
+    revocation::is_revoked,
 };
-use crate::{status::Failure, user::User, websocket::TOKEN_PROTOCOL};
+use crate::{pki::CurrentAuthority, status::Failure, user::User, websocket::TOKEN_PROTOCOL};
 
 pub(crate) struct Authenticators {
     pub store: Arc<dyn Store>,
     pub now: fn() -> Timestamp,
-    /// The group whose certificates only the TLS handshake checks for their expiry.
+    /// The group whose certificates are valid for [`CERTIFICATE_GRACE`] after their expiry.
     pub expiry_grace_group: Option<String>,
+    pub authority: Option<CurrentAuthority>,
     pub tokens: Vec<Arc<dyn TokenAuthenticator>>,
     pub accounts: Option<AccountTokens>,
     pub oidc: Option<Arc<Oidc>>,
@@ -36,7 +39,7 @@ impl Authenticators {
         peer: Option<&Arc<CertifiedUser>>,
     ) -> Result<Arc<User>, Failure> {
         let user = match (peer, bearer_token(headers)) {
-            (Some(peer), _) => self.unexpired(peer),
+            (Some(peer), _) => self.check_certificate(peer).map(|()| peer.user.clone()),
             (None, Ok(None)) => Ok(Arc::new(User::anonymous())),
             (None, Ok(Some(token))) => self.review(&token, &[]).await.map(|it| Arc::new(it.0)),
             (None, Err(reason)) => Err(reason.to_owned()),
@@ -48,12 +51,36 @@ impl Authenticators {
     }
 
     /// A connection, or a resumed TLS session, can last longer than its certificate.
-    fn unexpired(&self, peer: &CertifiedUser) -> Result<Arc<User>, String> {
+    pub(super) fn check_certificate(&self, peer: &CertifiedUser) -> Result<(), String> {
         let has_grace = self.expiry_grace_group.as_ref().is_some_and(|it| peer.user.is_in(it));
-        if peer.expires < (self.now)() && !has_grace {
+        let late = (self.now)().duration_since(peer.expires);
+        if late.is_positive() && !(has_grace && late.unsigned_abs() < CERTIFICATE_GRACE) {
             return Err("the client certificate has expired".into());
         }
-        Ok(peer.user.clone())
+        if let Some(authority) = self.authority.as_ref().map(CurrentAuthority::get) {
+            let is_trusted =
+                |pem: &String| authority.trusted().any(|it| it.certificate_pem() == pem);
+            if !peer.anchors.iter().all(is_trusted) {
+                return Err("the CA of the client certificate was replaced".into());
+            }
+        }
+        if is_revoked(&*self.store, peer) {
+            return Err("the client certificate was revoked".into());
+        }
+        Ok(())
+    }
+
+    /// Checks a token that [`Self::review`] has accepted. The signature of an ID token is not
+    /// verified again.
+    pub(super) fn check_again(&self, token: &str) -> Result<(), String> {
+        if let Some(token) = self.accounts.as_ref().and_then(|it| it.own(token)) {
+            return token.user(&*self.store, (self.now)()).map(drop);
+        }
+        if self.tokens.iter().any(|it| it.user(token).is_some()) {
+            return Ok(());
+        }
+        let id_token = Jwt::parse(token).filter(|it| it.header["alg"] != ALGORITHM);
+        id_token.ok_or("the token is no longer valid")?.check_times((self.now)())
     }
 
     /// Returns the user of a token, and those of `audiences` that the token is for. An empty list
@@ -89,7 +116,7 @@ impl Authenticators {
 
 /// The token of a request. A browser cannot set headers for a WebSocket, so it offers its token as
 /// a protocol.
-fn bearer_token(headers: &HeaderMap) -> Result<Option<String>, &'static str> {
+pub(super) fn bearer_token(headers: &HeaderMap) -> Result<Option<String>, &'static str> {
     let values = |name| headers.get_all(name).into_iter().filter_map(|it| it.to_str().ok());
     if let Some(given) = values(header::AUTHORIZATION).next() {
         let bearer = given.split_once(' ').filter(|it| it.0.eq_ignore_ascii_case("bearer"));
@@ -106,8 +133,35 @@ fn bearer_token(headers: &HeaderMap) -> Result<Option<String>, &'static str> {
 mod tests {
     use futures::executor::block_on;
     use kogge_store::Embedded;
+    use serde_json::json;
 
     use super::{super::StaticTokens, *};
+
+    fn authenticators() -> Authenticators {
+        let known = StaticTokens([("t0ken".to_owned(), User::new("ada", []))].into());
+        Authenticators {
+            store: Arc::new(Embedded::in_memory()),
+            now: || Timestamp::UNIX_EPOCH,
+            expiry_grace_group: Some("agents".into()),
+            authority: None,
+            tokens: vec![Arc::new(known)],
+            accounts: None,
+            oidc: None,
+        }
+    }
+
+    #[test]
+    fn open_request_ends_with_its_token() {
+        let check = |algorithm: &str, expires: i64| {
+            let (header, claims) = (json!({"alg": algorithm}), json!({"exp": expires}));
+            authenticators().check_again(&super::super::jwt::encode(&header, &claims, |_| [0]))
+        };
+        assert_eq!(check("RS256", 1), Ok(()));
+        assert_eq!(check("RS256", 0), Err("the token has expired".into()));
+        // The token of a ServiceAccount, whose key has gone.
+        assert!(check(ALGORITHM, 1).is_err());
+        assert_eq!(authenticators().check_again("t0ken"), Ok(()));
+    }
 
     #[track_caller]
     fn check(authorization: Option<&str>, peer: Option<CertifiedUser>, want: Result<&str, u16>) {
@@ -115,16 +169,7 @@ mod tests {
         if let Some(value) = authorization {
             headers.insert(header::AUTHORIZATION, value.parse().unwrap());
         }
-        let known = StaticTokens([("t0ken".to_owned(), User::new("ada", []))].into());
-        let authenticators = Authenticators {
-            store: Arc::new(Embedded::in_memory()),
-            now: || Timestamp::UNIX_EPOCH,
-            expiry_grace_group: Some("agents".into()),
-            tokens: vec![Arc::new(known)],
-            accounts: None,
-            oidc: None,
-        };
-        let found = block_on(authenticators.authenticate(&headers, peer.map(Arc::new).as_ref()));
+        let found = block_on(authenticators().authenticate(&headers, peer.map(Arc::new).as_ref()));
         let found = found.map(|it| it.name.clone()).map_err(|it| it.code);
         assert_eq!(found, want.map(str::to_owned));
     }
@@ -149,10 +194,14 @@ mod tests {
     fn certificate_expires_on_an_open_connection() {
         let peer = |group: &str, second| CertifiedUser {
             user: Arc::new(User::new("ada", [group.to_owned()])),
+            issued: Timestamp::MIN,
             expires: Timestamp::from_second(second).unwrap(),
+            key_id: String::new(),
+            anchors: Vec::new(),
         };
         check(None, Some(peer("team", 1)), Ok("ada"));
         check(None, Some(peer("team", -1)), Err(401));
         check(None, Some(peer("agents", -1)), Ok("ada"));
+        check(None, Some(peer("agents", -8 * 86_400)), Err(401));
     }
 }

@@ -12,7 +12,7 @@ use kogge_store::RangeQuery;
 use serde_json::{Value, json};
 
 use super::caller::{Caller, ResponseError};
-use crate::{object, server::ApiServer, state::State};
+use crate::{object, pki::CurrentAuthority, server::ApiServer, state::State};
 
 const NAME: &str = "kube-root-ca.crt";
 const KEY: &str = "ca.crt";
@@ -21,14 +21,24 @@ const MAPS: &str = "/core/configmaps/";
 const USER: &str = "system:serviceaccount:kube-system:root-ca-cert-publisher";
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Publishes the PEM authority until the server is dropped.
-pub(crate) fn start(server: &ApiServer, authority: &str) {
+/// Publishes the `current` authority, or else the PEM one, until the server is dropped.
+pub(crate) fn start(server: &ApiServer, pem: &str, current: Option<CurrentAuthority>) {
     let metrics = server.metrics().controller("root-ca-cert-publisher", 1);
-    server.state.run(run(Arc::downgrade(&server.state), authority.into(), metrics));
+    let (state, pem) = (Arc::downgrade(&server.state), pem.to_owned());
+    server.state.run(async move {
+        let Some(current) = current else { return run(&state, &pem, &metrics).await };
+        loop {
+            let pem = current.certificate_pem();
+            tokio::select! {
+                () = run(&state, &pem, &metrics) => return,
+                () = current.replaced(&pem) => {}
+            }
+        }
+    });
 }
 
-async fn run(server: Weak<State>, authority: Arc<str>, metrics: Arc<ControllerMetrics>) {
-    while follow(&server, &authority, &metrics).await.is_some() {
+async fn run(server: &Weak<State>, authority: &str, metrics: &Arc<ControllerMetrics>) {
+    while follow(server, authority, metrics).await.is_some() {
         // A watch ended or a write failed. Restarts after a delay.
         tokio::time::sleep(RETRY_AFTER).await;
     }

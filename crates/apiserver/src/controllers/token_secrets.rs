@@ -18,9 +18,9 @@ use serde_json::{Value, json};
 
 use super::caller::{Caller, ResponseError};
 use crate::{
-    authn::accounts::{self, ACCOUNT, AUDIENCE, AccountTokens, Grant},
+    authn::accounts::{self, ACCOUNT, AUDIENCE, AccountTokens, Grant, OwnToken, REPLACED_TOKEN},
     object::{self, is_terminating, meta},
-    pki::Authority,
+    pki::CurrentAuthority,
     server::ApiServer,
     state::State,
 };
@@ -34,18 +34,24 @@ const USER: &str = "system:kogge:token-controller";
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Fills Secrets until the server is dropped.
-pub(crate) fn start(server: &ApiServer, authority: &Authority) {
+pub(crate) fn start(server: &ApiServer, authority: &CurrentAuthority) {
     let mut controller = Controller {
         server: Arc::downgrade(&server.state),
         tokens: AccountTokens::new(authority),
-        authority_pem: authority.certificate_pem().to_owned(),
+        authority_pem: String::new(),
         accounts: BTreeMap::new(),
         metrics: server.metrics().controller("serviceaccount-token", 1),
     };
+    let authority = authority.clone();
     server.state.run(async move {
         loop {
-            controller.follow().await;
-            tokio::time::sleep(RETRY_AFTER).await;
+            let pem = authority.certificate_pem();
+            controller.authority_pem.clone_from(&pem);
+            tokio::select! {
+                biased;
+                () = authority.replaced(&pem) => {}
+                _ = controller.follow() => tokio::time::sleep(RETRY_AFTER).await,
+            }
         }
     });
 }
@@ -116,12 +122,18 @@ impl Controller {
         }
     }
 
-    /// The patch for a Secret without a token, or with a token for earlier objects.
+    /// The patch for a Secret without a token, or with a token for earlier objects, or of an
+    /// earlier authority.
     fn decide(&self, secret: &Value, account: &Value, now: Timestamp) -> Option<Value> {
         let token = STANDARD.decode(secret["data"]["token"].as_str().unwrap_or_default()).ok()?;
         let token = String::from_utf8(token).ok()?;
         let own = self.tokens.own(&token);
-        let is_outdated = own.is_some_and(|it| !it.belongs_to(account) || !it.belongs_to(secret));
+        let fits = |it: &&OwnToken| it.belongs_to(account) && it.belongs_to(secret);
+        let replaced = own.as_ref().filter(fits).and_then(OwnToken::replaced_id);
+        let is_outdated = match &own {
+            Some(own) => !fits(&own) || replaced.is_some(),
+            None => accounts::names_secret(&token, secret),
+        };
         if !(token.is_empty() || is_outdated) || is_terminating(secret) || is_terminating(account) {
             return None;
         }
@@ -130,7 +142,7 @@ impl Controller {
         Some(json!({
             "metadata": {
                 "resourceVersion": meta(secret, "resourceVersion"),
-                "annotations": {ACCOUNT_UID: meta(account, "uid")},
+                "annotations": {ACCOUNT_UID: meta(account, "uid"), REPLACED_TOKEN: replaced},
             },
             "data": {
                 "token": STANDARD.encode(self.tokens.issue(&grant, now)),

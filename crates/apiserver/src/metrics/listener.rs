@@ -1,8 +1,9 @@
 //! Metrics of a listening server: refusals by its limits, and the expiry of its certificates.
 
-use std::{fmt, sync::OnceLock};
+use std::{fmt, sync::Mutex};
 
 use kogge_metrics::{DescriptorEncoder, Encode as _};
+use kogge_model::locks;
 use prometheus_client::metrics::counter::Counter;
 use x509_parser::pem::parse_x509_pem;
 
@@ -29,7 +30,7 @@ pub(crate) struct Listener {
     /// Indexed by [`Limit`].
     refusals: [Counter; LIMITS.len()],
     /// Unix times, by the role of the certificate.
-    expiries: OnceLock<Vec<(&'static str, i64)>>,
+    expiries: Mutex<Vec<(&'static str, i64)>>,
 }
 
 impl Listener {
@@ -37,11 +38,10 @@ impl Listener {
         self.refusals[limit as usize].inc();
     }
 
-    /// Only the first call has an effect.
     pub fn record_certificates(&self, serving_pem: &str, authority_pem: Option<&str>) {
         let all = [("ca", authority_pem), ("serving", Some(serving_pem))];
         let expiries = all.into_iter().filter_map(|(role, pem)| Some((role, expiry(pem?)?)));
-        self.expiries.get_or_init(|| expiries.collect());
+        *locks::lock(&self.expiries) = expiries.collect();
     }
 
     pub(super) fn collect(&self, out: &mut DescriptorEncoder) -> fmt::Result {
@@ -50,11 +50,11 @@ impl Listener {
             "Requests and connections that a limit refused or ended.",
             LIMITS.map(|(limit, name)| ([("limit", name)], self.refusals[limit as usize].get())),
         )?;
-        let expiries = self.expiries.get().into_iter().flatten();
+        let expiries = locks::lock(&self.expiries).clone();
         out.gauges(
             "kogge_certificate_expiration_timestamp_seconds",
             "Expiry of a certificate since the Unix epoch.",
-            expiries.map(|(role, at)| ([("certificate", *role)], *at)),
+            expiries.into_iter().map(|(role, at)| ([("certificate", role)], at)),
         )
     }
 }

@@ -12,8 +12,9 @@ use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude
 
 use super::{Authority, PkiError};
 
-/// The start of the validity before now, for clocks that are slow.
-const BACKDATED: Duration = Duration::from_mins(5);
+/// The start of the validity before now, for clocks that are slow. A revocation derives the time of
+/// issue from it.
+pub(crate) const BACKDATED: Duration = Duration::from_mins(5);
 
 /// The subject attribute with the user's uid, as Kubernetes defines it.
 pub(crate) const USER_UID: &[u64] = &[1, 3, 6, 1, 4, 1, 57683, 2];
@@ -46,13 +47,19 @@ pub fn request(user: &str, group: &str) -> Result<KeyAndRequest, PkiError> {
     Ok(KeyAndRequest { key_pem: key.serialize_pem(), request_pem })
 }
 
-/// The SHA-256 digest of a certificate's public key (SubjectPublicKeyInfo), which clients pin.
-pub fn spki_sha256(certificate_pem: &str) -> Result<[u8; 32], PkiError> {
+/// The SHA-256 digest of a certificate's public key (SubjectPublicKeyInfo), in hex. Clients pin it.
+pub fn key_id(certificate_pem: &str) -> Result<String, PkiError> {
     let (_, pem) = x509_parser::pem::parse_x509_pem(certificate_pem.as_bytes())
         .map_err(|_| PkiError::NotACertificate)?;
     let (_, certificate) =
         X509Certificate::from_der(&pem.contents).map_err(|_| PkiError::NotACertificate)?;
-    Ok(Sha256::digest(certificate.public_key().raw).into())
+    Ok(digest(certificate.public_key().raw))
+}
+
+/// SHA-256, with two lower-case digits for each byte.
+pub(crate) fn digest(bytes: &[u8]) -> String {
+    let digits = Sha256::digest(bytes).into_iter().flat_map(|it| [it >> 4, it & 0xf]);
+    digits.filter_map(|it| char::from_digit(it.into(), 16)).collect()
 }
 
 /// Information about a certificate.
@@ -61,6 +68,7 @@ pub struct CertificateInfo {
     pub expires: Timestamp,
     /// The first URI among the alternative names.
     pub uri: Option<String>,
+    pub is_authority: bool,
 }
 
 /// Parses the first certificate of a PEM text.
@@ -71,7 +79,8 @@ pub fn certificate_info(certificate_pem: &str) -> Result<CertificateInfo, PkiErr
         X509Certificate::from_der(&pem.contents).map_err(|_| PkiError::NotACertificate)?;
     let expires = Timestamp::from_second(certificate.validity().not_after.timestamp())
         .map_err(|_| PkiError::NotACertificate)?;
-    Ok(CertificateInfo { expires, uri: uris(&certificate).into_iter().next() })
+    let (uri, is_authority) = (uris(&certificate).into_iter().next(), certificate.is_ca());
+    Ok(CertificateInfo { expires, uri, is_authority })
 }
 
 /// The URIs among the alternative names.
@@ -112,11 +121,14 @@ impl Authority {
     }
 }
 
-pub(super) fn set_life(params: &mut CertificateParams, now: Timestamp, life: Duration) {
+pub(super) fn set_start(params: &mut CertificateParams, now: Timestamp) {
     let seconds = u64::try_from(now.as_second()).unwrap_or(0);
-    let moment = date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
-    params.not_before = moment - BACKDATED;
-    params.not_after = moment + life;
+    params.not_before = date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds) - BACKDATED;
+}
+
+pub(super) fn set_life(params: &mut CertificateParams, now: Timestamp, life: Duration) {
+    set_start(params, now);
+    params.not_after = params.not_before + BACKDATED + life;
 }
 
 #[cfg(test)]
@@ -186,6 +198,6 @@ mod tests {
             uri: "a://b".into(),
         };
         assert!(authority.certify("nonsense", &subject, now, Duration::ZERO).is_err());
-        assert!(spki_sha256("nonsense").is_err());
+        assert!(key_id("nonsense").is_err());
     }
 }

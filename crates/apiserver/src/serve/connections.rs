@@ -14,14 +14,14 @@ use tokio::{
     sync::{Notify, mpsc},
     time::{sleep, timeout},
 };
-use tokio_rustls::TlsAcceptor;
 
 use super::{
     Context, answer,
     limits::{Slot, Slots},
     sending,
+    tls::{Acceptor, Acceptors},
 };
-use crate::{audit::Remote, authn::user_of_certificate, body::BoxError, metrics::Limit};
+use crate::{audit::Remote, body::BoxError, metrics::Limit};
 
 /// The time limit for a TLS handshake, for the headers of an HTTP/1.1 request, and for an idle
 /// HTTP/1.1 connection.
@@ -40,7 +40,7 @@ const PING_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_HEADER_BYTES: u32 = 128 << 10;
 
 /// Accepts connections until the server drains. Then waits until all of them have ended.
-pub(super) async fn accept_all(listener: TcpListener, acceptor: TlsAcceptor, context: Context) {
+pub(super) async fn accept_all(listener: TcpListener, mut acceptors: Acceptors, context: Context) {
     let mut stop = context.draining.clone();
     // The channel closes when the last connection ends.
     let (open, mut all_ended) = mpsc::channel::<Infallible>(1);
@@ -51,7 +51,7 @@ pub(super) async fn accept_all(listener: TcpListener, acceptor: TlsAcceptor, con
         };
         match accepted {
             Ok((stream, _)) => {
-                let (acceptor, context) = (acceptor.clone(), context.clone());
+                let (acceptor, context) = (acceptors.current(&context.server), context.clone());
                 let (slot, open) = (context.handshakes.enter(), open.clone());
                 tokio::spawn(async move {
                     let _open = open;
@@ -74,7 +74,7 @@ pub(super) async fn accept_all(listener: TcpListener, acceptor: TlsAcceptor, con
 
 async fn connection(
     stream: TcpStream,
-    acceptor: &TlsAcceptor,
+    acceptor: &Acceptor,
     context: Context,
     slot: Slot,
 ) -> Result<(), BoxError> {
@@ -84,7 +84,7 @@ async fn connection(
     SockRef::from(&stream).set_tcp_keepalive(&keepalive.with_retries(3))?;
     let remote = Remote(stream.peer_addr()?.ip());
     let stream = tokio::select! {
-        done = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)) => {
+        done = timeout(HANDSHAKE_TIMEOUT, acceptor.tls.accept(stream)) => {
             done.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??
         }
         () = slot.lost() => {
@@ -96,7 +96,7 @@ async fn connection(
         .get_ref()
         .1
         .peer_certificates()
-        .and_then(|chain| user_of_certificate(chain.first()?))
+        .and_then(|chain| acceptor.peer(chain.first()?))
         .map(Arc::new);
     let authenticated = Arc::new(Notify::new());
     if peer.is_some() {

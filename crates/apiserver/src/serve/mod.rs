@@ -21,6 +21,7 @@ use tokio::{
 };
 
 use self::limits::Slots;
+use self::tls::Acceptors;
 pub use self::{
     limits::Limits,
     tls::{CertificateFiles, TlsConfig, TlsError},
@@ -29,13 +30,14 @@ pub use crate::draining::Draining;
 use crate::{
     audit::{self, Notes},
     authn::{
-        Authenticators, CertifiedUser, TokenAuthenticator, accounts::AccountTokens, oidc::Oidc,
+        Authenticators, CertifiedUser, Credential, TokenAuthenticator, accounts::AccountTokens,
+        oidc::Oidc,
     },
     body::Body,
     controllers::{root_ca, token_secrets},
     in_flight::{InFlight, Permit, with_permit},
     metrics::Limit,
-    pki::Authority,
+    pki::CurrentAuthority,
     receive,
     request::RequestInfo,
     request_id::RequestId,
@@ -79,8 +81,10 @@ pub type Alias = fn(&Uri) -> Option<Uri>;
 pub struct Extensions {
     /// Authenticators for bearer tokens.
     pub tokens: Vec<Arc<dyn TokenAuthenticator>>,
-    /// With an authority, ServiceAccounts get tokens. They are valid as long as its key stays.
-    pub token_authority: Option<Authority>,
+    /// With an authority, ServiceAccounts get tokens. After its rotation the server issues its own
+    /// certificate for `server_names`.
+    pub token_authority: Option<CurrentAuthority>,
+    pub server_names: Vec<String>,
     pub oidc: Option<Arc<Oidc>>,
     pub extra_routes: Option<Arc<dyn ExtraRoutes>>,
     pub alias: Option<Alias>,
@@ -153,11 +157,11 @@ pub fn listen_with(
     tls: &TlsConfig,
     extensions: Extensions,
 ) -> Result<Serving, TlsError> {
-    let acceptor = tls.acceptor(extensions.other_certificate.clone())?;
+    let acceptor = Acceptors::new(tls, &extensions)?;
     let address = listener.local_addr().map_err(TlsError::Listener)?;
     let (stopping, stop) = watch::channel(false);
     if let Some(authority) = &tls.client_authority_pem {
-        root_ca::start(&server, authority);
+        root_ca::start(&server, authority, extensions.token_authority.clone());
     }
     let (serving, authority) = (&tls.identity.certificate_pem, tls.client_authority_pem.as_deref());
     server.state.metrics.listener.record_certificates(serving, authority);
@@ -191,6 +195,7 @@ fn start_authentication(
         store: server.store().clone(),
         now: server.state.config.now,
         expiry_grace_group: tls.expiry_grace_group.clone(),
+        authority: extensions.token_authority.clone(),
         tokens: extensions.tokens.clone(),
         accounts: extensions.token_authority.as_ref().map(AccountTokens::new),
         oidc: extensions.oidc.clone(),
@@ -217,6 +222,11 @@ async fn answer(
     let (method, uri, started) = (request.method().clone(), request.uri().clone(), Instant::now());
     let id = RequestId::assign(&mut request);
     let caller = context.authenticators.authenticate(request.headers(), peer).await;
+    let credential = Credential::of(&context.authenticators, request.headers(), peer);
+    request.extensions_mut().insert(context.draining.with(credential.clone()));
+    if let Some(credential) = credential {
+        request.extensions_mut().insert(credential);
+    }
     let user = caller.as_ref().ok().cloned();
     let audited = audit::begin(context.server.audit(), caller.as_deref().ok(), &mut request);
     if peer.is_none() && caller.as_ref().is_ok_and(|it| it.name != ANONYMOUS) {
@@ -249,7 +259,6 @@ async fn route(
         Ok(caller) => caller,
         Err(refusal) => return refuse(request, refusal).await,
     };
-    request.extensions_mut().insert(context.draining.clone());
     request.extensions_mut().insert(context.in_flight.clone());
     let Some(routes) = context.extra_routes_of(request.uri()) else {
         return Ok(context.server.handle(caller, request).await);

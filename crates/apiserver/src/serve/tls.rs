@@ -2,6 +2,7 @@
 
 mod expiry_grace;
 mod named;
+mod rotating;
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -15,8 +16,9 @@ use rustls::{
 use tokio_rustls::TlsAcceptor;
 
 pub use self::named::CertificateFiles;
+pub(super) use self::rotating::{Acceptor, Acceptors};
 use self::{expiry_grace::ExpiredCertificateGrace, named::ByName};
-use crate::pki::Identity;
+use crate::pki::{Identity, PkiError};
 
 /// TLS 1.2 and 1.3.
 #[derive(Clone)]
@@ -37,6 +39,8 @@ pub enum TlsError {
     Authority(#[source] rustls::pki_types::pem::Error),
     #[error("could not use {}: {reason}", path.display())]
     File { path: PathBuf, reason: String },
+    #[error("could not issue the server's certificate")]
+    Issue(#[from] PkiError),
     #[error("could not set up TLS")]
     Tls(#[from] rustls::Error),
     #[error("could not set up client certificates")]
@@ -46,10 +50,7 @@ pub enum TlsError {
 }
 
 impl TlsConfig {
-    pub(super) fn acceptor(
-        &self,
-        other: Option<CertificateFiles>,
-    ) -> Result<TlsAcceptor, TlsError> {
+    fn acceptor(&self, other: Option<CertificateFiles>) -> Result<TlsAcceptor, TlsError> {
         let provider = Arc::new(ring::default_provider());
         let builder = ServerConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()?;

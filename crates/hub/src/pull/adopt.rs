@@ -153,7 +153,7 @@ impl FactUpdates {
     }
 }
 
-fn facts_of(cluster: Cluster) -> Facts {
+pub(crate) fn facts_of(cluster: Cluster) -> Facts {
     let Cluster { metadata, spec, .. } = cluster;
     let zones = spec.all_zones();
     let ClusterSpec { provider, region, taints, .. } = spec;

@@ -3,9 +3,10 @@
 //! With a bootstrap `token` an agent requests a certificate, which `controllers/signing` issues.
 //! With the certificate it receives its cluster's works (`desired_stream`) and sends reports
 //! (`intake`). `origin` refuses certificates of other hubs. `adopt` registers clusters that the hub
-//! has lost. The routes are in `routes`.
+//! has lost. `credentials` ends certificates. The routes are in `routes`.
 
 pub(crate) mod adopt;
+pub mod credentials;
 pub(crate) mod desired_stream;
 pub(crate) mod intake;
 pub(crate) mod origin;
@@ -15,7 +16,7 @@ pub(crate) mod token;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kogge_apiserver::{User, pki::Authority};
+use kogge_apiserver::{User, pki::CurrentAuthority};
 use kogge_client::{Apply, Client, Error, Resource};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -74,10 +75,17 @@ pub const TOKEN_TYPE: &str = "bootstrap.kubernetes.io/token";
 /// cluster. Earlier releases wrote the name of the request.
 pub const USED_BY: &str = "kogge.dev/used-by";
 
+/// The key in the Secret of a token with the labels, region, zone and provider of its cluster, as
+/// the JSON of an [`Introduction`]. Without it the agent chooses them, as in earlier releases.
+pub const TOKEN_FACTS: &str = "cluster-facts";
+
+/// The reason of the approval of an agent's request if its message is a warning.
+pub const APPROVED_WITH_WARNING: &str = "OfTheFleetWithWarning";
+
 /// The authority that issues the certificates of agents.
 pub struct AgentCertificates {
     /// It also issues the client certificates of users.
-    pub authority: Authority,
+    pub authority: CurrentAuthority,
     /// The life of a certificate.
     pub life: Duration,
 }

@@ -2,7 +2,7 @@
 //! restored with an older store. They are sealed, so that an agent cannot make up one and start a
 //! recovery.
 
-use kogge_apiserver::{ApiServer, pki::Authority};
+use kogge_apiserver::{ApiServer, pki::CurrentAuthority};
 
 use crate::{engine::context::Shared, state::recovery::Position};
 
@@ -10,7 +10,7 @@ use crate::{engine::context::Shared, state::recovery::Position};
 pub(crate) struct Positions {
     pub hub: Shared,
     pub server: ApiServer,
-    pub authority: Authority,
+    pub authority: CurrentAuthority,
 }
 
 impl Positions {
@@ -20,13 +20,14 @@ impl Positions {
 
     /// Seals a position for an agent to remember.
     pub fn seal(&self, position: Position) -> String {
-        self.authority.seal(&self.purpose(), &position.to_string())
+        self.authority.get().seal(&self.purpose(), &position.to_string())
     }
 
     /// Compares the position that an agent remembers with the hub's own. If it is newer, a recovery
     /// begins.
     pub fn compare(&self, cluster: &str, sealed: Option<&str>) {
-        let known = sealed.and_then(|it| self.authority.unseal(&self.purpose(), it)?.parse().ok());
+        let authority = self.authority.get();
+        let known = sealed.and_then(|it| authority.unseal(&self.purpose(), it)?.parse().ok());
         let revision = self.server.store().revision();
         let compared = self.hub.recovery.compare(cluster, known, revision, (self.hub.now)());
         if let Err(error) = compared {

@@ -11,7 +11,7 @@ use kogge_apiserver::{
 use kogge_client::{ObjectKey, object};
 use serde_json::Value;
 
-use super::{BOOTSTRAPPERS, TOKEN_TYPE, USED_BY, token_secret};
+use super::{BOOTSTRAPPERS, Introduction, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
 use crate::state::{cache::Cache, kinds::secret_data};
 
 const USER: &str = "system:bootstrap:";
@@ -24,6 +24,8 @@ pub(crate) struct Bootstrap {
     pub expires: Option<Timestamp>,
     /// The name of the only cluster that may join with it.
     pub cluster: Option<String>,
+    /// See [`TOKEN_FACTS`].
+    pub facts: Option<Box<Introduction>>,
     /// The certificate request that used it. See [`USED_BY`].
     pub used_by: Option<String>,
     pub resource_version: String,
@@ -36,7 +38,7 @@ impl fmt::Debug for Bootstrap {
 }
 
 impl Bootstrap {
-    /// Reads a Secret. `None` if it is no token, or if its expiration is invalid.
+    /// Reads a Secret. `None` if it is no token, or if its expiration or its facts are invalid.
     pub fn of(secret: &Value) -> Option<Self> {
         let text = |key: &str| secret_data(secret, key).and_then(|it| String::from_utf8(it).ok());
         let allowed = text("usage-bootstrap-authentication").as_deref() == Some("true");
@@ -48,6 +50,7 @@ impl Bootstrap {
             return None;
         }
         let expires = text("expiration").map(|it| it.parse()).transpose().ok()?;
+        let facts = secret_data(secret, TOKEN_FACTS).map(|it| serde_json::from_slice(&it));
         let annotations = secret.pointer("/metadata/annotations");
         let used_by = annotations.and_then(|it| it.get(USED_BY)?.as_str());
         Some(Self {
@@ -55,6 +58,7 @@ impl Bootstrap {
             secret: secret_data(secret, "token-secret")?,
             expires,
             cluster: text("cluster").filter(|it| !it.is_empty()),
+            facts: facts.transpose().ok()?,
             used_by: used_by.map(str::to_owned),
             resource_version: object::text(secret, "/metadata/resourceVersion").to_owned(),
         })

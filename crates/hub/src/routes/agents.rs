@@ -8,7 +8,7 @@ use kogge_agent::remote_link::{
     Dismissal, Facts, RELAYED_BY, REQUEST_TIMEOUT, Receipt, RecoveryHints,
 };
 use kogge_apiserver::{
-    Body, User,
+    Body, User, pki,
     serve::{Draining, Incoming},
 };
 use kogge_gossip::Name;
@@ -171,7 +171,8 @@ impl Routes {
         self.reports.record_contact(name, relay, (self.hub.now)());
         let recorded = self.intake.record(&self.hub, &self.reports, name, &bytes.to_bytes());
         recorded.map_err(|it| error(400, "BadRequest", &format!("reports: {it}")))?;
-        Ok(json_answer(&Receipt { metrics: true, term: self.reports.term(name) }))
+        let authority = pki::key_id(self.positions.authority.get().certificate_pem()).ok();
+        Ok(json_answer(&Receipt { metrics: true, term: self.reports.term(name), authority }))
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod admin;
 mod agents;
+mod credentials;
 mod diagnosis;
 mod discovery;
 mod events;
@@ -87,6 +88,7 @@ pub(crate) fn extensions(
     };
     Extensions {
         tokens: vec![Arc::new(tokens)],
+        token_authority: Some(certificates.authority.clone()),
         extra_routes: Some(Arc::new(routes)),
         ..Extensions::default()
     }
@@ -121,7 +123,7 @@ impl Routes {
         let ((route, _, name), query) = (table::find(uri.path())?, uri.query());
         match route {
             Route::Authority => {
-                let pem = Body::whole(self.positions.authority.certificate_pem().to_owned());
+                let pem = Body::whole(self.positions.authority.certificate_pem());
                 Ok(answer(StatusCode::OK, "application/x-pem-file", pem))
             }
             Route::Identity => {
@@ -130,6 +132,8 @@ impl Routes {
             }
             Route::Gossip => self.fleet_report(query).await,
             Route::FleetKey => self.fleet_key(request.method()).await,
+            Route::Ca => self.ca(request.method(), query),
+            Route::Revocations => self.revoke(query).await,
             Route::Recovery => self.recovery(request.method(), query).await,
             Route::Diagnosis => self.diagnosis(name).await,
             Route::Events => self.search_events(user, query.unwrap_or_default()).await,

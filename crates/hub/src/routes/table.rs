@@ -8,7 +8,10 @@ use super::{
     Routes, placement,
     response::{Refusal, error},
 };
-use crate::pull::{AUTHORITY_PATH, FLEET_KEY_PATH, GOSSIP_PATH, IDENTITY_PATH, RECOVERY_PATH};
+use crate::pull::{
+    AUTHORITY_PATH, FLEET_KEY_PATH, GOSSIP_PATH, IDENTITY_PATH, RECOVERY_PATH,
+    credentials::{CA_PATH, REVOCATIONS_PATH},
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Route {
@@ -16,6 +19,8 @@ pub(super) enum Route {
     Identity,
     Gossip,
     FleetKey,
+    Ca,
+    Revocations,
     Recovery,
     Diagnosis,
     Events,
@@ -41,6 +46,8 @@ const TABLE: &[(&[&str], &str, Route)] = &[
     (&["GET"], IDENTITY_PATH, Route::Identity),
     (&["GET"], GOSSIP_PATH, Route::Gossip),
     (&["GET", "POST"], FLEET_KEY_PATH, Route::FleetKey),
+    (&["GET", "POST"], CA_PATH, Route::Ca),
+    (&["POST"], REVOCATIONS_PATH, Route::Revocations),
     (&["GET", "POST"], RECOVERY_PATH, Route::Recovery),
     (&["GET"], "/kogge/v1/diagnosis/*", Route::Diagnosis),
     (&["GET"], kogge_archive::PATH, Route::Events),
@@ -79,7 +86,11 @@ impl Routes {
         match route {
             Route::Authority | Route::Identity => {}
             Route::Gossip => self.may_read_gossip(user)?,
-            Route::FleetKey | Route::Recovery | Route::Diagnosis => {
+            Route::FleetKey
+            | Route::Ca
+            | Route::Revocations
+            | Route::Recovery
+            | Route::Diagnosis => {
                 self.may_use_path(user, &head.method, path)?;
             }
             Route::Events => drop(self.event_query(user, query)?),

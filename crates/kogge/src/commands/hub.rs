@@ -30,7 +30,7 @@ use crate::{
     clock, console, data_dir,
     gossip_port::{self, GossipPort},
     hub_identity::{self, HubIdentity},
-    kubeconfig, metrics_port,
+    metrics_port,
     serving::{self, Endpoint, Port, ServerOptions},
     stop::Stop,
     tenancy::TenancyArgs,
@@ -188,7 +188,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     if let Some(metrics) = &metrics {
         writeln!(out, "Metrics: {}/metrics", metrics.url)?;
     }
-    kubeconfig::write(&path, &kubeconfig::build(&[admin]))?;
+    let _renewal = serving::keep_kubeconfig(&hub, &path, admin)?;
     print_recovery(&hub, out)?;
     print_next_steps(&path, is_new, out)?;
     stop.requested().await;

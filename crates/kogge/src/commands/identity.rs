@@ -1,5 +1,8 @@
 //! `kogge identity`: exports the hub's identity, manages the fleet's signing keys, and ends the
-//! recovery of a hub that lost its state.
+//! recovery of a hub that lost its state. `ca` and `revoke` end certificates.
+
+mod ca;
+mod revoke;
 
 use std::{
     io::{self, Write},
@@ -16,7 +19,7 @@ use kogge_net::KeyReport;
 use super::preview::DryRun;
 use crate::{data_dir, hub_identity::HubIdentity, kubeconfig::Target};
 
-/// Back up the hub's keys, rotate them, and end a recovery
+/// Back up the hub's keys, rotate them, revoke certificates, and end a recovery
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -38,6 +41,13 @@ enum Command {
     /// old key is trusted for 8 more days, so this does not help against a stolen key. Export the
     /// identity again at once: members will not trust a hub that is restored without the new key.
     Rotate(HubArgs),
+    /// Replace the hub's CA while the fleet runs
+    Ca(ca::Args),
+    /// Revoke client certificates of a user, an administrator or an agent
+    ///
+    /// The hub refuses them at once, and ends their watches, logs and shells. To list the
+    /// revocations: kubectl get configmaps -n kogge-system -l kogge.dev/revoked -o yaml
+    Revoke(revoke::Args),
     /// Confirm that the hub's objects are complete. Deletes objects that the hub lacks
     ///
     /// Ends the recovery of a hub that lost its state. The hub resumes placing, moving and deleting
@@ -79,6 +89,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Command::Export(args) => export(args, out),
         Command::Keys(args) => keys(args, out).await,
         Command::Rotate(args) => rotate(args, out).await,
+        Command::Ca(args) => ca::run(args, out).await,
+        Command::Revoke(args) => revoke::run(args, out).await,
         Command::Recovered(args) => recovered(args, out).await,
     }
 }

@@ -4,18 +4,19 @@
 //! also contains a hash of the hub's certificate authority, so that the agent trusts only this one.
 
 use std::{
+    collections::BTreeMap,
     io::{IsTerminal as _, Write, stdout},
     time::Duration,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::pki;
 use kogge_client::{Apply, Client, DeleteOptions, Resource, object};
-use kogge_hub::pull::{AUTHORITY_PATH, TOKEN_TYPE, USED_BY, token_secret};
-use kogge_model::shell;
+use kogge_hub::pull::{AUTHORITY_PATH, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
+use kogge_model::{names, shell};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -34,6 +35,9 @@ pub struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// Create a token and print the `kogge agent` and `helm install` commands that use it
+    ///
+    /// The cluster joins with the labels, region, zone and provider of the token, whatever its
+    /// agent asks for. A Cluster that exists already keeps its own.
     Create(Create),
     /// List the tokens that have not expired
     List,
@@ -58,6 +62,20 @@ struct Create {
     /// Print only the `helm install` command
     #[arg(long)]
     helm: bool,
+    #[command(flatten)]
+    facts: join::Facts,
+    /// Let the agent choose labels, region, zone and provider, and so the Secrets that it receives
+    #[arg(long, conflicts_with_all = ["labels", "region", "zone", "provider"])]
+    any_labels: bool,
+}
+
+impl Create {
+    fn facts(&self) -> Option<Value> {
+        let join::Facts { region, zone, provider, labels } = &self.facts;
+        let labels: BTreeMap<_, _> = labels.iter().cloned().collect();
+        let facts = json!({"labels": labels, "region": region, "zone": zone, "provider": provider});
+        Some(facts).filter(|_| !self.any_labels)
+    }
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -73,15 +91,22 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 }
 
 async fn create(hub: &Client, args: &Create, url: &str, out: &mut dyn Write) -> anyhow::Result<()> {
+    for (key, value) in &args.facts.labels {
+        let checked = names::qualified_name(key).and_then(|()| names::label_value(value));
+        checked.map_err(|why| anyhow!("--labels {key}={value}: {why}"))?;
+    }
     let authority = hub.raw(AUTHORITY_PATH).await.context("this server does not accept agents")?;
-    let pin = hex(&pki::spki_sha256(&authority)?);
+    let pin = pki::key_id(&authority)?;
     let (id, secret) = random();
     let expires = clock::now().checked_add(args.ttl).context("--ttl is too long")?;
     let options = Apply { manager: "kogge-token", force: true, dry_run: false };
     let namespaces = Resource::namespaces();
     let failed = "could not write the token to the hub";
     hub.apply(&namespaces, &join::namespace_object(), options).await.context(failed)?;
-    let object = token_object(&id, &secret, expires, args.cluster.as_deref());
+    let mut object = token_object(&id, &secret, expires, args.cluster.as_deref());
+    if let Some(facts) = args.facts() {
+        object["data"][TOKEN_FACTS] = STANDARD.encode(facts.to_string()).into();
+    }
     hub.create(&secrets(), &object).await.context(failed)?;
     let token = format!("{id}.{secret}.{pin}");
     let commands = Commands { url, token: &token, cluster: args.cluster.as_deref() };
@@ -160,11 +185,6 @@ fn random() -> (String, String) {
     let digits = || Uuid::new_v4().simple().to_string().split_off(20);
     let secret: String = [digits(), digits()].concat();
     (digits()[..6].to_owned(), secret[..16].to_owned())
-}
-
-/// Encodes each byte as two lower-case digits.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |hex, it| hex + &format!("{it:02x}"))
 }
 
 async fn list(hub: &Client, out: &mut dyn Write) -> anyhow::Result<()> {

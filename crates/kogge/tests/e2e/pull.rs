@@ -222,6 +222,28 @@ fn token_admits_one_cluster_once() {
 }
 
 #[test]
+fn token_fixes_the_labels_of_its_cluster() {
+    let dir = tempfile::tempdir().expect("temp dir");
+    let Some(hub) = Hub::or_skip(dir.path(), "1h") else { return };
+    let asked = ["--labels=env=prod", "--region=asked", "--gossip-address=127.0.0.1:0"];
+    for (token, want, warning) in [
+        (&["plain"][..], "/", "--labels, --region are not set"),
+        (&["fixed", "--labels=env=dev", "--region=asked"], "dev/asked", "--labels are not set"),
+        // The same Secret as that of a token of 0.2.
+        (&["any", "--any-labels"], "prod/asked", "has chosen its own values"),
+    ] {
+        let (name, args) = (token[0], [hub.token(token), asked.map(String::from).into()].concat());
+        let member = Member::start(dir.path(), name, &hub.kubectl);
+        let mut running = agent(&dir.path().join(name), &member.kubectl.kubeconfig, &args);
+        running.wait_log("is a member of the fleet", SOON);
+        let fields = "-ojsonpath={.metadata.labels.env}/{.spec.region}";
+        assert_eq!(hub.kubectl.ok(&["get", "cluster", name, fields]), want);
+        assert!(running.log().contains(warning), "{}", running.log());
+        hub.kubectl.wait(&["get", "events"], warning);
+    }
+}
+
+#[test]
 fn pull_cluster_leaves_its_federation_after_cleanup() {
     let dir = tempfile::tempdir().expect("temp dir");
     let Some(hub) = Hub::or_skip(dir.path(), "1h") else { return };

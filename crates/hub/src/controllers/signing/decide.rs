@@ -2,13 +2,15 @@
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::fleet::{Cluster, SyncMode};
-use kogge_apiserver::{pki::CertificateSubject, user::CERTIFICATE_URIS};
+use kogge_apiserver::{
+    authn::revocation::Revoked, pki::CertificateSubject, user::CERTIFICATE_URIS,
+};
 use kogge_client::object;
 use serde_json::{Value, json};
 
-use crate::{
-    pull::{BOOTSTRAPPERS, Bootstrap, CLUSTERS, INTRODUCTION, Introduction, origin, user_of},
-    state::kinds::CLUSTER_API_VERSION,
+use super::facts;
+use crate::pull::{
+    BOOTSTRAPPERS, Bootstrap, CLUSTERS, INTRODUCTION, Introduction, origin, user_of,
 };
 
 /// Answered requests are kept this long, as in Kubernetes.
@@ -89,12 +91,14 @@ pub(super) struct Observed {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Effect {
+    Revoke(Revoked),
     /// Marks the token as used by a request.
     UseToken(Bootstrap, String),
     CreateCluster(Value),
     /// Patches a Cluster that a Federation lists and that has not joined yet.
     AdoptCluster(Value),
-    Issue(CertificateSubject),
+    /// Issues a certificate, with a warning for the agent and on its Cluster.
+    Issue(CertificateSubject, Option<String>),
     Deny(String),
     /// Removes a request that was answered.
     Remove(String),
@@ -117,7 +121,9 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
     };
     let mut effects = match decided {
         Ok(mut effects) => {
-            effects.push(Effect::Issue(subject(seen)));
+            let token = seen.token.as_ref().filter(|_| seen.cluster.is_none());
+            let warning = token.and_then(|it| facts::warning(it, &request.introduction));
+            effects.push(Effect::Issue(subject(seen), warning));
             effects
         }
         Err(why) => vec![Effect::Deny(why)],
@@ -168,43 +174,52 @@ fn newcomer(seen: &Observed) -> Result<Vec<Effect>, String> {
     }
     let mut effects = Vec::new();
     if used.is_none() {
-        effects.push(Effect::UseToken(token.clone(), mark));
+        // The cluster may have had an agent before, also if this hub has no record of it. The agent
+        // of another cluster with this name must still be able to read its dismissal.
+        let earlier = Revoked::Holder { user: user_of(name), uid: id.clone() };
+        effects.extend([Effect::Revoke(earlier), Effect::UseToken(token.clone(), mark)]);
     }
+    effects.extend(registration(seen, token)?);
+    Ok(effects)
+}
+
+/// The write of the Cluster for a valid token, if it needs one.
+fn registration(seen: &Observed, token: &Bootstrap) -> Result<Option<Effect>, String> {
+    let agent @ Introduction { name, id, .. } = &seen.request.introduction;
     match &seen.cluster {
-        None => effects.push(Effect::CreateCluster(new_cluster(&seen.request.introduction))),
+        None => Ok(Some(Effect::CreateCluster(facts::new_cluster(token, agent)))),
         Some(it) if it.metadata.deletion_timestamp.is_some() => {
-            return Err(format!("cluster {name} is leaving the fleet; try again when it has left"));
+            Err(format!("cluster {name} is leaving the fleet; try again when it has left"))
         }
         // A Federation lists the cluster, but the hub has no credentials for it. Its agent dials
         // instead.
         Some(it) if it.spec.id.is_empty() && it.spec.secret_ref.is_none() => {
+            if facts::needs_named_token(token, it) {
+                return Err(format!(
+                    "cluster {name} is listed with labels or a location, so it needs a token for \
+                     its name; run on the hub: kogge token create {name}"
+                ));
+            }
             let version = &it.metadata.resource_version;
-            effects.push(Effect::AdoptCluster(json!({
+            Ok(Some(Effect::AdoptCluster(json!({
                 "metadata": {"resourceVersion": version}, "spec": {"id": id, "syncMode": "Pull"},
-            })));
+            }))))
         }
-        Some(it) if it.spec.id != *id => {
-            return Err(format!(
-                "another cluster is already a member as {name}; choose another name with --name, \
-                 or run: kogge unjoin {name}"
-            ));
-        }
-        Some(it) if it.spec.sync_mode == SyncMode::Push => {
-            return Err(format!(
-                "the hub dials cluster {name} itself; to let its agent dial instead, run first: \
-                 kogge unjoin {name}"
-            ));
-        }
+        Some(it) if it.spec.id != *id => Err(format!(
+            "another cluster is already a member as {name}; choose another name with --name, or \
+             run: kogge unjoin {name}"
+        )),
+        Some(it) if it.spec.sync_mode == SyncMode::Push => Err(format!(
+            "the hub dials cluster {name} itself; to let its agent dial instead, run first: kogge \
+             unjoin {name}"
+        )),
         // The id is not secret, so only a token for this very cluster proves its identity.
-        Some(_) if used.is_none() && token.cluster.as_ref() != Some(name) => {
-            return Err(format!(
-                "cluster {name} is already a member; to admit its agent again, run on the hub: \
-                 kogge token create {name}"
-            ));
-        }
-        Some(_) => {}
+        Some(_) if token.used_by.is_none() && token.cluster.as_ref() != Some(name) => Err(format!(
+            "cluster {name} is already a member; to admit its agent again, run on the hub: kogge \
+             token create {name}"
+        )),
+        Some(_) => Ok(None),
     }
-    Ok(effects)
 }
 
 fn renewal(seen: &Observed) -> Result<Vec<Effect>, String> {
@@ -235,21 +250,4 @@ fn subject(seen: &Observed) -> CertificateSubject {
         dns_name: name.clone(),
         uri: origin::certificate_uri(&seen.hub, name),
     }
-}
-
-fn new_cluster(it: &Introduction) -> Value {
-    let mut cluster = json!({
-        "apiVersion": CLUSTER_API_VERSION, "kind": "Cluster",
-        "metadata": {"name": it.name, "labels": it.labels},
-        "spec": {"id": it.id, "syncMode": "Pull"},
-    });
-    for (field, value) in [("region", &it.region), ("provider", &it.provider)] {
-        if let Some(value) = value {
-            cluster["spec"][field] = value.clone().into();
-        }
-    }
-    if let Some(zone) = &it.zone {
-        cluster["spec"]["zones"] = json!([zone]);
-    }
-    cluster
 }

@@ -1,10 +1,12 @@
 //! Issues certificates to agents and users, and admits clusters that present a valid token.
 //!
-//! Reading order: [`decide`] holds the rules for agents, and `observe` reads their input. `users`
-//! holds the rules for users, and `clean` those for old requests. This file writes.
+//! Reading order: [`decide`] holds the rules for agents, and `observe` reads their input. `facts`
+//! holds the rules for labels, `users` those for users, and `clean` those for old requests. This
+//! file writes.
 
 mod clean;
 mod decide;
+mod facts;
 mod observe;
 #[cfg(test)]
 mod tests;
@@ -13,7 +15,7 @@ pub(crate) mod users;
 use std::{sync::Mutex, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_apiserver::pki::CertificateSubject;
+use kogge_apiserver::{authn::revocation::issue_time, pki::CertificateSubject};
 use kogge_client::{DeleteOptions, Error, ObjectKey, Resource, object};
 use kogge_model::locks;
 use serde_json::{Value, json};
@@ -26,12 +28,16 @@ use self::{
 use crate::{
     engine::{
         context::Shared,
+        events::Event,
         runner::{Controller, Requeue},
     },
-    pull::{AgentCertificates, Bootstrap, SIGNER, TOKEN_TYPE, USED_BY},
+    pull::{
+        APPROVED_WITH_WARNING, AgentCertificates, Bootstrap, SIGNER, TOKEN_TYPE, USED_BY,
+        credentials::revoke,
+    },
     state::{
         cache::{Changed, Object},
-        kinds::CLUSTER_API_VERSION,
+        kinds::{CLUSTER_API_VERSION, cluster_key},
     },
 };
 
@@ -54,6 +60,7 @@ impl SigningController {
 
     async fn apply(&self, key: &ObjectKey, request: &Value, effect: Effect) -> Result<(), Error> {
         match effect {
+            Effect::Revoke(revoked) => revoke(&self.hub, &revoked).await.map(drop),
             Effect::UseToken(token, by) => {
                 let mark = json!({"metadata": {
                     // If two requests use one token, the write of the second fails.
@@ -73,7 +80,7 @@ impl SigningController {
                 let name = Request::of(request).introduction.name;
                 self.write(self.hub.client.merge(&clusters, "", &name, None, &patch)).await
             }
-            Effect::Issue(subject) => self.issue(key, request, &subject).await,
+            Effect::Issue(subject, warning) => self.issue(key, request, &subject, warning).await,
             Effect::Deny(message) => self.answer(key, "Denied", "Refused", &message, None).await,
             Effect::Remove(name) => self.remove(&name).await,
         }
@@ -101,21 +108,34 @@ impl SigningController {
         key: &ObjectKey,
         request: &Value,
         subject: &CertificateSubject,
+        warning: Option<String>,
     ) -> Result<(), Error> {
         let encoded = STANDARD.decode(object::text(request, "/spec/request")).unwrap_or_default();
         let pem = String::from_utf8_lossy(&encoded);
-        let now = (self.hub.now)();
-        let AgentCertificates { authority, life } = &self.agents;
-        match authority.certify(&pem, subject, now, *life) {
+        let now = issue_time(&**self.hub.written.server().store(), &subject.user, (self.hub.now)());
+        let (AgentCertificates { authority, life }, name) = (&self.agents, &subject.dns_name);
+        match authority.get().certify(&pem, subject, now, *life) {
             Ok(certificate) => {
-                let message = format!("cluster {} is a member of this fleet", subject.dns_name);
-                self.answer(key, "Approved", "OfTheFleet", &message, Some(&certificate)).await
+                let (reason, message) = match warning {
+                    Some(warning) => (APPROVED_WITH_WARNING, self.warn(name, warning)),
+                    None => ("OfTheFleet", format!("cluster {name} is a member of this fleet")),
+                };
+                self.answer(key, "Approved", reason, &message, Some(&certificate)).await
             }
             Err(error) => {
                 let message = format!("could not sign spec.request: {error}");
                 self.answer(key, "Failed", "BadRequest", &message, None).await
             }
         }
+    }
+
+    /// Logs a warning, records it on the Cluster, and returns it.
+    fn warn(&self, cluster: &str, warning: String) -> String {
+        tracing::warn!(cluster, "{warning}");
+        if let Some(object) = self.hub.cache.value(&cluster_key(cluster)) {
+            self.hub.events.record(Event::about(&object, true, "LabelsOfAgent", warning.clone()));
+        }
+        warning
     }
 
     async fn answer(
@@ -188,10 +208,12 @@ impl Controller for SigningController {
             return Ok(None);
         };
         if object::text(&object, "/spec/signerName") != SIGNER {
-            let now = (self.hub.now)();
+            let (now, store) = ((self.hub.now)(), self.hub.written.server().store());
+            let issued = |user: &str| issue_time(&**store, user, now);
             if is_outdated(&object, now) {
                 self.remove(&key.name).await?;
-            } else if let Some(patch) = users::decide(&object, &self.agents.authority, now) {
+            } else if let Some(patch) = users::decide(&object, &self.agents.authority.get(), issued)
+            {
                 self.hub.client.merge(&requests(), "", &key.name, Some("status"), &patch).await?;
             }
             return Ok(Some(CLEANUP_INTERVAL));

@@ -193,7 +193,7 @@ mod tests {
         for name in &names {
             let mut request = Request::of(&renewal(name, name));
             let seen = observe(&objects, &answered, "one", Timestamp::UNIX_EPOCH, request.clone());
-            assert!(matches!(&decide(&seen)[..], [Effect::Issue(_)]), "{seen:?}");
+            assert!(matches!(&decide(&seen)[..], [Effect::Issue(..)]), "{seen:?}");
             request.answered = true;
             answered.insert(&request);
             // The hub checks each request again when its answer is stored.

@@ -70,12 +70,18 @@ fn denied(seen: &Observed, because: &str) {
 fn valid_token_admits_a_cluster_once() {
     let mut seen = newcomer();
     let effects = decide(&seen);
-    let [Effect::UseToken(used, mark), Effect::CreateCluster(cluster), Effect::Issue(subject)] =
-        &effects[..]
+    let [
+        Effect::Revoke(_),
+        Effect::UseToken(used, mark),
+        Effect::CreateCluster(cluster),
+        Effect::Issue(subject, Some(warning)),
+    ] = &effects[..]
     else {
         panic!("{effects:?}")
     };
     assert_eq!(used.id, "abcdef");
+    // The token is one of an earlier release.
+    assert!(warning.contains("has chosen its own values for --region"), "{warning}");
     let spec = json!({"id": "1234", "syncMode": "Pull", "region": "europe"});
     assert_eq!(cluster["spec"], spec);
     assert_eq!(subject.user, "system:cluster:eu");
@@ -85,13 +91,31 @@ fn valid_token_admits_a_cluster_once() {
         token.used_by = Some(mark.clone());
     }
     seen.cluster = Some(member("1234", "Pull"));
-    assert!(matches!(&decide(&seen)[..], [Effect::Issue(_)]));
+    assert!(matches!(&decide(&seen)[..], [Effect::Issue(..)]));
     // An answered request needs nothing until it is old.
     seen.request.answered = true;
     seen.request.made = Some(Timestamp::UNIX_EPOCH);
     assert_eq!(decide(&seen), []);
     seen.now = Timestamp::from_second(3601).expect("small");
     assert_eq!(decide(&seen), [Effect::Remove("agent-eu".into())]);
+}
+
+#[test]
+fn token_without_a_name_cannot_take_the_labels_of_a_listed_cluster() {
+    let (mut seen, mut listed) = (newcomer(), member("", "Push"));
+    listed.metadata.labels.insert("env".into(), "prod".into());
+    seen.cluster = Some(listed);
+    let is_admitted = |it: &Observed| matches!(decide(it).last(), Some(Effect::Issue(..)));
+    assert!(is_admitted(&seen), "a token of an earlier release");
+    let fixed = |name| {
+        let mut token = token(name, "1970-01-01T01:00:00Z");
+        token.facts = Some(Box::default());
+        token
+    };
+    seen.token = Some(fixed(""));
+    denied(&seen, "needs a token for its name");
+    seen.token = Some(fixed("eu"));
+    assert!(is_admitted(&seen));
 }
 
 #[test]
@@ -171,12 +195,18 @@ fn cluster_joins_once_and_takes_over_no_name() {
     seen.cluster = Some(member("1234", "Pull"));
     denied(&seen, "kogge token create eu");
     seen.token = Some(token("eu", "1970-01-01T01:00:00Z"));
-    assert!(matches!(&decide(&seen)[..], [Effect::UseToken(..), Effect::Issue(_)]));
+    assert!(matches!(
+        &decide(&seen)[..],
+        [Effect::Revoke(_), Effect::UseToken(..), Effect::Issue(..)]
+    ));
     // A listed Cluster that has not joined takes the id that its agent sends.
     seen.cluster = Some(member("", "Push"));
     let effects = decide(&seen);
     assert!(
-        matches!(&effects[..], [Effect::UseToken(..), Effect::AdoptCluster(_), Effect::Issue(_)]),
+        matches!(
+            &effects[..],
+            [_, Effect::UseToken(..), Effect::AdoptCluster(_), Effect::Issue(..)]
+        ),
         "{effects:?}"
     );
     seen.token = Some(token("", "1970-01-01T01:00:00Z"));
@@ -189,7 +219,7 @@ fn cluster_joins_once_and_takes_over_no_name() {
 #[test]
 fn member_renews_only_its_own_certificate() {
     let mut seen = renewal();
-    assert!(matches!(&decide(&seen)[..], [Effect::Issue(_)]));
+    assert!(matches!(&decide(&seen)[..], [Effect::Issue(..)]));
     seen.request.introduction.name = "us".into();
     denied(&seen, "may not request the certificate of us");
     seen = renewal();

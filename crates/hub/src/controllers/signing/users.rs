@@ -79,8 +79,12 @@ pub(crate) fn review(request: &Value) -> Result<Option<String>, Failure> {
 }
 
 /// The patch for the status of an approved request: its certificate, or the condition Failed.
-/// `None` for all other requests.
-pub(super) fn decide(request: &Value, authority: &Authority, now: Timestamp) -> Option<Value> {
+/// `None` for all other requests. `issued` returns the time of issue for a user.
+pub(super) fn decide(
+    request: &Value,
+    authority: &Authority,
+    issued: impl Fn(&str) -> Timestamp,
+) -> Option<Value> {
     let mut conditions = request.pointer("/status/conditions")?.as_array()?.clone();
     let has = |kind: &str| conditions.iter().any(|it| it["type"] == kind && it["status"] == "True");
     let is_answered =
@@ -89,6 +93,7 @@ pub(super) fn decide(request: &Value, authority: &Authority, now: Timestamp) -> 
         return None;
     }
     let certificate = Spec::of(request).map_err(|it| it.message).and_then(|it| {
+        let now = issued(&it.request.user.name);
         let signed = authority.certify_user(&it.request, &it.usages, now, it.life.min(MAX_LIFE));
         signed.map_err(|error| kogge_client::chain(&error))
     });
@@ -119,9 +124,9 @@ mod tests {
             conditions.iter().map(|it| json!({"type": it, "status": "True"})).collect();
         let mut request = json!({"status": {"conditions": conditions},
             "spec": {"signerName": SIGNER, "request": pem, "usages": ["client auth"]}});
-        let status = decide(&request, &authority, now)?["status"].take();
+        let status = decide(&request, &authority, |_| now)?["status"].take();
         request["status"].as_object_mut().unwrap().extend(status.as_object().unwrap().clone());
-        assert_eq!(decide(&request, &authority, now), None);
+        assert_eq!(decide(&request, &authority, |_| now), None);
         Some(status)
     }
 

@@ -47,8 +47,10 @@ impl Fleet {
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::create("fleet", now()).unwrap();
         let options = Options::new(store.clone(), now, dir.path().to_owned());
-        let agents =
-            AgentCertificates { authority: authority.clone(), life: Duration::from_hours(24) };
+        let agents = AgentCertificates {
+            authority: authority.clone().into(),
+            life: Duration::from_hours(24),
+        };
         let hub = Hub::start_with(options, Some(agents)).await.unwrap();
         let admin = kogge_client::from_service(hub.server().local(User::system("admin")));
         let fleet = Self { admin, hub, authority, store, dir };

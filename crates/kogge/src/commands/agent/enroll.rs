@@ -12,14 +12,15 @@ use kogge_apiserver::pki;
 use kogge_hub::pull::{AUTHORITY_PATH, CLUSTERS, INTRODUCTION, Introduction, SIGNER, user_of};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::{
     hub_proxy::HubProxy,
     identity::{self, Identity},
-    request::{Refused, Signer, certificate},
+    request::{REQUEST_TIMEOUT, Refused, Signer, certificate},
 };
-use crate::{clock, commands::token::hex};
+use crate::clock;
 
 pub const NEW_TOKEN: &str = "create a new one on the hub with: kogge token create";
 
@@ -134,8 +135,13 @@ pub async fn enroll(
 }
 
 /// Gets a certificate for a new key, with the present certificate. The new identity is on disk when
-/// this returns.
+/// this returns. It has the hub's present CA, for which the agent's own CA vouches in the handshake.
 pub async fn renew(dir: &Path, identity: &Identity, proxy: &HubProxy) -> anyhow::Result<Identity> {
+    let failed = "could not get the hub's CA";
+    let hub = identity.client(proxy).await?;
+    let authority = timeout(REQUEST_TIMEOUT, hub.raw(AUTHORITY_PATH)).await.context(failed)?;
+    let authority = authority.context(failed)?;
+    pki::key_id(&authority).context(failed)?;
     let client = identity.signer(proxy).await?;
     let introduction = Introduction {
         name: identity.name.clone(),
@@ -143,7 +149,7 @@ pub async fn renew(dir: &Path, identity: &Identity, proxy: &HubProxy) -> anyhow:
         ..Introduction::default()
     };
     let (certificate, key) = request(dir, &client, "", &introduction).await?;
-    let renewed = identity.renewed(certificate, key, clock::now())?;
+    let renewed = Identity { authority, ..identity.renewed(certificate, key, clock::now())? };
     renewed.write(dir)?;
     identity::remove(&Pending::path(dir))?;
     Ok(renewed)
@@ -174,12 +180,12 @@ async fn authority(hub: &str, pin: &str) -> anyhow::Result<String> {
     let pem = client.raw(AUTHORITY_PATH).await;
     let pem = pem
         .with_context(|| format!("could not get the certificate authority of the hub at {hub}"))?;
-    let is_pinned = pem.matches("-----BEGIN").count() == 1
-        && pki::spki_sha256(&pem).is_ok_and(|it| hex(&it) == pin);
+    let is_pinned =
+        pem.matches("-----BEGIN").count() == 1 && pki::key_id(&pem).is_ok_and(|it| it == pin);
     if !is_pinned {
         bail!(
             "the token is for another hub than the server at {hub}: their certificate authorities \
-             differ; check --hub, or {NEW_TOKEN}"
+             differ; check --hub, or, also after a rotation of the CA, {NEW_TOKEN}"
         );
     }
     Ok(pem)

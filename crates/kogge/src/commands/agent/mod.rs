@@ -53,7 +53,8 @@ use crate::{clock, data_dir, stop::Stop};
 /// The agent connects to the hub, applies the objects that the hub places on this cluster, and
 /// deletes those that the hub no longer places there. Use it where the hub cannot reach the
 /// cluster. The first start needs --hub and a token; `kogge token create` prints the complete
-/// command. The agent keeps both for later starts.
+/// command. The agent keeps both for later starts. The token sets the cluster's labels, region, zone
+/// and provider. The flags here count only with a token from `kogge token create --any-labels`.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Address of the hub

@@ -9,6 +9,7 @@ use std::{fmt, time::Duration};
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::{Error, Fault, Resource, object};
+use kogge_hub::pull::APPROVED_WITH_WARNING;
 use kube::Client;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
@@ -28,7 +29,7 @@ const FIRST_RETRY: Duration = Duration::from_millis(250);
 const LONGEST_RETRY: Duration = Duration::from_secs(10);
 
 /// The time limit of one HTTP request.
-const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The hub will never issue a certificate for this request. Retries are useless.
 #[derive(Debug)]
@@ -160,6 +161,9 @@ fn issued_certificate(request: &Value) -> anyhow::Result<Option<String>> {
     let encoded = object::text(request, "/status/certificate");
     if encoded.is_empty() {
         return Ok(None);
+    }
+    for it in conditions.into_iter().flatten().filter(|it| it["reason"] == APPROVED_WITH_WARNING) {
+        tracing::warn!("{}", object::text(it, "/message"));
     }
     let pem = STANDARD.decode(encoded).context("the certificate is not base64")?;
     Ok(Some(String::from_utf8(pem).context("the certificate is not PEM")?))

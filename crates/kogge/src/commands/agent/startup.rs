@@ -81,7 +81,7 @@ impl Args {
         token: &Token,
     ) -> anyhow::Result<Identity> {
         let hub = self.hub.as_deref().context("--token also needs --hub, the hub's address")?;
-        if cluster.client.raw(AUTHORITY_PATH).await.is_ok_and(|it| pki::spki_sha256(&it).is_ok()) {
+        if cluster.client.raw(AUTHORITY_PATH).await.is_ok_and(|it| pki::key_id(&it).is_ok()) {
             bail!(
                 "{cluster} is for a hub; set the kubeconfig of the cluster that joins with \
                  --kubeconfig"

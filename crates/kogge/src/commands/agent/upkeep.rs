@@ -7,7 +7,8 @@ use kogge_agent::{
     GossipTap,
     remote_link::{HubContact, RecoveryHints, RemoteLink},
 };
-use tokio::time::sleep;
+use kogge_apiserver::pki;
+use tokio::time::{sleep, timeout};
 
 use super::{
     enroll,
@@ -77,7 +78,8 @@ pub(super) async fn remember(dir: &Path, remote: &RemoteLink) {
     }
 }
 
-/// Renews the certificate at two thirds of its lifetime, again and again.
+/// Renews the certificate at two thirds of its lifetime, and when the hub has a new CA. Never
+/// returns.
 pub(super) async fn renew_for_ever(
     dir: &Path,
     mut identity: Identity,
@@ -87,7 +89,9 @@ pub(super) async fn renew_for_ever(
 ) {
     loop {
         let remaining = identity.renewal_is_due().duration_since(clock::now());
-        sleep(remaining.try_into().unwrap_or_default()).await;
+        let own = pki::key_id(&identity.authority).ok();
+        let rotated = remote.received(|it| it.authority.is_some() && it.authority != own);
+        let _ = timeout(remaining.try_into().unwrap_or_default(), rotated).await;
         let life = identity.expires.duration_since(identity.issued).unsigned_abs();
         let pause = (life / 20).clamp(Duration::from_secs(1), Duration::from_mins(1));
         match renew(dir, &identity, remote, proxy).await {

@@ -15,6 +15,7 @@ const HUB: &[[&str; 2]] = &[
     [ENCRYPTION_FILE, "the [keys](operations/encryption.md) of the Secrets in the store"],
     ["hub/pki/ca.crt", "the hub's CA"],
     ["hub/pki/ca.key", "the key of that CA"],
+    ["hub/pki/rotated.json", "the CA after a [rotation](operations/credentials.md#rotate-the-ca)"],
     ["hub/gossip/fleet.json", "the keys that sign for members of the gossip"],
     ["hub/gossip/incarnation", "the number of the hub's life in the gossip"],
     ["hub/gossip/port", "the gossip port"],

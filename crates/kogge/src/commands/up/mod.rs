@@ -96,7 +96,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         () = stop.requested() => return Ok(()),
         fleet = Fleet::start(args, &dir, out) => {
             let fleet = fleet?;
-            let access = Access::read(&Loaded::file(&dir.join("kubeconfig"))?, None)?;
+            let (path, admin) = (dir.join("kubeconfig"), fleet.endpoint.admin.clone());
+            let access = Access::read(&Loaded::file(&path)?, None)?;
+            let _renewal = serving::renew_kubeconfig(&fleet.hub, path, admin);
             let console = console::Local::start(&access, args.port_for(console::PORT)).await?;
             writeln!(out, "console  {}", console.url)?;
             let _disk = metrics_port::register_disk(&fleet.hub, &dir);

@@ -11,7 +11,7 @@ use crate::{
     pulled::{Hub, now},
 };
 
-fn request(name: &str, pem: impl AsRef<[u8]>) -> Value {
+pub fn request(name: &str, pem: impl AsRef<[u8]>) -> Value {
     json!({
         "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest",
         "metadata": {"name": name},

@@ -4,14 +4,18 @@ mod certificates;
 mod guide;
 mod issuer;
 mod oidc;
+mod revocation;
+mod rotation;
 mod tokens;
 
 use std::{fs, process::Command};
 
-use kogge_testkit::skip;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_apiserver::pki;
+use kogge_testkit::{Process, kubectl, process::Leash, skip};
 use serde_json::{Value, json};
 
-use crate::common::Kubectl;
+use crate::common::{Kubectl, SOON};
 
 impl Kubectl {
     /// Runs arguments that are separated by spaces.
@@ -51,6 +55,39 @@ impl Kubectl {
         self.with(&json!({"token": token}))
     }
 
+    /// A copy of the kubeconfig, which later calls do not replace.
+    fn kept_as(&self, name: &str) -> Self {
+        let kubeconfig = self.kubeconfig.with_file_name(name);
+        fs::copy(&self.kubeconfig, &kubeconfig).unwrap();
+        Self { binary: self.binary.clone(), kubeconfig }
+    }
+
+    /// A user of the group `team` with a new certificate, in the kubeconfig `file`.
+    fn certified(&self, user: &str, file: &str) -> Self {
+        let key = pki::request(user, "team").unwrap();
+        self.create(&certificates::request(file, &key.request_pem)).unwrap();
+        self.ok(&["certificate", "approve", file]);
+        self.wait(&["get", "csr", file], "Approved,Issued");
+        let certificate = self.ok(&["get", "csr", file, "-ojsonpath={.status.certificate}"]);
+        let key = STANDARD.encode(key.key_pem);
+        let credentials = json!({"client-certificate-data": certificate, "client-key-data": key});
+        self.with(&credentials).kept_as(file)
+    }
+
+    /// Starts kubectl, and waits for its first output.
+    fn open(&self, args: &[&str], output: &str) -> Process {
+        let mut command = kubectl::command(&self.binary, &self.kubeconfig);
+        command.args(args);
+        let log = self.kubeconfig.with_extension(format!("{}.log", args[0]));
+        let mut process = Process::spawn("kubectl", command, &log, Leash::Watchdog).unwrap();
+        process.wait_log(output, SOON);
+        process
+    }
+
+    fn watch(&self) -> Process {
+        self.open(&["get", "--raw", "/api/v1/namespaces/default/configmaps?watch=true"], "ADDED")
+    }
+
     #[track_caller]
     fn whoami(&self) -> Value {
         serde_json::from_str(&self.ok_line("auth whoami -ojsonpath={.status.userInfo}")).unwrap()
@@ -64,6 +101,12 @@ impl Kubectl {
         assert_eq!(status["authenticated"] == true, status["error"].is_null(), "{status}");
         status["error"].as_str().map_or(Ok(status["user"].clone()), |it| Err(it.to_owned()))
     }
+}
+
+#[track_caller]
+fn assert_ends(mut request: Process, reason: &str) {
+    let has_ended = request.wait_exit(SOON).unwrap().is_some();
+    assert!(has_ended && request.log().contains(reason), "{reason}: {}", request.log_tail(3));
 }
 
 #[track_caller]

@@ -15,13 +15,13 @@ use crate::{
 
 const JANE: &str = "system:serviceaccount:default:jane";
 
-fn secret(name: &str) -> Value {
+pub fn secret(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/service-account-token",
         "metadata": {"name": name, "annotations": {"kubernetes.io/service-account.name": "jane"}}})
 }
 
 /// Waits until a Secret has another token than `old`.
-fn token_in(kubectl: &Kubectl, secret: &str, old: &str) -> String {
+pub fn token_in(kubectl: &Kubectl, secret: &str, old: &str) -> String {
     let line = format!("get secret {secret} --template={{{{.data.token|base64decode}}}}");
     wait_until(SOON, "the Secret has a token", || {
         kubectl.try_line(&line).ok().filter(|it| it != old)

@@ -102,7 +102,8 @@ pub fn serve_api(
     listener.set_nonblocking(true).unwrap();
     let listener = TcpListener::from_std(listener).unwrap();
     // `kogge join` needs the token of a ServiceAccount.
-    let tokens = Extensions { token_authority: Some(authority.clone()), ..Extensions::default() };
+    let tokens =
+        Extensions { token_authority: Some(authority.clone().into()), ..Extensions::default() };
     let serving = listen_with(server, listener, &tls, tokens).unwrap();
     let admin = authority.client("admin", "system:masters", now()).unwrap();
     let beside = |extension: &str, pem: &str| {

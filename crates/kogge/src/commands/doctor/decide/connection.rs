@@ -12,8 +12,8 @@ use crate::commands::doctor::{
     report::{Check, Outcome, failed, ok, skipped, warning},
 };
 
-pub const NEW_AUTHORITY: &str = "the hub cannot replace its CA. Start a new hub, and join the \
-                                 clusters there: docs/operations/recovery.md";
+pub const NEW_AUTHORITY: &str = "replace it with: kogge identity ca rotate. After a rotation, copy \
+                                 the new CA: docs/operations/credentials.md";
 
 /// The two ends of a connection. The cures depend on them.
 #[derive(Clone, Copy, PartialEq, Eq)]

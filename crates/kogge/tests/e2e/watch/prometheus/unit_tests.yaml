@@ -76,7 +76,7 @@ tests:
     - exp_labels: {severity: warning, certificate: ca}
       exp_annotations:
         summary: A certificate of the hub expires within 30 days.
-        description: The certificate `ca` expires in 10d 0h 0m 0s. A restart renews `serving`. Only a new hub replaces `ca`.
+        description: The certificate `ca` expires in 10d 0h 0m 0s. A restart renews `serving`. `kogge identity ca rotate` replaces `ca`.
         runbook: docs/operations/faults.md#the-hub-does-not-answer
   - alertname: KoggeAgentCertificateNotRenewed
     eval_time: 20m

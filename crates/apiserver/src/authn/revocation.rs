@@ -1,0 +1,129 @@
+//! Revoked client certificates. Each revocation is a ConfigMap in the namespace `kogge-system`, so
+//! it is durable, takes effect with its write, and is in each backup.
+//!
+//! A certificate is revoked by its key. Its own hash would not do, since anyone can turn an ECDSA
+//! signature into another valid one.
+
+use jiff::{SignedDuration, Timestamp};
+use kogge_store::Store;
+use serde_json::{Value, json};
+
+use super::{CertifiedUser, accounts};
+use crate::{object::meta, pki::digest};
+
+const NAMESPACE: &str = "kogge-system";
+const LABEL: &str = "kogge.dev/revoked";
+const UNTIL: &str = "issuedUntil";
+
+/// The certificates that a revocation ends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Revoked {
+    /// All certificates for the key with this [id](crate::pki::key_id).
+    Key(String),
+    /// The certificates of this user that were issued up to the second of the revocation.
+    User(String),
+    /// Like `User`, but only the certificates with this uid. It replaces a revocation of the user.
+    Holder { user: String, uid: String },
+}
+
+impl Revoked {
+    fn field(&self) -> (&'static str, &str) {
+        match self {
+            Self::Key(id) => ("key", id),
+            Self::User(name) | Self::Holder { user: name, .. } => ("user", name),
+        }
+    }
+
+    /// The query of a URL.
+    pub fn query(&self) -> String {
+        form_urlencoded::Serializer::new(String::new()).extend_pairs([self.field()]).finish()
+    }
+
+    /// Reads [`Revoked::query`].
+    pub fn from_query(query: &str) -> Option<Self> {
+        let (name, value) = form_urlencoded::parse(query.as_bytes()).next()?;
+        let is_id =
+            value.len() == 64 && value.chars().all(|it| matches!(it, '0'..='9' | 'a'..='f'));
+        match &*name {
+            "key" if is_id => Some(Self::Key(value.into())),
+            "user" if !value.is_empty() => Some(Self::User(value.into())),
+            _ => None,
+        }
+    }
+
+    fn name(&self) -> String {
+        match self {
+            Self::Key(id) => format!("revoked-key-{id}"),
+            Self::User(name) | Self::Holder { user: name, .. } => {
+                format!("revoked-user-{}", digest(name.as_bytes()))
+            }
+        }
+    }
+
+    /// The ConfigMap to apply.
+    pub fn object(&self, now: Timestamp) -> Value {
+        let (field, value) = self.field();
+        let mut object = json!({
+            "apiVersion": "v1", "kind": "ConfigMap", "data": {field: value},
+            "metadata": {"name": self.name(), "namespace": NAMESPACE, "labels": {LABEL: field}},
+        });
+        if let Self::Holder { uid, .. } = self {
+            object["data"]["uid"] = uid.as_str().into();
+        }
+        if !matches!(self, Self::Key(_)) {
+            object["data"][UNTIL] = format!("{now:.0}").into();
+        }
+        object
+    }
+
+    fn stored(&self, store: &dyn Store) -> Option<Value> {
+        accounts::stored(store, "ConfigMap", NAMESPACE, &self.name())
+    }
+}
+
+fn revoked_until(store: &dyn Store, user: &str, uid: Option<&str>) -> Option<Timestamp> {
+    let stored = Revoked::User(user.to_owned()).stored(store)?;
+    if stored["data"]["uid"].as_str().zip(uid).is_some_and(|it| it.0 != it.1) {
+        return None;
+    }
+    let until = stored["data"][UNTIL].as_str().and_then(|it| it.parse().ok());
+    until.or_else(|| meta(&stored, "creationTimestamp").parse().ok())
+}
+
+/// The time of issue for a new certificate of a user. It is after the second of a revocation.
+pub fn issue_time(store: &dyn Store, user: &str, now: Timestamp) -> Timestamp {
+    let next = |until: Timestamp| until.checked_add(SignedDuration::from_secs(1)).ok();
+    revoked_until(store, user, None).and_then(next).map_or(now, |it| it.max(now))
+}
+
+pub(super) fn is_revoked(store: &dyn Store, peer: &CertifiedUser) -> bool {
+    Revoked::Key(peer.key_id.clone()).stored(store).is_some()
+        || revoked_until(store, &peer.user.name, Some(&peer.user.uid))
+            .is_some_and(|it| peer.issued <= it)
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_store::{Change, Embedded, Expect, Op};
+
+    use super::{super::user_of_certificate, *};
+    use crate::pki::Authority;
+
+    #[tokio::test]
+    async fn revocation_of_a_user_separates_the_certificates_of_one_second() {
+        let now = Timestamp::constant(1_800_000_000, 900_000_000);
+        let (authority, store) = (Authority::create("test", now).unwrap(), Embedded::in_memory());
+        let issue = |user: &str| {
+            let identity = authority.client(user, "team", issue_time(&store, user, now)).unwrap();
+            let pem = x509_parser::pem::parse_x509_pem(identity.certificate_pem.as_bytes());
+            user_of_certificate(&pem.unwrap().1.contents).unwrap()
+        };
+        let (before, other) = (issue("a & b"), issue("a"));
+        let revoked = Revoked::from_query(&Revoked::User("a & b".into()).query()).unwrap();
+        let key = format!("/core/configmaps/{NAMESPACE}/{}", revoked.name());
+        let change = Change::Put(revoked.object(now).to_string().into());
+        store.txn(vec![Op { key: key.into(), expect: Expect::Absent, change }]).await.unwrap();
+        let found = [before, other, issue("a & b")].map(|it| is_revoked(&store, &it));
+        assert_eq!(found, [true, false, false]);
+    }
+}

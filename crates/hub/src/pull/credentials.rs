@@ -1,0 +1,71 @@
+//! Ends credentials: revokes client certificates, and reports the rotation of the hub's CA.
+
+use jiff::Timestamp;
+use kogge_agent::SYSTEM_NAMESPACE;
+use kogge_apiserver::{
+    authn::revocation::Revoked,
+    pki::{self, CurrentAuthority, PkiError},
+};
+use kogge_client::{Apply, Error, Resource, object};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::user_of;
+use crate::{engine::context::Context, state::kinds::CLUSTER_GROUP};
+
+/// The path at which an administrator revokes certificates, by a POST with [`Revoked::query`].
+pub const REVOCATIONS_PATH: &str = "/kogge/v1/revocations";
+
+/// The path of the [`CaReport`]. A POST has one of the queries [`ROTATE`], [`FINISH`] and [`FORCE`].
+pub const CA_PATH: &str = "/kogge/v1/ca";
+
+pub const ROTATE: &str = "step=rotate";
+pub const FINISH: &str = "step=finish";
+/// Finishes a rotation although agents have not renewed their certificates.
+pub const FORCE: &str = "step=finish&force=true";
+
+/// The hub's CA, and the state of its rotation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CaReport {
+    /// The id of its key.
+    pub id: String,
+    pub expires: Timestamp,
+    /// The id of the CA that it replaces, until the rotation is finished.
+    pub previous: Option<String>,
+    /// The clusters whose agents have not connected with a certificate of the new CA yet.
+    pub waiting: Vec<String>,
+}
+
+impl CaReport {
+    pub(crate) fn read(hub: &Context, current: &CurrentAuthority) -> Result<Self, PkiError> {
+        let authority = current.get();
+        let previous = authority.previous().map(|it| pki::key_id(it.certificate_pem()));
+        let is_waiting = |it: &&Value| {
+            let has_agent = it["spec"]["syncMode"] == "Pull" && it["spec"]["id"].is_string();
+            previous.is_some() && has_agent && !current.has_renewed(&user_of(object::name(it)))
+        };
+        let clusters = hub.cache.values(CLUSTER_GROUP, "Cluster");
+        let waiting = clusters.iter().filter(is_waiting).map(|it| object::name(it).to_owned());
+        Ok(Self {
+            id: pki::key_id(authority.certificate_pem())?,
+            expires: pki::certificate_info(authority.certificate_pem())?.expires,
+            waiting: waiting.collect(),
+            previous: previous.transpose()?,
+        })
+    }
+}
+
+/// Revokes certificates. They are refused when this returns.
+pub(crate) async fn revoke(hub: &Context, revoked: &Revoked) -> Result<Value, Error> {
+    let options = Apply { manager: "kogge-hub", force: true, dry_run: false };
+    let (maps, map) = (Resource::config_maps(), revoked.object((hub.now)()));
+    match hub.client.apply(&maps, &map, options).await {
+        Err(error) if error.is_not_found() => {
+            let namespace = json!({"apiVersion": "v1", "kind": "Namespace",
+                "metadata": {"name": SYSTEM_NAMESPACE}});
+            hub.client.create(&Resource::namespaces(), &namespace).await?;
+            hub.client.apply(&maps, &map, options).await
+        }
+        other => other,
+    }
+}

@@ -1,0 +1,133 @@
+//! Credentials end, and their open requests end with them.
+
+use std::fs;
+
+use kogge_testkit::wait_until;
+use serde_json::json;
+
+use super::{
+    assert_ends,
+    issuer::{Issuer, Key},
+};
+use crate::{
+    common::{Kubectl, SOON, kogge, up_with},
+    pulled::{Hub, Member, agent, get, now},
+};
+
+const WHOAMI: &str = "auth whoami";
+const REFUSED: &str = "Unauthorized";
+
+#[test]
+fn revoked_certificate_stays_refused_after_a_restart_and_a_restore() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let port = hub.port();
+    hub.kubectl.ok_line("create clusterrolebinding team --clusterrole=view --group=team");
+    let [laptop, desk, rob] = [("ada", "laptop"), ("ada", "desk"), ("rob", "rob")]
+        .map(|(user, file)| hub.kubectl.certified(user, file));
+    let (first_admin, watch) = (hub.kubectl.kept_as("first"), laptop.watch());
+    let revoke = ["identity", "revoke", laptop.kubeconfig.to_str().unwrap()];
+    let by_user = kogge().args(revoke).arg("--kubeconfig").arg(&rob.kubeconfig).output().unwrap();
+    assert!(String::from_utf8_lossy(&by_user.stderr).contains("forbidden"), "{by_user:?}");
+    hub.ok(&revoke);
+    hub.kubectl.ok_line("create configmap later");
+    assert!(!watch.log().contains("later"));
+    assert_ends(watch, "the client certificate was revoked");
+    hub.ok(&["identity", "revoke", "--user=rob"]);
+    let new_rob = hub.kubectl.certified("rob", "new-rob");
+    hub.ok(&["identity", "revoke", "--user=kogge-admin"]);
+    let check = || {
+        for revoked in [&laptop, &rob, &first_admin] {
+            revoked.refuses(WHOAMI, REFUSED);
+        }
+        assert_eq!([&desk, &new_rob].map(|it| it.whoami()["username"].take()), ["ada", "rob"]);
+    };
+    hub.process.kill().unwrap();
+    hub.start_at(&port);
+    check();
+
+    let [data, backups, identity] = ["hub-data", "backups", "identity.json"]
+        .map(|it| dir.path().join(it).display().to_string());
+    fs::create_dir(&backups).unwrap();
+    hub.ok(&["backup", "create", "monday", "--to", &backups]);
+    succeeds(&["identity", "export", &identity, "--data-dir", &data]);
+    hub.process.kill().unwrap();
+    fs::remove_dir_all(dir.path().join("hub-data/hub")).unwrap();
+    succeeds(&["restore", "--from", &backups, "--identity", &identity, "--data-dir", &data]);
+    hub.start_at(&port);
+    check();
+}
+
+#[track_caller]
+pub fn succeeds(args: &[&str]) {
+    let output = kogge().args(args).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
+fn certificate_of_a_cluster_that_left_stays_refused_when_its_name_returns() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let [eu, other] = &["eu", "other"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
+    let desired = |data: &str| get(&dir.path().join(data), "/kogge/v1/clusters/eu/desired");
+    let join = |data: &str, member: &Member| {
+        let args = hub.local_token("eu");
+        let mut running = agent(&dir.path().join(data), &member.kubectl.kubeconfig, &args);
+        running.wait_log("eu is a member of the fleet", SOON);
+        wait_until(SOON, "it is served", || desired(data).contains("Begin").then_some(()));
+        hub.kubectl.wait(&["get", "cluster", "eu"], "True");
+        running
+    };
+    let mut first = join("first", eu);
+    hub.ok(&["unjoin", "eu"]);
+    assert!(first.wait_exit(SOON).unwrap().is_some());
+    let mut second = join("second", eu);
+    assert!(!desired("first").contains("Begin"), "{}", desired("first"));
+
+    hub.ok(&["identity", "revoke", "--agent=eu"]);
+    second.wait_log("no connection to the hub", SOON);
+    assert!(!desired("second").contains("Begin"), "{}", desired("second"));
+    second.wait_log("run on the hub: kogge token create eu", SOON);
+    second.kill().unwrap();
+    join("second", eu).kill().unwrap();
+
+    // The agent of an earlier cluster with this name is still dismissed, so that it ends.
+    hub.ok(&["unjoin", "eu", "--force"]);
+    let _third = join("third", other);
+    assert!(desired("second").contains("another cluster is now"), "{}", desired("second"));
+}
+
+#[test]
+fn watch_and_shell_end_with_their_service_account() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
+    let _fleet = up_with(&dir.path().join("fleet"), &["--members=1"], &[]);
+    let member = hub.member("member1");
+    for (server, name) in [(&hub, "hub"), (&member, "member")] {
+        let flags = "--clusterrole=edit --serviceaccount=default:ci";
+        server.ok_line(&format!("create clusterrolebinding {name} {flags}"));
+    }
+    hub.ok_line("create serviceaccount ci");
+    member.ok_line("run web --image=web");
+    hub.wait(&["get", "pod", "web.member1"], "Running");
+    let account = hub.with_token(&hub.ok_line("create token ci"));
+    let exec = ["exec", "web.member1", "--", "sh", "-c", "echo open; sleep 600"];
+    let (watch, shell) = (account.watch(), account.open(&exec, "open"));
+    hub.ok_line("delete serviceaccount ci");
+    assert_ends(watch, "ServiceAccount ci was deleted");
+    assert_ends(shell, "open");
+}
+
+#[test]
+fn watch_ends_when_its_token_expires() {
+    let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
+    issuer.serve(&key);
+    let flags = "--oidc-signing-algs=ES256 --oidc-username-prefix -";
+    let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
+    hub.kubectl.ok_line("create clusterrolebinding ada --clusterrole=view --user=ada");
+    let user = hub.kubectl.with_token("later");
+    let claims = issuer.claims(&json!({"exp": now().as_second() + 10}));
+    let token = format!("--token={}", key.sign("ES256", &claims));
+    let watch = user.open(&["get", &token, "--raw", "/api/v1/namespaces?watch=true"], "ADDED");
+    assert_ends(watch, "the token has expired");
+}

@@ -1,0 +1,146 @@
+//! The hub's CA is replaced while the fleet runs.
+
+use std::{fs, path::Path};
+
+use kogge_testkit::wait_until;
+use serde_json::Value;
+
+use super::{
+    assert_ends,
+    revocation::succeeds,
+    tokens::{secret, token_in},
+};
+use crate::{
+    common::{Kubectl, SOON},
+    pulled::{Hub, Member, POLICY, agent},
+};
+
+const WHOAMI: &str = "auth whoami";
+
+fn wait_status(hub: &Hub, text: &str) {
+    wait_until(SOON, text, || hub.ok(&["identity", "ca", "status"]).contains(text).then_some(()));
+}
+
+/// Begins a rotation, and waits for the administrator's new kubeconfig.
+fn rotate(hub: &Hub) {
+    let read = || fs::read(&hub.kubectl.kubeconfig).unwrap();
+    let before = read();
+    hub.ok(&["identity", "ca", "rotate"]);
+    wait_until(SOON, "the kubeconfig is renewed", || (read() != before).then_some(()));
+}
+
+#[track_caller]
+fn fails(hub: &Hub, step: &str, reason: &str) {
+    let stderr = String::from_utf8(hub.run(&["identity", "ca", step]).stderr).unwrap();
+    assert!(stderr.contains(reason), "{stderr}");
+}
+
+/// Checks that a new object reaches these clusters.
+fn deliver(hub: &Hub, name: &str, members: &[&Member]) {
+    hub.kubectl.ok(&["create", "configmap", name]);
+    for member in members {
+        member.kubectl.wait(&["get", "configmap", name], name);
+    }
+}
+
+fn authority_of(agent: &Path) -> Value {
+    let identity = fs::read(agent.join("identity.json")).unwrap();
+    serde_json::from_slice::<Value>(&identity).unwrap()["authority"].take()
+}
+
+#[test]
+fn agents_follow_a_rotation_also_after_their_absence() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let [eu, us] = &["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
+    let start = |name: &str, member: &Member, args: &[String]| {
+        agent(&dir.path().join(name), &member.kubectl.kubeconfig, args)
+    };
+    let us_args = hub.local_token("us");
+    let (_eu, mut away) = (start("eu", eu, &hub.local_token("eu")), start("us", us, &us_args));
+    hub.apply("policy.json", POLICY);
+    deliver(&hub, "before", &[eu, us]);
+    away.kill().unwrap();
+    rotate(&hub);
+    fails(&hub, "rotate", "is not finished");
+    wait_status(&hub, "still need the old CA: us\n");
+    fails(&hub, "finish", "the agents of us still need the old CA");
+    hub.process.kill().unwrap();
+    hub.restart();
+    deliver(&hub, "during", &[eu]);
+    let mut away = start("us", us, &us_args);
+    wait_status(&hub, "No agent needs the old CA");
+    hub.ok(&["identity", "ca", "finish"]);
+    deliver(&hub, "after", &[eu, us]);
+    let current = hub.kubectl.ok_line("get --raw /kogge/v1/authority");
+    assert_eq!(["eu", "us"].map(|it| authority_of(&dir.path().join(it))), [&*current; 2]);
+
+    // An agent that misses a whole rotation needs a new token.
+    away.kill().unwrap();
+    rotate(&hub);
+    hub.ok(&["identity", "ca", "finish", "--force"]);
+    let mut away = start("us", us, &us_args);
+    away.wait_log("no connection to the hub", SOON);
+    away.kill().unwrap();
+    let _us = start("us", us, &hub.local_token("us"));
+    deliver(&hub, "last", &[us]);
+}
+
+/// An administrator, a user, a token and the token of a Secret, all of the present CA.
+fn credentials(admin: &Kubectl, name: &str, stored: &str) -> [Kubectl; 4] {
+    let token = admin.ok_line("create token jane");
+    [
+        admin.kept_as(&format!("{name}-admin")),
+        admin.certified("ada", &format!("{name}-user")),
+        admin.with_token(&token).kept_as(&format!("{name}-token")),
+        admin.with_token(stored).kept_as(&format!("{name}-secret")),
+    ]
+}
+
+#[test]
+fn old_kubeconfigs_and_tokens_work_until_the_rotation_is_finished() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let (admin, port) = (&hub.kubectl, hub.port());
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    let export =
+        |name| succeeds(&["identity", "export", &path(name), "--data-dir", &path("hub-data")]);
+    admin.ok_line("create serviceaccount jane");
+    admin.ok_line("create clusterrolebinding all --clusterrole=view --group=system:authenticated");
+    admin.create(&secret("ci")).unwrap();
+    let stored = token_in(admin, "ci", "<no value>");
+    let old = credentials(admin, "old", &stored);
+    export("old.json");
+    fails(&hub, "finish", "no rotation");
+    rotate(&hub);
+    let new = credentials(admin, "new", &token_in(admin, "ci", &stored));
+    let current = admin.ok_line("get --raw /kogge/v1/authority");
+    admin.wait(&["get", "configmap", "kube-root-ca.crt", "-ojsonpath={.data.ca\\.crt}"], &current);
+    let (ending, staying) =
+        (old.each_ref().map(Kubectl::watch), new.each_ref().map(Kubectl::watch));
+    hub.ok(&["identity", "ca", "finish"]);
+    for watch in ending {
+        assert_ends(watch, "Unauthorized");
+    }
+    admin.ok_line("create configmap later");
+    for mut watch in staying {
+        watch.wait_log("later", SOON);
+    }
+    assert!(old.iter().all(|it| it.try_line(WHOAMI).is_err()));
+
+    // An older export does not bring the old CA back, and the new one has the whole state.
+    export("new.json");
+    for identity in ["old.json", "new.json"] {
+        hub.process.kill().unwrap();
+        if identity == "new.json" {
+            fs::remove_dir_all(dir.path().join("hub-data/hub/pki")).unwrap();
+        }
+        hub.args = vec![format!("--identity={}", path(identity))];
+        hub.start_at(&port);
+        assert!(old[0].try_line(WHOAMI).is_err());
+        new[0].whoami();
+        // A client that has only the old CA still trusts the hub.
+        let token = hub.kubectl.ok_line("create token jane");
+        old[2].ok_line(&format!("{WHOAMI} --token={token}"));
+    }
+}

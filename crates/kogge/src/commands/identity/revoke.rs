@@ -56,7 +56,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     match revoked {
         Revoked::Key(id) => writeln!(out, "The certificates of key {id:.16} are revoked")?,
         Revoked::User(_) | Revoked::Holder { .. } => {
-            writeln!(out, "The present certificates of {user} are revoked")?
+            writeln!(out, "The present certificates of {user} are revoked")?;
         }
     }
     if let Some(name) = agent {

@@ -68,7 +68,9 @@ pub fn goyaml(input: &[u8]) {
     for version in [Version::V2, Version::V3] {
         for document in kogge_goyaml::read(text, version).unwrap_or_default() {
             kogge_goyaml::write(&document, version);
-            let Some(value) = document.to_json().filter(|it| it.is_object()) else { continue };
+            let Some(value) = document.to_json().filter(serde_json::Value::is_object) else {
+                continue;
+            };
             let written = kogge_goyaml::write(&Node::from_json(&value), version);
             let again = kogge_goyaml::read(&written, version).ok();
             let again = again.and_then(|it| it.first()?.to_json());

@@ -85,7 +85,9 @@ mod tests {
         for (name, run, seeds) in TARGETS {
             let seeds = seeds();
             assert!(!seeds.is_empty(), "{name}");
-            seeds.iter().for_each(|it| run(it));
+            for seed in seeds {
+                run(&seed);
+            }
         }
     }
 }

@@ -19,7 +19,7 @@ use std::{
 
 use futures::{StreamExt as _, stream::BoxStream};
 use kogge_client::{Client, Error, Fault};
-use kogge_model::locks;
+use kogge_model::{command, locks};
 use tokio::{
     sync::{Notify, mpsc, watch},
     time::timeout,
@@ -251,8 +251,8 @@ impl Inner {
                 HubContact::OtherHub,
                 &format!(
                     "the hub no longer accepts the agent's certificate; to admit the agent again, \
-                     run on the hub: kogge token create {}; {KEEPS_STATE}",
-                    self.cluster
+                     run on the hub: {run}; {KEEPS_STATE}",
+                    run = command!("kogge token create {}", self.cluster)
                 ),
             ),
             _ => self.set_contact(HubContact::Unreachable, &chain),

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use kogge_agent::remote_link::{Dismissal, Facts};
 use kogge_api::fleet::{Cluster, ClusterSpec, SyncMode};
 use kogge_client::{Error, object};
+use kogge_model::command;
 use kogge_placement::failover::{NOT_READY, UNREACHABLE};
 use serde_json::{Value, json};
 
@@ -194,10 +195,12 @@ pub(crate) async fn adopt(
 /// The message of the condition and of the event.
 pub(crate) fn message(name: &str) -> String {
     format!(
-        "cluster {name} has a valid certificate, but the hub had lost its Cluster, so it created a \
-         new one with the labels, region and taints that the agent remembers; the cluster keeps its \
-         workloads and receives no changes; to accept it, check the Cluster and run kubectl annotate \
-         cluster {name} {ADOPTED}- (to remove it, run kogge unjoin {name})"
+        "cluster {name} has a valid certificate, but the hub had lost its Cluster, so it created \
+         a new one with the labels, region and taints that the agent remembers; the cluster keeps \
+         its workloads and receives no changes; to accept it, check the Cluster and run {first} \
+         (to remove it, run {second})",
+        first = command!("kubectl annotate cluster {} {}-", name, ADOPTED),
+        second = command!("kogge unjoin {}", name)
     )
 }
 

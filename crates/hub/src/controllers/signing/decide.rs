@@ -6,6 +6,7 @@ use kogge_apiserver::{
     authn::revocation::Revoked, pki::CertificateSubject, user::CERTIFICATE_URIS,
 };
 use kogge_client::object;
+use kogge_model::command;
 use serde_json::{Value, json};
 
 use super::facts;
@@ -168,8 +169,8 @@ fn newcomer(seen: &Observed) -> Result<Vec<Effect>, String> {
     }
     if let Some(duplicate) = &seen.duplicate {
         return Err(format!(
-            "this cluster is already a member, as {duplicate}; to rename it, run first: kogge \
-             unjoin {duplicate}"
+            "this cluster is already a member, as {duplicate}; to rename it, run first: {run}",
+            run = command!("kogge unjoin {}", duplicate)
         ));
     }
     let mut effects = Vec::new();
@@ -197,7 +198,8 @@ fn registration(seen: &Observed, token: &Bootstrap) -> Result<Option<Effect>, St
             if facts::needs_named_token(token, it) {
                 return Err(format!(
                     "cluster {name} is listed with labels or a location, so it needs a token for \
-                     its name; run on the hub: kogge token create {name}"
+                     its name; run on the hub: {run}",
+                    run = command!("kogge token create {}", name)
                 ));
             }
             let version = &it.metadata.resource_version;
@@ -207,16 +209,17 @@ fn registration(seen: &Observed, token: &Bootstrap) -> Result<Option<Effect>, St
         }
         Some(it) if it.spec.id != *id => Err(format!(
             "another cluster is already a member as {name}; choose another name with --name, or \
-             run: kogge unjoin {name}"
+             run: {run}",
+            run = command!("kogge unjoin {}", name)
         )),
         Some(it) if it.spec.sync_mode == SyncMode::Push => Err(format!(
-            "the hub dials cluster {name} itself; to let its agent dial instead, run first: kogge \
-             unjoin {name}"
+            "the hub dials cluster {name} itself; to let its agent dial instead, run first: {run}",
+            run = command!("kogge unjoin {}", name)
         )),
         // The id is not secret, so only a token for this very cluster proves its identity.
         Some(_) if token.used_by.is_none() && token.cluster.as_ref() != Some(name) => Err(format!(
-            "cluster {name} is already a member; to admit its agent again, run on the hub: kogge \
-             token create {name}"
+            "cluster {name} is already a member; to admit its agent again, run on the hub: {run}",
+            run = command!("kogge token create {}", name)
         )),
         Some(_) => Ok(None),
     }

@@ -136,8 +136,5 @@ fn commands_with_arguments_are_built_by_the_macro() {
             }
         }
     }
-    // These messages have only names of clusters, which the hub has checked.
-    found
-        .retain(|it| !["/signing/", "/pull/", "/remote_link"].iter().any(|path| it.contains(path)));
     assert_eq!(found, [""; 0], "kogge_model::command! quotes the arguments");
 }

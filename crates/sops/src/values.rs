@@ -123,7 +123,10 @@ impl Cipher {
 fn is_name(path: &[String]) -> bool {
     match path {
         [field] => field == "apiVersion" || field == "kind",
-        [.., field] => field == "name" || field == "namespace",
+        [parents @ .., field] => {
+            let is_content = |it: &String| ["data", "stringData", "values"].contains(&it.as_str());
+            (field == "name" || field == "namespace") && !parents.iter().any(is_content)
+        }
         [] => false,
     }
 }
@@ -147,5 +150,15 @@ fn typed(bytes: &[u8], kind: &str) -> Option<Node> {
         "bool" => text.to_lowercase().parse().ok().map(Node::Bool),
         "time" => Some(Node::Time(text)),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn key_of_a_secret_is_no_name() {
+        let is_name = |it: &str| super::is_name(&it.split('.').map(Into::into).collect::<Vec<_>>());
+        assert!(is_name("metadata.name") && is_name("spec.containers.name"));
+        assert!(!is_name("stringData.name") && !is_name("spec.values.db.name"));
     }
 }

@@ -10,43 +10,61 @@ use serde_json::{Value, json};
 use super::present;
 use crate::{FIELD_MANAGER, MANAGED_LABEL, tracked_object::Meta};
 
+const KIND: &str = "PersistentVolumeClaim";
+
 /// The annotation with the name of a left claim's StatefulSet.
 const LEFT_BY: &str = "kogge.dev/left-by";
 
-/// Call it before a StatefulSet is applied. It may change the set's `whenScaled`.
-pub(super) async fn keep(client: &Client, sets: &Resource, set: &mut Value) -> Result<(), Error> {
-    let ObjectKey { namespace, name, .. } = ObjectKey::of(set);
-    let mut left = Vec::new();
-    if retention::is_marked(set)
-        && let Some(live) = present(client.get(sets, &namespace, &name).await)?
-    {
-        left = retention::keep_claims(set, &live);
+/// Call it before a StatefulSet is applied. It may change the set's `whenScaled`. Returns the claims
+/// for [`leave`].
+pub(super) async fn keep(
+    client: &Client,
+    sets: &Resource,
+    set: &mut Value,
+) -> Result<Vec<String>, Error> {
+    let key = ObjectKey::of(set);
+    take_back(client, &key, |it| retention::may_use(set, it)).await?;
+    if !retention::is_marked(set) {
+        return Ok(Vec::new());
     }
-    match label(client, set, &left).await {
-        // The claims stay all the same.
-        Err(error) if error.is_forbidden() => Ok(()),
-        labelled => labelled,
-    }
+    let live = present(client.get(sets, &key.namespace, &key.name).await)?;
+    Ok(live.map(|it| retention::keep_claims(set, &it)).unwrap_or_default())
 }
 
-async fn label(client: &Client, set: &Value, left: &[String]) -> Result<(), Error> {
-    let claims = client.resource("v1", "PersistentVolumeClaim").await?;
-    let (namespace, name) = (object::namespace(set), object::name(set));
-    for claim in client.list(&claims, namespace, MANAGED_LABEL).await? {
-        let is_left = object::annotation(&claim, LEFT_BY) == Some(name);
-        if is_left && retention::may_use(set, object::name(&claim)) {
-            apply(client, &claims, &claim, json!({})).await?;
-        }
-    }
-    for claim in left {
-        let found = present(client.get_metadata(&claims, namespace, claim).await)?;
+/// Call it after the set has shrunk, since users get the advice to delete these claims.
+pub(super) async fn leave(client: &Client, set: &ObjectKey, left: &[String]) -> Result<(), Error> {
+    for name in left {
+        let claims = client.resource("v1", KIND).await?;
+        let found =
+            unless_denied(present(client.get_metadata(&claims, &set.namespace, name).await))?;
         // A claim that the hub has placed keeps its fields.
         if let Some(found) = found.filter(|it| !Meta::of(it).owned) {
-            let marks = json!({"labels": {MANAGED_LABEL: "true"}, "annotations": {LEFT_BY: name}});
-            apply(client, &claims, &found, marks).await?;
+            let marks =
+                json!({"labels": {MANAGED_LABEL: "true"}, "annotations": {LEFT_BY: set.name}});
+            unless_denied(apply(client, &claims, &found, marks).await)?;
         }
     }
     Ok(())
+}
+
+/// Removes the marks from the left claims that a set may use again.
+pub(super) async fn take_back(
+    client: &Client,
+    set: &ObjectKey,
+    may_use: impl Fn(&str) -> bool,
+) -> Result<(), Error> {
+    let claims = client.resource("v1", KIND).await?;
+    for claim in unless_denied(client.list(&claims, &set.namespace, MANAGED_LABEL).await)? {
+        if object::annotation(&claim, LEFT_BY) == Some(&set.name) && may_use(object::name(&claim)) {
+            unless_denied(apply(client, &claims, &claim, json!({})).await)?;
+        }
+    }
+    Ok(())
+}
+
+/// The claims stay also if the agent has no right to name them.
+fn unless_denied<T: Default>(result: Result<T, Error>) -> Result<T, Error> {
+    result.or_else(|it| if it.is_forbidden() { Ok(T::default()) } else { Err(it) })
 }
 
 /// With a uid the apply creates nothing.
@@ -59,7 +77,7 @@ async fn apply(
     for field in ["name", "namespace", "uid"] {
         metadata[field] = live["metadata"][field].clone();
     }
-    let claim = json!({"apiVersion": "v1", "kind": claims.kind, "metadata": metadata});
+    let claim = json!({"apiVersion": "v1", "kind": KIND, "metadata": metadata});
     let options = Apply { manager: FIELD_MANAGER, force: true, dry_run: false };
     client.apply(claims, &claim, options).await.map(drop)
 }

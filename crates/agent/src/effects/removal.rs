@@ -3,12 +3,12 @@
 use kogge_client::{Apply, Client, DeleteOptions, Error, ObjectKey, Resource};
 use serde_json::{Value, json};
 
-use super::{EffectResult, FailureKind, users};
+use super::{EffectResult, FailureKind, claims, users};
 use crate::{
     FIELD_MANAGER, MANAGED_LABEL, PRESERVED_ANNOTATION,
     link::Propagation,
     secrets::without_values,
-    tracked_object::{Meta, Removal, STOP_MANAGER},
+    tracked_object::{Content, Meta, Removal, STOP_MANAGER},
 };
 
 const STOP: Apply<'static> = Apply { manager: STOP_MANAGER, force: true, dry_run: false };
@@ -19,20 +19,34 @@ pub(crate) async fn remove(
     meta: &Meta,
     removal: Removal,
 ) -> EffectResult {
-    let done = match removal {
-        Removal::Release => try_release(client, key, meta).await,
-        Removal::Leave => try_stop(client, key, meta).await,
-        Removal::Purge => try_purge(client, key, meta).await,
-        Removal::Prune => try_prune(client, key, meta).await,
-        Removal::Delete(propagation) => try_delete(client, key, meta, propagation).await,
-    };
-    match done {
+    match try_remove(client, key, meta, removal).await {
         Ok(done) => done,
         Err(error) if error.is_not_found() => EffectResult::Deleted { uid: meta.uid.clone() },
         Err(error) => {
             let message = without_values(key, error.chain());
             EffectResult::Failed { hash: String::new(), message, fault: FailureKind::Other }
         }
+    }
+}
+
+async fn try_remove(
+    client: &Client,
+    key: &ObjectKey,
+    meta: &Meta,
+    removal: Removal,
+) -> Result<EffectResult, Error> {
+    // Others may scale a set that stays, and so use its left claims again.
+    if matches!(meta.content, Content::Set { .. })
+        && matches!(removal, Removal::Release | Removal::Leave)
+    {
+        claims::take_back(client, key, |_| true).await?;
+    }
+    match removal {
+        Removal::Release => try_release(client, key, meta).await,
+        Removal::Leave => try_stop(client, key, meta).await,
+        Removal::Purge => try_purge(client, key, meta).await,
+        Removal::Prune => try_prune(client, key, meta).await,
+        Removal::Delete(propagation) => try_delete(client, key, meta, propagation).await,
     }
 }
 

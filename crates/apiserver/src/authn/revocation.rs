@@ -22,7 +22,7 @@ pub enum Revoked {
     Key(String),
     /// The certificates of this user that were issued up to the second of the revocation.
     User(String),
-    /// Like `User`, but only the certificates with this uid. It replaces a revocation of the user.
+    /// Like `User`, but only the certificates with this uid.
     Holder { user: String, uid: String },
 }
 
@@ -54,8 +54,9 @@ impl Revoked {
     fn name(&self) -> String {
         match self {
             Self::Key(id) => format!("revoked-key-{id}"),
-            Self::User(name) | Self::Holder { user: name, .. } => {
-                format!("revoked-user-{}", digest(name.as_bytes()))
+            Self::User(name) => format!("revoked-user-{}", digest(name.as_bytes())),
+            Self::Holder { user, uid } => {
+                format!("revoked-holder-{}", digest(format!("{user}\n{uid}").as_bytes()))
             }
         }
     }
@@ -81,25 +82,28 @@ impl Revoked {
     }
 }
 
-fn revoked_until(store: &dyn Store, user: &str, uid: Option<&str>) -> Option<Timestamp> {
-    let stored = Revoked::User(user.to_owned()).stored(store)?;
-    if stored["data"]["uid"].as_str().zip(uid).is_some_and(|it| it.0 != it.1) {
-        return None;
-    }
-    let until = stored["data"][UNTIL].as_str().and_then(|it| it.parse().ok());
-    until.or_else(|| meta(&stored, "creationTimestamp").parse().ok())
+fn revoked_until(store: &dyn Store, user: &str, uid: &str) -> Option<Timestamp> {
+    let until = |it: Value| {
+        let until = it["data"][UNTIL].as_str().and_then(|it| it.parse().ok());
+        until.or_else(|| meta(&it, "creationTimestamp").parse().ok())
+    };
+    let holder = (!uid.is_empty()).then(|| Revoked::Holder { user: user.into(), uid: uid.into() });
+    holder
+        .into_iter()
+        .chain([Revoked::User(user.into())])
+        .filter_map(|it| until(it.stored(store)?))
+        .max()
 }
 
 /// The time of issue for a new certificate of a user. It is after the second of a revocation.
-pub fn issue_time(store: &dyn Store, user: &str, now: Timestamp) -> Timestamp {
+pub fn issue_time(store: &dyn Store, (user, uid): (&str, &str), now: Timestamp) -> Timestamp {
     let next = |until: Timestamp| until.checked_add(SignedDuration::from_secs(1)).ok();
-    revoked_until(store, user, None).and_then(next).map_or(now, |it| it.max(now))
+    revoked_until(store, user, uid).and_then(next).map_or(now, |it| it.max(now))
 }
 
 pub(super) fn is_revoked(store: &dyn Store, peer: &CertifiedUser) -> bool {
     Revoked::Key(peer.key_id.clone()).stored(store).is_some()
-        || revoked_until(store, &peer.user.name, Some(&peer.user.uid))
-            .is_some_and(|it| peer.issued <= it)
+        || revoked_until(store, &peer.user.name, &peer.user.uid).is_some_and(|it| peer.issued <= it)
 }
 
 #[cfg(test)]
@@ -114,7 +118,8 @@ mod tests {
         let now = Timestamp::constant(1_800_000_000, 900_000_000);
         let (authority, store) = (Authority::create("test", now).unwrap(), Embedded::in_memory());
         let issue = |user: &str| {
-            let identity = authority.client(user, "team", issue_time(&store, user, now)).unwrap();
+            let identity =
+                authority.client(user, "team", issue_time(&store, (user, ""), now)).unwrap();
             let pem = x509_parser::pem::parse_x509_pem(identity.certificate_pem.as_bytes());
             user_of_certificate(&pem.unwrap().1.contents).unwrap()
         };
@@ -125,5 +130,10 @@ mod tests {
         store.txn(vec![Op { key: key.into(), expect: Expect::Absent, change }]).await.unwrap();
         let found = [before, other, issue("a & b")].map(|it| is_revoked(&store, &it));
         assert_eq!(found, [true, false, false]);
+        let holder = |uid: &str| Revoked::Holder { user: "a & b".into(), uid: uid.into() }.name();
+        assert!(
+            holder("1") != holder("2") && holder("1") != revoked.name(),
+            "none replaces another"
+        );
     }
 }

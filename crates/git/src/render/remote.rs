@@ -3,7 +3,7 @@
 //! kustomize tries to read a path as a URL before it looks for a file, and then passes it to git. A
 //! directory with the name `file:` could therefore give access to the repositories of this machine.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use kogge_fetch::Gate;
 
@@ -63,8 +63,10 @@ fn is_closed(url: &str) -> bool {
         Some(address) => address.split(']').next().unwrap_or_default(),
         None => host.split(':').next().unwrap_or_default().trim_end_matches('.'),
     };
-    if let Ok(address) = host.parse() {
-        return Gate::refusal(SocketAddr::new(address, port)).is_some();
+    if let Ok(address) = host.parse::<IpAddr>() {
+        // kustomize cannot connect to loopback, even if the gate leaves it open.
+        return address.to_canonical().is_loopback()
+            || Gate::refusal(SocketAddr::new(address, port)).is_some();
     }
     // The last part of a name is never a number. This is another form of an address, such as 127.1
     // or 0x7f000001.

@@ -1,6 +1,6 @@
 //! Ends credentials: revokes client certificates, and reports the rotation of the hub's CA.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::{
     authn::revocation::Revoked,
@@ -58,7 +58,9 @@ impl CaReport {
 /// Revokes certificates. They are refused when this returns.
 pub(crate) async fn revoke(hub: &Context, revoked: &Revoked) -> Result<Value, Error> {
     let options = Apply { manager: "kogge-hub", force: true, dry_run: false };
-    let (maps, map) = (Resource::config_maps(), revoked.object((hub.now)()));
+    // A join dates its certificate a second ahead, so a user's revocation covers that second too.
+    let ahead = SignedDuration::from_secs(matches!(revoked, Revoked::User(_)).into());
+    let (maps, map) = (Resource::config_maps(), revoked.object((hub.now)() + ahead));
     match hub.client.apply(&maps, &map, options).await {
         Err(error) if error.is_not_found() => {
             let namespace = json!({"apiVersion": "v1", "kind": "Namespace",

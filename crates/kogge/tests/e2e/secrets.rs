@@ -78,15 +78,15 @@ fn search_finds_encoded_secrets() {
 #[test]
 fn failures_reveal_no_secret() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(hub) = Hub::or_skip(dir.path()) else { return };
+    let ((_silent, port), refusing) = (silent::silent(), silent::refusing());
+    let Some(hub) = Hub::or_skip(dir.path(), [port, refusing]) else { return };
     let arguments = Arguments::watch();
     let member = Member::start(dir.path(), "eu", &hub.kubectl);
-    let (_silent, port) = silent::silent();
     hub.apply(&repository::create(&dir.path().join("repository")));
     let authority = fs::read(member.kubectl.kubeconfig.with_extension("ca")).expect("written");
     let objects = marked(OBJECTS)
         .replace("SILENT", &port.to_string())
-        .replace("PORT", &silent::refusing().to_string())
+        .replace("PORT", &refusing.to_string())
         .replace("AUTHORITY", &STANDARD.encode(authority))
         .replace("ENDPOINT", &url(&member));
     hub.apply(&objects);

@@ -1,7 +1,7 @@
 //! Renders the objects of a Kustomization from its source, and finds objects that moved from one
 //! Kustomization to another.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
@@ -11,6 +11,7 @@ use kogge_api::{
 use kogge_client::{ObjectKey, chain};
 use kogge_git::{Access, BuildError, Commit, Options, RenderedObject};
 use kogge_sync::inventory::Id;
+use serde_json::Value;
 
 use super::{
     GROUP, KustomizationController,
@@ -22,8 +23,10 @@ use super::{
     source_of,
     spec::{inputs, render_options, unsupported},
 };
-use crate::controllers::rules::ownership::inventory_of;
-use crate::engine::sources::{SourceFiles, Unavailable};
+use crate::{
+    controllers::rules::{ownership::inventory_of, released},
+    engine::sources::{SourceFiles, Unavailable},
+};
 
 /// Objects wait this long for a Kustomization that can no longer be built. A permanently broken one
 /// must not keep others from pruning.
@@ -121,8 +124,11 @@ impl KustomizationController {
         }
         let leaves = |key: &ObjectKey| departed.iter().any(|it| is_entry_of(it, key));
         let releases = self.hub.cache.all(kogge_release::GROUP, "HelmRelease").into_iter();
-        let releases = releases.filter(|it| !leaves(&it.0)).map(|it| it.1.value());
-        elsewhere.released.extend(releases.flat_map(|it| inventory_of(&it)));
+        // The inventory is cheap to read, but lags behind an upgrade.
+        let ids: BTreeSet<_> = departed.iter().map(|it| &it.id).collect();
+        let lists_any = |it: &Value| inventory_of(it).iter().any(|id| ids.contains(id));
+        let releases = releases.filter(|it| !leaves(&it.0) && lists_any(&it.1.value()));
+        elsewhere.released.extend(releases.flat_map(|it| released::ids(&self.hub, &it.0)));
         for (key, other) in self.hub.cache.all(GROUP, "Kustomization") {
             let Ok(other) = serde_json::from_slice::<Kustomization>(&other.bytes) else { continue };
             // A Kustomization that also left Git takes over nothing, and no object waits until it

@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 use kogge_api::flux::{HAS_SECRETS, Kustomization, has_secrets};
 use kogge_client::ObjectKey;
 use kogge_git::{BuildError, Decryption, Options, RenderedObject};
+use kogge_model::Quantity;
 use serde_json::Value;
 
 use super::{
@@ -18,6 +19,8 @@ use super::{
     spec::render_options,
 };
 use crate::{engine::sources::SourceFiles, state::kinds::secret_data};
+
+const HIDDEN: &str = "hidden";
 
 impl KustomizationController {
     /// `live` reads the hub itself, and `self` its copy.
@@ -34,6 +37,16 @@ impl KustomizationController {
             restore_all(Arc::make_mut(&mut planned).as_mut_slice(), &masked, &real);
         }
         Ok(planned)
+    }
+
+    /// Whether a new use of a secret has left a placeholder in the planned objects.
+    pub(super) async fn has_placeholders(&self, it: &Kustomization) -> bool {
+        let source = SourceFiles::of(&self.hub.cache, &source_of(it)).ok();
+        let Some((live, source)) = self.live.as_ref().zip(source) else { return false };
+        let is_code =
+            |it: &str| it.get(..6).is_some_and(|it| it.bytes().all(|it| it.is_ascii_hexdigit()));
+        let has_one = |it: &RenderedObject| it.value.to_string().split(HIDDEN).skip(1).any(is_code);
+        self.build_masked(live, it, source).await.is_ok_and(|all| all.iter().any(has_one))
     }
 
     /// The objects of the stored version of a Kustomization, with placeholders and without.
@@ -104,9 +117,13 @@ fn placeholder(name: &str, text: &str, is_changed: bool) -> String {
         is_changed.to_string()
     } else if text.parse::<IpAddr>().is_ok() {
         format!("192.0.2.{number}")
+    } else if text.ends_with('i') && text.parse::<Quantity>().is_ok() {
+        format!("{number}Gi")
+    } else if kogge_api::Schedule::parse(text).is_ok() {
+        format!("{number} 0 * * *")
     } else {
         // Twelve such characters are also valid base64.
-        format!("hidden{}{number}", &kogge_sync::canonical::hash(name.as_bytes())[..5])
+        format!("{HIDDEN}{}{number}", &kogge_sync::canonical::hash(name.as_bytes())[..5])
     }
 }
 

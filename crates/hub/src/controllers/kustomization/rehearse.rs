@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::flux::Kustomization;
-use kogge_client::{Error, ObjectKey};
+use kogge_api::flux::{Kustomization, has_secrets};
+use kogge_client::{Error, ObjectKey, object};
 
 use super::{
     GROUP, KustomizationController,
@@ -59,9 +59,22 @@ impl KustomizationController {
         if it.spec.suspend {
             return Some(Obstacle::Waits("it is suspended, so it applies nothing".to_owned()));
         }
+        // Patches are text, so no placeholder can stand for a secret in them.
+        if self.live.is_some()
+            && has_secrets(&object)
+            && !object::items(&object, "/spec/patches").is_empty()
+        {
+            let message = "skipped: its patches may contain a secret, which a plan must not print";
+            return Some(Obstacle::Waits(message.to_owned()));
+        }
         skip_waits(&mut it);
         let attempt = self.attempt(key, &it, &object, "plan").await;
-        attempt.map_or_else(|error| Some(failed(error)), |it| obstacle(it.outcome))
+        match attempt.map_or_else(|error| Some(failed(error)), |it| obstacle(it.outcome))? {
+            Obstacle::Fails(why) if self.has_placeholders(&it).await => Some(Obstacle::Waits(
+                format!("not planned, possibly since placeholders stand for its secrets: {why}"),
+            )),
+            other => Some(other),
+        }
     }
 }
 

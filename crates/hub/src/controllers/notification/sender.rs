@@ -90,6 +90,7 @@ impl Sender {
                 .is_some_and(|it| !it.spec.suspend)
         {
             let generation = provider.metadata.generation;
+            let version = self.version(key);
             let result = self.try_once(provider, delivery.clone()).await;
             let condition = match &result {
                 Ok(()) => {
@@ -104,16 +105,26 @@ impl Sender {
             let (retry, _) = failure.retry.zip(retries.next()).ok_or(failure.message)?;
             let wait = retry.wait(lasted, Duration::MAX, (key, (self.hub.now)()));
             lasted += lasted;
-            self.pause(key, generation, wait).await;
+            self.pause(key, version, wait).await;
         }
         Ok(())
     }
 
-    /// A rate limit may last an hour, so a change of the Provider ends the wait.
-    async fn pause(&self, key: &ObjectKey, generation: i64, wait: Duration) {
+    /// The generation of a Provider, and the revision of its Secret.
+    fn version(&self, key: &ObjectKey) -> Option<(i64, Option<u64>)> {
+        let it = read::<Provider>(&self.hub, key)?;
+        let secret =
+            it.spec.secret_ref.map(|it| ObjectKey::new("", "Secret", &key.namespace, &it.name));
+        Some((
+            it.metadata.generation,
+            secret.and_then(|it| Some(self.hub.cache.get(&it)?.revision)),
+        ))
+    }
+
+    /// A rate limit may last an hour, so a change of the Provider or of its Secret ends the wait.
+    async fn pause(&self, key: &ObjectKey, version: Option<(i64, Option<u64>)>, wait: Duration) {
         let end = Instant::now() + wait;
-        let is_same = |it: Provider| it.metadata.generation == generation;
-        while Instant::now() < end && read(&self.hub, key).is_some_and(is_same) {
+        while Instant::now() < end && self.version(key) == version {
             tokio::time::sleep_until(end.min(Instant::now() + CHANGE_CHECK)).await;
         }
     }

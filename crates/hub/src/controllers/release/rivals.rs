@@ -8,10 +8,9 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use kogge_api::flux::HelmRelease;
 use kogge_client::{ObjectKey, object};
 use kogge_release::{
-    Obstacle, Storage, Stored, Target,
+    Obstacle, Stored,
     helm::{Guard, Shared},
 };
 use kogge_sync::inventory::Id;
@@ -19,15 +18,13 @@ use serde_json::Value;
 
 use super::{ReleaseController, Stop, Subject};
 use crate::{
-    controllers::rules::ownership::{
-        conflict, fingerprint, inventory_of, other_kind, release_of, reserve,
+    controllers::rules::{
+        ownership::{conflict, fingerprint, inventory_of, other_kind, release_of, reserve},
+        released::{self, REVISION, located, released_by},
     },
     engine::context::Context,
-    state::{cache::Object, policies::Policies},
+    state::policies::Policies,
 };
-
-/// The start of the names of Helm's Secrets.
-const REVISION: &str = "sh.helm.release.v1.";
 
 impl ReleaseController {
     pub(super) fn guard(&self, subject: &Subject) -> Guard {
@@ -102,46 +99,10 @@ fn check(
     Ok(())
 }
 
-/// The ids in the inventories of all other owners, and in the latest revisions of releases. After a
-/// failed upgrade a release may have the objects of both.
+/// The ids of the objects of all other owners.
 fn objects_of_others(hub: &Context, me: &ObjectKey) -> BTreeSet<String> {
-    let mut owners = hub.cache.all(&me.group, &me.kind);
-    owners.retain(|it| it.0 != *me);
-    let latest = owners.iter().filter_map(|it| released_by(hub, &it.0));
-    let mut ids: BTreeSet<_> =
-        latest.flat_map(BTreeMap::into_values).map(|it| Id::of(&it).to_string()).collect();
-    owners.extend(hub.cache.all("kustomize.toolkit.fluxcd.io", "Kustomization"));
-    ids.extend(owners.iter().flat_map(|it| inventory_of(&it.1.value())));
-    ids
-}
-
-/// The manifests in the latest revision of a HelmRelease. `None` if it is deleted.
-fn released_by(hub: &Context, key: &ObjectKey) -> Option<BTreeMap<ObjectKey, Value>> {
-    let release = hub.cache.value(key).filter(|it| !object::is_deleting(it))?;
-    let target = Target::present(&serde_json::from_value::<HelmRelease>(release).ok()?);
-    let prefix = format!("{REVISION}{}.v", target.name);
-    let is_revision = |name: &str| name[prefix.len()..].bytes().all(|it| it.is_ascii_digit());
-    let secrets = ObjectKey::new("", "Secret", &target.storage, &prefix);
-    let secrets: Vec<Value> =
-        hub.cache.with_prefix(&secrets, is_revision).iter().map(Object::value).collect();
-    let stored = Storage::of(&secrets).ok()?.latest.filter(|it| it.status != "uninstalled")?;
-    Some(located(hub, stored.objects(), &stored.namespace))
-}
-
-/// Sets the namespace that each object's kind needs. Leaves out kinds that the hub does not serve.
-fn located(hub: &Context, manifests: Vec<Value>, namespace: &str) -> BTreeMap<ObjectKey, Value> {
-    let registry = hub.written.server().registry();
-    let locate = |mut it: Value| {
-        let key = ObjectKey::of(&it);
-        let version = object::text(&it, "/apiVersion").rsplit('/').next()?;
-        let is_namespaced = registry.find_kind(&key.group, version, &key.kind)?.is_namespaced();
-        let metadata = it.get_mut("metadata")?.as_object_mut()?;
-        if !is_namespaced {
-            metadata.remove("namespace");
-        } else if key.namespace.is_empty() {
-            metadata.insert("namespace".to_owned(), namespace.into());
-        }
-        Some((ObjectKey::of(&it), it))
-    };
-    manifests.into_iter().filter_map(locate).collect()
+    let releases = hub.cache.all(&me.group, &me.kind).into_iter().filter(|it| it.0 != *me);
+    let kustomizations = hub.cache.values("kustomize.toolkit.fluxcd.io", "Kustomization");
+    let ids = releases.flat_map(|it| released::ids(hub, &it.0));
+    ids.chain(kustomizations.iter().flat_map(inventory_of)).collect()
 }

@@ -13,8 +13,11 @@ pub(crate) fn on_cluster(mut sent: Value, report: &ObjectReport, sets_replicas: 
     sent["metadata"]["generation"] = report.generation.max(report.applied_generation).into();
     sent["status"] = report.status.clone().unwrap_or_default();
     if sets_replicas && sent["apiVersion"] == "apps/v1" && sent["spec"].is_object() {
-        let counted = || own_replicas(object::text(&sent, "/kind"), &sent["status"]);
-        sent["spec"]["replicas"] = report.replicas.unwrap_or_else(counted).into();
+        let counted = own_replicas(object::text(&sent, "/kind"), &sent["status"]);
+        // Older agents report no replicas. Nobody has scaled a new StatefulSet.
+        let is_new = sent["kind"] == "StatefulSet" && sent["metadata"]["generation"] == 1;
+        let least = u32::from(is_new && sent["spec"]["replicas"] != 0);
+        sent["spec"]["replicas"] = report.replicas.unwrap_or(counted.max(least)).into();
     }
     if let Some(fields) = sent.as_object_mut() {
         fields.retain(|_, it| !it.is_null());

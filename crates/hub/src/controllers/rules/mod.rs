@@ -6,6 +6,7 @@ mod health;
 pub(crate) mod ignore;
 pub(crate) mod ownership;
 pub(crate) mod placeable;
+pub(crate) mod released;
 mod target;
 
 pub(crate) use self::{

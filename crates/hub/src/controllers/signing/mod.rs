@@ -112,7 +112,11 @@ impl SigningController {
     ) -> Result<(), Error> {
         let encoded = STANDARD.decode(object::text(request, "/spec/request")).unwrap_or_default();
         let pem = String::from_utf8_lossy(&encoded);
-        let now = issue_time(&**self.hub.written.server().store(), &subject.user, (self.hub.now)());
+        let now = issue_time(
+            &**self.hub.written.server().store(),
+            (&subject.user, &subject.uid),
+            (self.hub.now)(),
+        );
         let (AgentCertificates { authority, life }, name) = (&self.agents, &subject.dns_name);
         match authority.get().certify(&pem, subject, now, *life) {
             Ok(certificate) => {
@@ -209,7 +213,7 @@ impl Controller for SigningController {
         };
         if object::text(&object, "/spec/signerName") != SIGNER {
             let (now, store) = ((self.hub.now)(), self.hub.written.server().store());
-            let issued = |user: &str| issue_time(&**store, user, now);
+            let issued = |user: &str| issue_time(&**store, (user, ""), now);
             if is_outdated(&object, now) {
                 self.remove(&key.name).await?;
             } else if let Some(patch) = users::decide(&object, &self.agents.authority.get(), issued)

@@ -15,6 +15,7 @@ use kogge_apiserver::{
 };
 use kogge_client::object;
 use kogge_hub::pull::{credentials::REVOCATIONS_PATH, user_of};
+use kogge_model::command;
 
 use crate::{
     commands::join,
@@ -46,6 +47,10 @@ struct Certificates {
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let Certificates { file, user, agent } = &args.certificates;
     let user = agent.as_deref().map(user_of).or_else(|| user.clone()).unwrap_or_default();
+    ensure!(
+        !user.starts_with("system:serviceaccount:"),
+        "a ServiceAccount has tokens, not certificates; to end them, delete it and create it again"
+    );
     let revoked = match file {
         Some(file) => Revoked::Key(key_in(file)?),
         None => Revoked::User(user.clone()),
@@ -60,9 +65,19 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         }
     }
     if let Some(name) = agent {
-        writeln!(out, "To admit its agent again: kogge token create {name}")?;
+        let clusters = hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await?;
+        match hub.get(&clusters, "", name).await {
+            Ok(it) if it["spec"]["syncMode"] == "Pull" => {}
+            Ok(_) => eprintln!("warning: the hub dials cluster {name}, so it has no certificate"),
+            Err(it) if it.is_not_found() => eprintln!("warning: the fleet has no cluster {name}"),
+            // The revocation needs no right on the Cluster.
+            Err(_) => {}
+        }
+        writeln!(out, "To admit its agent again: {}", command!("kogge token create {}", name))?;
     } else if user == ADMIN {
         writeln!(out, "Restart the hub, which writes a new kubeconfig into its data directory")?;
+    } else if file.is_none() {
+        writeln!(out, "Tokens and logins by OpenID Connect stay valid")?;
     }
     Ok(())
 }

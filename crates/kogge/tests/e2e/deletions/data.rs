@@ -116,7 +116,15 @@ fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
     assert!(!member.line("get pvc/v-db-1 -n shop -o json").ok().contains("kogge.dev/managed"));
     let fewer = "spec: {resourceSelectors: [{apiVersion: apps/v1, kind: StatefulSet}], overrideRules: \
                  [{overriders: {plaintext: [{path: /spec/replicas, operator: add, value: 1}]}}]}";
-    hub.send("apply", &object(&format!("{VERSION} OverridePolicy small"), fewer));
+    let small =
+        |spec: &str| hub.send("apply", &object(&format!("{VERSION} OverridePolicy small"), spec));
+    small(
+        &fewer
+            .replace("value: 1}", "value: 1}, {path: /spec/serviceName, operator: add, value: a}"),
+    );
+    hub.shows("get rb db-statefulset -n shop -o json", "Forbidden");
+    assert!(!member.line("get pvc/v-db-1 -n shop -o json").ok().contains("kogge.dev/managed"));
+    small(fewer);
     member.loses("pod/db-1");
     hub.reports("member1", "DataLeft", "v-db-2");
     assert_eq!(member.uid("pvc/v-db-1"), claim);

@@ -64,7 +64,9 @@ fn plan_puts_no_secret_into_names_and_shows_only_real_changes() {
     let Some(it) = Followed::by_hub(&files) else { return };
     let key = fixtures.join("test.agekey");
     it.hub.line(&format!("create secret generic keys --from-file {}", key.display())).ok();
-    it.hub.line("create secret generic vars --from-literal password=hunter2").ok();
+    it.hub
+        .line("create secret generic vars --from-literal password=hunter2 --from-literal size=5Gi")
+        .ok();
     let spec = [
         "decryption: {provider: sops, secretRef: {name: keys}}",
         "postBuild: {substituteFrom: [{kind: Secret, name: vars}]}",
@@ -84,6 +86,24 @@ fn plan_puts_no_secret_into_names_and_shows_only_real_changes() {
     for absent in ["hunter2", "data.same", "Secret"] {
         assert!(!plan.contains(absent), "{absent}: {plan}");
     }
+
+    let claim = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: a}\nspec: \
+                 {accessModes: [ReadWriteOnce], resources: {requests: {storage: '${size}'}}}\n";
+    let plan = |manifest: &str| {
+        let commit = it.commit_unfetched(&[
+            file("app/map.yaml", manifest),
+            file("app/kustomization.yaml", base),
+        ]);
+        it.hub.kogge(&format!("plan -o json --from {commit}")).ok()
+    };
+    assert!(plan(claim).contains("PersistentVolumeClaim"));
+    assert!(
+        plan(&claim.replace("size", "password")).contains("placeholders stand for its secrets")
+    );
+    let marked = r#"{"metadata":{"annotations":{"KEY":"true"}},"spec":{"patches":[{"patch":"[]","target":{}}]}}"#;
+    let marked = marked.replace("KEY", kogge_api::flux::HAS_SECRETS);
+    it.hub.line(&format!("patch kustomization app --type=merge -p {marked}")).ok();
+    assert!(plan(claim).contains("its patches may contain a secret"));
 }
 
 #[test]

@@ -72,7 +72,7 @@ pub struct Hub {
 
 impl Hub {
     /// `None` without kubectl, which also builds kustomizations for the hub.
-    pub fn or_skip(dir: &Path) -> Option<Self> {
+    pub fn or_skip(dir: &Path, open_ports: [u16; 2]) -> Option<Self> {
         let data = dir.join("hub-data");
         let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
         let path = env::var_os("PATH").unwrap_or_default();
@@ -80,6 +80,7 @@ impl Hub {
         let path = env::join_paths([tools].into_iter().chain(env::split_paths(&path)));
         let mut command = kogge();
         command.args(["hub", "-vv", "--port", "0", "--data-dir"]).arg(&data);
+        command.args(open_ports.map(|it| format!("--open-addresses=127.0.0.1:{it}")));
         command.env("PATH", path.expect("folders"));
         let policy = dir.join("policy.yaml");
         fs::write(&policy, AUDIT).expect("written");

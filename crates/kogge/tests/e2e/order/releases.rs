@@ -92,7 +92,11 @@ pub fn release_deletes_no_object_of_another_owner(fleet: &Fleet) {
     install("goes");
     fleet.hub.line("delete hr/goes -n kogge-system --timeout=60s").ok();
     assert_eq!(uid(), before);
-    fleet.hub.line("delete hr/stays -n kogge-system --timeout=60s").ok();
+    install("twin");
+    fleet.hub.line(r#"patch hr stays twin -n kogge-system --type=merge -p {"spec":{"values":{"web":false}}}"#).ok();
+    for name in ["stays", "twin"] {
+        fleet.shows(&format!("hr/{name}"), &format!("succeeded for release songs/{name}.v2"));
+    }
     fleet.hub.line("get cm/web -n songs").fails("NotFound");
 }
 

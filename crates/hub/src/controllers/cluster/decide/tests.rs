@@ -77,7 +77,7 @@ fn refused_credentials_name_the_command_that_helps() {
     play(&mut seen);
     let conditions = seen.cluster.map(|it| it.status.conditions).unwrap_or_default();
     let ready = find_condition(&conditions, "Ready").map(|it| it.message.as_str());
-    let want = "no; for new credentials, run: kogge join  --cluster-kubeconfig FILE";
+    let want = "no; for new credentials, run: kogge join '' --cluster-kubeconfig FILE";
     assert_eq!(ready, Some(want));
 }
 

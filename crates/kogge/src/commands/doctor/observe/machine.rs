@@ -27,9 +27,10 @@ use crate::{
     kubeconfig::{Access, Loaded},
 };
 
-const PRIVATE_FILES: [&str; 5] = [
+const PRIVATE_FILES: [&str; 6] = [
     "kubeconfig",
     "hub/pki/ca.key",
+    "hub/pki/rotated.json",
     "hub/gossip/fleet.json",
     "hub/store/store.redb",
     ENCRYPTION_FILE,

@@ -1,0 +1,65 @@
+//! The objects that a HelmRelease has, by Helm's own record.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_api::flux::HelmRelease;
+use kogge_client::{ObjectKey, object};
+use kogge_release::{Storage, Stored, Target};
+use kogge_sync::inventory::Id;
+use serde_json::Value;
+
+use super::ownership::inventory_of;
+use crate::{engine::context::Context, state::cache::Object};
+
+/// The start of the names of Helm's Secrets.
+pub(crate) const REVISION: &str = "sh.helm.release.v1.";
+
+/// The ids of the objects in the latest revision. A running upgrade has given the others up, so the
+/// last of several owners that drop an object deletes it. After a failure the inventory counts too.
+pub(crate) fn ids(hub: &Context, key: &ObjectKey) -> BTreeSet<String> {
+    let Some(stored) = latest(hub, key) else { return BTreeSet::new() };
+    let manifests = located(hub, stored.objects(), &stored.namespace);
+    let mut ids: BTreeSet<_> = manifests.values().map(|it| Id::of(it).to_string()).collect();
+    if stored.status == "failed" {
+        ids.extend(hub.cache.value(key).iter().flat_map(inventory_of));
+    }
+    ids
+}
+
+/// The manifests in the latest revision. `None` if the HelmRelease is deleted.
+pub(crate) fn released_by(hub: &Context, key: &ObjectKey) -> Option<BTreeMap<ObjectKey, Value>> {
+    latest(hub, key).map(|it| located(hub, it.objects(), &it.namespace))
+}
+
+fn latest(hub: &Context, key: &ObjectKey) -> Option<Stored> {
+    let release = hub.cache.value(key).filter(|it| !object::is_deleting(it))?;
+    let target = Target::present(&serde_json::from_value::<HelmRelease>(release).ok()?);
+    let prefix = format!("{REVISION}{}.v", target.name);
+    let is_revision = |name: &str| name[prefix.len()..].bytes().all(|it| it.is_ascii_digit());
+    let secrets = ObjectKey::new("", "Secret", &target.storage, &prefix);
+    let secrets: Vec<Value> =
+        hub.cache.with_prefix(&secrets, is_revision).iter().map(Object::value).collect();
+    Storage::of(&secrets).ok()?.latest.filter(|it| it.status != "uninstalled")
+}
+
+/// Sets the namespace that each object's kind needs. Leaves out kinds that the hub does not serve.
+pub(crate) fn located(
+    hub: &Context,
+    manifests: Vec<Value>,
+    namespace: &str,
+) -> BTreeMap<ObjectKey, Value> {
+    let registry = hub.written.server().registry();
+    let locate = |mut it: Value| {
+        let key = ObjectKey::of(&it);
+        let version = object::text(&it, "/apiVersion").rsplit('/').next()?;
+        let is_namespaced = registry.find_kind(&key.group, version, &key.kind)?.is_namespaced();
+        let metadata = it.get_mut("metadata")?.as_object_mut()?;
+        if !is_namespaced {
+            metadata.remove("namespace");
+        } else if key.namespace.is_empty() {
+            metadata.insert("namespace".to_owned(), namespace.into());
+        }
+        Some((ObjectKey::of(&it), it))
+    };
+    manifests.into_iter().filter_map(locate).collect()
+}

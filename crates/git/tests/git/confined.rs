@@ -342,10 +342,9 @@ fn plugin_that_a_build_makes_reaches_no_closed_address() {
 
 #[test]
 fn generators_of_tenants_read_no_url() {
-    let server = Server::start(PathBuf::new(), None).open();
-    let url = server.url.replace("localhost", "127.0.0.1");
     for field in ["files", "envs"] {
-        let generator = format!("configMapGenerator: [{{name: a, {field}: ['{url}/a']}}]\n");
+        let generator =
+            format!("configMapGenerator: [{{name: a, {field}: ['https://example.invalid/a']}}]\n");
         let tenant = Options { access: Access::Network, ..Options::default() };
         let error = refused(&single("kustomization.yaml", &generator), "", &tenant);
         assert!(error.contains("tenants cannot use in a generator"), "{error}");

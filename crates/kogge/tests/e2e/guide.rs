@@ -114,8 +114,8 @@ fn applied(project: &Path, path: &Path, more: &[(&str, &Path)], fleet: &Kubectl)
     assert!(output.status.success(), "{}", text(&output));
     for member in ["member1", "member2", "member3"] {
         let args = ["get", "deploy,svc", "-n", name, "--context", member];
-        let message = fleet.wait(&args, "service/web");
-        assert!(message.contains("deployment.apps/web"), "{message}");
+        fleet.wait(&args, "service/web");
+        fleet.wait(&args, "deployment.apps/web");
     }
 }
 

@@ -170,10 +170,8 @@ async fn try_apply(
     }
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
     let mut object = leave_to_cluster(client, &resource, object, &ownership).await?;
-    let mut left = Vec::new();
-    if retention::has_claims(&object) {
-        left = claims::keep(client, &resource, &mut object).await?;
-    }
+    let keeps_claims =
+        retention::has_claims(&object) && claims::keep(client, &resource, &mut object).await?;
     // The set must not get its own `whenScaled` back while it is still at zero.
     if matches!(live, Live::Present(it) if is_stopped(it)) && object["spec"]["replicas"].is_null() {
         removal::resume(client, &resource, key).await?;
@@ -182,7 +180,9 @@ async fn try_apply(
         let message = "waiting for the end of an earlier pod of this name".to_owned();
         return Ok(EffectResult::Failed { hash, message, fault: FailureKind::Other });
     };
-    claims::leave(client, key, &left).await?;
+    if keeps_claims {
+        claims::leave(client, &object).await?;
+    }
     if is_stopped(&Meta::of(&applied)) {
         applied = removal::resume(client, &resource, key).await?;
     }

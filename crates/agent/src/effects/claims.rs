@@ -15,33 +15,28 @@ const KIND: &str = "PersistentVolumeClaim";
 /// The annotation with the name of a left claim's StatefulSet.
 const LEFT_BY: &str = "kogge.dev/left-by";
 
-/// Call it before a StatefulSet is applied. It may change the set's `whenScaled`. Returns the claims
-/// for [`leave`].
-pub(super) async fn keep(
-    client: &Client,
-    sets: &Resource,
-    set: &mut Value,
-) -> Result<Vec<String>, Error> {
-    let key = ObjectKey::of(set);
-    take_back(client, &key, |it| retention::may_use(set, it)).await?;
-    if !retention::is_marked(set) {
-        return Ok(Vec::new());
+/// Call it before a StatefulSet is applied. It may change the set's `whenScaled`. Returns whether the
+/// set keeps its claims, and so needs [`leave`].
+pub(super) async fn keep(client: &Client, sets: &Resource, set: &mut Value) -> Result<bool, Error> {
+    let (key, mut keeps) = (ObjectKey::of(set), false);
+    if retention::is_marked(set) {
+        let live = present(client.get(sets, &key.namespace, &key.name).await)?;
+        keeps = live.is_some_and(|it| retention::keep_claims(set, &it));
     }
-    let live = present(client.get(sets, &key.namespace, &key.name).await)?;
-    Ok(live.map(|it| retention::keep_claims(set, &it)).unwrap_or_default())
+    take_back(client, &key, |it| retention::may_use(set, it) == Some(true)).await?;
+    Ok(keeps)
 }
 
-/// Call it after the set has shrunk, since users get the advice to delete these claims.
-pub(super) async fn leave(client: &Client, set: &ObjectKey, left: &[String]) -> Result<(), Error> {
-    for name in left {
-        let claims = client.resource("v1", KIND).await?;
-        let found =
-            unless_denied(present(client.get_metadata(&claims, &set.namespace, name).await))?;
+/// Marks the claims of a set that have no replica. Call it after the set was applied, since users
+/// get the advice to delete them.
+pub(super) async fn leave(client: &Client, set: &Value) -> Result<(), Error> {
+    let claims = client.resource("v1", KIND).await?;
+    for claim in unless_denied(client.list(&claims, object::namespace(set), "").await)? {
         // A claim that the hub has placed keeps its fields.
-        if let Some(found) = found.filter(|it| !Meta::of(it).owned) {
-            let marks =
-                json!({"labels": {MANAGED_LABEL: "true"}, "annotations": {LEFT_BY: set.name}});
-            unless_denied(apply(client, &claims, &found, marks).await)?;
+        if retention::may_use(set, object::name(&claim)) == Some(false) && !Meta::of(&claim).owned {
+            let name = object::name(set);
+            let marks = json!({"labels": {MANAGED_LABEL: "true"}, "annotations": {LEFT_BY: name}});
+            unless_denied(apply(client, &claims, &claim, marks).await)?;
         }
     }
     Ok(())

@@ -93,7 +93,9 @@ fn kept_claims(
         serde_json::from_slice(&it.get(key).filter(|_| key.kind == "StatefulSet")?.manifest).ok()
     };
     let both = manifest(after).filter(retention::is_marked).zip(manifest(before));
-    let claims = both.map(|(mut new, old)| retention::keep_claims(&mut new, &old));
+    let claims = both.and_then(|(mut new, old)| {
+        retention::keep_claims(&mut new, &old).then(|| retention::lost_claims(&old, &new))
+    });
     let remark = |name: &String| {
         let claim = ObjectKey::new("", "PersistentVolumeClaim", &key.namespace, name);
         let removal = removal(cluster, &claim);

@@ -131,6 +131,33 @@ fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
 }
 
 #[test]
+fn claims_stay_when_an_override_ends_and_when_a_set_returns_smaller() {
+    let Some((hub, _up, _dir)) = fleet() else { return };
+    let member = install(&hub, &on("member1"));
+    let more = "spec: {resourceSelectors: [{apiVersion: apps/v1, kind: StatefulSet}], overrideRules: \
+                [{overriders: {plaintext: [{path: /spec/replicas, operator: add, value: 3}]}}]}";
+    let grow = || {
+        hub.send("apply", &object(&format!("{VERSION} OverridePolicy more"), more));
+        member.shows("get sts db -n shop", "3/3");
+        assert!(!member.line("get pvc/v-db-2 -n shop -o json").ok().contains("kogge.dev/managed"));
+        member.uid("pvc/v-db-2")
+    };
+    let claim = grow();
+    hub.line("delete overridepolicy/more -n shop").ok();
+    member.loses("pod/db-1");
+    hub.reports("member1", "DataLeft", "v-db-2");
+    assert_eq!(grow(), claim);
+
+    hub.send("apply", &on("member2"));
+    member.loses("pod/db-0");
+    hub.send("apply", &object(&format!("{VERSION} OverridePolicy more"), &more.replace('3', "1")));
+    hub.send("apply", &on("member1"));
+    member.shows("get sts db -n shop", "1/1");
+    hub.reports("member1", "DataLeft", "v-db-2");
+    assert_eq!(member.uid("pvc/v-db-2"), claim);
+}
+
+#[test]
 fn custom_resource_fails_over_only_on_request_and_keeps_its_claim() {
     let Some((hub, _up, _dir)) = fleet() else { return };
     let groups = "{clusterAffinities: [{affinityName: a, clusterNames: [member1]}, \

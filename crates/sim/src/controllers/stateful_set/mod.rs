@@ -60,11 +60,14 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
                 plan.effects.push(Effect::Create { kind: Kind::Pod, object });
             }
             Change::Delete(name) => {
+                plan.effects.extend(pod::surplus_claims(cache, set, &name));
                 plan.effects.push(Effect::Delete(Key::new(Kind::Pod, &key.namespace, &name)));
             }
         }
     }
-    plan.effects.extend(pod::surplus_claims(cache, set, &pods));
+    for ending in pods.iter().filter(|it| object::is_deleting(it)) {
+        plan.effects.extend(pod::surplus_claims(cache, set, object::name(ending)));
+    }
     let mut live: BTreeSet<String> = pods
         .iter()
         .filter_map(|it| object::label(it, revision::LABEL).map(str::to_owned))

@@ -89,26 +89,18 @@ fn retention<'a>(set: &'a Value, when: &str) -> &'a str {
     set["spec"]["persistentVolumeClaimRetentionPolicy"][when].as_str().unwrap_or("Retain")
 }
 
-/// Deletes the claims of pods that a smaller set has lost, if its retention policy is
-/// `whenScaled: Delete`.
-pub(super) fn surplus_claims(cache: &Cache, set: &Value, pods: &[&Value]) -> Vec<Effect> {
-    if retention(set, "whenScaled") != "Delete" {
-        return Vec::new();
-    }
+/// Deletes the claims of a pod that ends, if a smaller set has lost it and the retention policy is
+/// `whenScaled: Delete`. As in Kubernetes, claims without a pod stay.
+pub(super) fn surplus_claims(cache: &Cache, set: &Value, pod: &str) -> Vec<Effect> {
     let start = number(set, "/spec/ordinals/start");
-    let desired = start..start + replicas(set);
-    let names: BTreeSet<&str> = pods.iter().map(|it| object::name(it)).collect();
-    let is_surplus = |claim: &&Value| {
-        let pod = templates(set)
-            .find_map(|it| object::name(claim).strip_prefix(object::name(it))?.strip_prefix('-'));
-        pod.is_some_and(|pod| {
-            let is_removed = ordinal_of(set, pod).is_some_and(|it| !desired.contains(&it));
-            is_removed && !names.contains(pod) && !object::is_deleting(claim)
+    let is_lost =
+        ordinal_of(set, pod).is_some_and(|it| !(start..start + replicas(set)).contains(&it));
+    templates(set)
+        .filter(|_| is_lost && retention(set, "whenScaled") == "Delete")
+        .map(|it| {
+            Key::new(Kind::PersistentVolumeClaim, object::namespace(set), &claim_name(it, pod))
         })
-    };
-    let claims = cache.in_namespace(Kind::PersistentVolumeClaim, object::namespace(set));
-    claims
-        .filter(is_surplus)
-        .map(|it| Effect::Delete(Key::of(Kind::PersistentVolumeClaim, it)))
+        .filter(|it| cache.get(it).is_some_and(|claim| !object::is_deleting(claim)))
+        .map(Effect::Delete)
         .collect()
 }

@@ -164,12 +164,11 @@ fn the_retention_policy_decides_about_surplus_claims() {
     assert!(claim["metadata"]["ownerReferences"].is_null());
     cache.upsert(Kind::PersistentVolumeClaim, claim.clone());
     assert_eq!(pod::missing_claims(&cache, &retaining, 2), []);
-    assert_eq!(pod::surplus_claims(&cache, &retaining, &[]), []);
+    assert_eq!(pod::surplus_claims(&cache, &retaining, "db-2"), []);
     let deleting = set(&json!({"whenScaled": "Delete", "whenDeleted": "Delete"}));
     let key = Key::new(Kind::PersistentVolumeClaim, "shop", "data-db-2");
-    assert_eq!(pod::surplus_claims(&cache, &deleting, &[]), [Effect::Delete(key)]);
-    let pod = json!({"metadata": {"name": "db-2"}});
-    assert_eq!(pod::surplus_claims(&cache, &deleting, &[&pod]), [], "the pod still exists");
+    assert_eq!(pod::surplus_claims(&cache, &deleting, "db-2"), [Effect::Delete(key)]);
+    assert_eq!(pod::surplus_claims(&cache, &deleting, "db-3"), [], "another pod ends");
 }
 
 #[test]

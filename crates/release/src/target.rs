@@ -8,6 +8,9 @@ use serde_json::Value;
 
 pub const GROUP: &str = "helm.toolkit.fluxcd.io";
 
+/// The start of the name of each object in which Helm stores a revision.
+pub const REVISION_PREFIX: &str = "sh.helm.release.v1.";
+
 /// Labels of a release's objects: the HelmRelease that made them, as in Flux.
 const ORIGIN_NAME: &str = "helm.toolkit.fluxcd.io/name";
 const ORIGIN_NAMESPACE: &str = "helm.toolkit.fluxcd.io/namespace";
@@ -35,6 +38,11 @@ impl Target {
             namespace: it.target_namespace().to_owned(),
             storage: it.storage_namespace().to_owned(),
         }
+    }
+
+    /// The name of each of the release's Secrets, up to the number of the revision.
+    pub fn revision_prefix(&self) -> String {
+        format!("{REVISION_PREFIX}{}.v", self.name)
     }
 
     /// The release that the status names, or else the wanted one.

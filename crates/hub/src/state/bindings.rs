@@ -48,10 +48,6 @@ const OWN_KINDS: [&str; 10] = [
     "ReplicaSet",
 ];
 
-/// The prefix of objects in which Helm stores its releases. They belong to the user who runs Helm
-/// on the hub.
-const HELM_RELEASE: &str = "sh.helm.release.v1.";
-
 /// The roles that every API server creates, beside those named `system:*`.
 const OWN_ROLES: [&str; 5] = ["cluster-admin", "admin", "edit", "view", CLUSTER_ADMINS];
 
@@ -76,7 +72,7 @@ pub(crate) fn may_be_template(key: &ObjectKey) -> bool {
             || key.kind.starts_with("Cluster") && OWN_ROLES.contains(&key.name.as_str()));
     let is_release = key.group.is_empty()
         && ["ConfigMap", "Secret"].contains(&key.kind.as_str())
-        && key.name.starts_with(HELM_RELEASE);
+        && key.name.starts_with(kogge_release::REVISION_PREFIX);
     let is_own = is_own_kind || is_own_role || is_made_by_servers(key);
     !in_reserved && !is_own && !is_release && !HUB_GROUPS.contains(&key.group.as_str())
 }

@@ -1,13 +1,21 @@
-//! The objects that running applies of Kustomizations and HelmReleases are about to create.
+//! The objects that running applies of Kustomizations and HelmReleases are about to create, and
+//! the changes that they hold back for other owners.
 
 use std::{collections::BTreeMap, sync::Mutex};
 
 use kogge_client::ObjectKey;
 use kogge_model::locks;
+use serde_json::Value;
 
-/// The fingerprint of each object, by owner.
+type ByOwner<T> = Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, T>>>;
+
 #[derive(Default)]
-pub(crate) struct Creations(Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, String>>>);
+pub(crate) struct Creations {
+    /// The fingerprint of each new object.
+    reserved: ByOwner<String>,
+    /// The manifest of each changed object.
+    held: ByOwner<Value>,
+}
 
 impl Creations {
     /// Replaces the reservations of an owner. It reads `objects` under its lock. The error has an
@@ -17,7 +25,7 @@ impl Creations {
         me: &ObjectKey,
         objects: impl Iterator<Item = (ObjectKey, String)>,
     ) -> Result<(), Box<(ObjectKey, ObjectKey)>> {
-        let mut all = locks::lock(&self.0);
+        let mut all = locks::lock(&self.reserved);
         all.remove(me);
         let own: BTreeMap<_, _> = objects.collect();
         for (other, reserved) in &*all {
@@ -32,7 +40,23 @@ impl Creations {
 
     /// Call it when the cache has the created objects.
     pub fn release(&self, me: &ObjectKey) {
-        locks::lock(&self.0).remove(me);
+        locks::lock(&self.reserved).remove(me);
+    }
+
+    /// Replaces the manifests that an owner holds back, and drops those of deleted owners.
+    pub fn hold(
+        &self,
+        me: &ObjectKey,
+        manifests: BTreeMap<ObjectKey, Value>,
+        exists: impl Fn(&ObjectKey) -> bool,
+    ) {
+        let mut all = locks::lock(&self.held);
+        all.insert(me.clone(), manifests);
+        all.retain(|owner, it| !it.is_empty() && exists(owner));
+    }
+
+    pub fn held(&self, owner: &ObjectKey, key: &ObjectKey) -> Option<Value> {
+        locks::lock(&self.held).get(owner)?.get(key).cloned()
     }
 }
 

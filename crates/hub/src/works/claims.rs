@@ -275,7 +275,7 @@ pub(crate) fn is_data(key: &ObjectKey) -> bool {
 /// Separates the volume claims and their namespace from the keys of all other objects.
 fn split_data(works: Vec<Arc<Work>>) -> (Vec<Arc<Work>>, BTreeSet<ObjectKey>) {
     let has_data = works.iter().any(|it| is_data(&it.key));
-    let stays = |it: &Arc<Work>| is_data(&it.key) || (has_data && it.key.kind == "Namespace");
+    let stays = |it: &Arc<Work>| is_data(&it.key) || (has_data && it.key.is_namespace());
     let (data, rest): (Vec<_>, Vec<_>) = works.into_iter().partition(stays);
     (data, rest.iter().map(|it| it.key.clone()).collect())
 }

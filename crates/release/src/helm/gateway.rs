@@ -158,7 +158,7 @@ fn in_storage(target: &Target, method: &Method, uri: &Uri, body: &[u8]) -> Strin
     let secrets = |namespace: &str| format!("/api/v1/namespaces/{namespace}/secrets");
     let uri = uri.to_string();
     let Some(rest) = uri.strip_prefix(&secrets(&target.namespace)) else { return uri };
-    let name = format!("sh.helm.release.v1.{}.v", target.name);
+    let name = target.revision_prefix();
     let is_storage = if let Some(one) = rest.strip_prefix('/') {
         one.starts_with(&name)
     } else if method == Method::POST {

@@ -23,11 +23,10 @@ use super::{
     rivals::Rivals,
     takeover::{Takeover, take_over},
 };
+pub(super) use crate::controllers::rules::ownership::KUSTOMIZATION_MANAGER as MANAGER;
 use crate::controllers::rules::{IgnoreRules, Owner, ownership::named, preserving};
 use crate::{engine::context::Shared, state::cache::Object, tenancy::Identity};
 
-/// The field manager of everything that comes from Git.
-pub(super) const MANAGER: &str = "kogge-kustomization";
 const OWNER: Owner = Owner {
     labels: &[super::OWNER_NAME, super::OWNER_NAMESPACE],
     can_remove: |manager| manager == MANAGER || super::takeover::is_by_hand(manager),

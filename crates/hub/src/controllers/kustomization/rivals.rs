@@ -19,7 +19,10 @@ use super::{
     owner,
 };
 use crate::{
-    controllers::rules::ownership::{conflict, fingerprint, other_kind, overwrites, reserve},
+    controllers::rules::{
+        ownership::{conflict, fingerprint, overwrites, release_of, reserve},
+        sharers::{self, Change},
+    },
     state::policies::{self, Policies},
 };
 
@@ -47,20 +50,19 @@ impl<'a> Rivals<'a> {
     pub async fn check_writes(&mut self, written: &[&Item]) -> Result<(), String> {
         let KustomizationController { hub, policies, memory, .. } = self.controller;
         reserve(hub, policies, self.me, written.iter().map(|it| &it.value))?;
+        let mut changes = Vec::new();
         for item in written {
             let Some(live) = hub.cache.value(&item.key) else { continue };
             let merges =
                 matches!(treatment(&item.value, None), Treatment::Apply { merge: true, .. });
-            let release = other_kind(&hub.cache, self.me, &item.value, &live);
-            if let Some(release) = release.filter(|it| !merges && !self.is_leaving(it)) {
-                return Err(conflict(&item.key, self.me, &release));
-            }
             let mut others = memory.sharers(&item.key);
             // Healing drift changes nothing for the Kustomizations that share the object.
             let is_applied =
                 |it: Option<&LastApply>| it.is_some_and(|it| it.has_manifest(item.manifest()));
             if memory.read(self.me, &item.key, is_applied) {
                 others.clear();
+            } else if !merges && release_of(&live).is_some() {
+                changes.push(Change { manifest: &item.value, live: live.clone() });
             }
             others.extend(owner(&live));
             others.remove(self.me);
@@ -70,7 +72,7 @@ impl<'a> Rivals<'a> {
                 }
             }
         }
-        Ok(())
+        sharers::check((hub, policies), self.me, &changes, |it| !self.is_leaving(it))
     }
 
     /// Returns the first conflict of the objects that stay with other Kustomizations, as an earlier

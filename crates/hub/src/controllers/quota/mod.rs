@@ -96,7 +96,7 @@ impl Controller for QuotaController {
         } else if is_cluster(key) {
             quotas.namespaces().iter().flat_map(|it| quotas.keys(it)).collect()
         } else {
-            quotas.keys(if key.kind == "Namespace" { &key.name } else { &key.namespace })
+            quotas.keys(if key.is_namespace() { &key.name } else { &key.namespace })
         }
     }
 

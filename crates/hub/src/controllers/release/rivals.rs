@@ -19,8 +19,9 @@ use serde_json::Value;
 use super::{ReleaseController, Stop, Subject};
 use crate::{
     controllers::rules::{
-        ownership::{conflict, fingerprint, inventory_of, other_kind, release_of, reserve},
-        released::{self, REVISION, located, released_by},
+        ownership::{fingerprint, inventory_of, release_of, reserve},
+        released::{self, located, released_by},
+        sharers::{self, Change},
     },
     engine::context::Context,
     state::policies::Policies,
@@ -51,7 +52,7 @@ impl ReleaseController {
             // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
             let (key, id) = (ObjectKey::of(live), Id::of(live).to_string());
             object::annotation(live, "helm.sh/hook").is_none()
-                && !key.name.starts_with(REVISION)
+                && !key.name.starts_with(kogge_release::REVISION_PREFIX)
                 && others.get_or_init(|| objects_of_others(&hub, &me)).contains(&id)
         });
         let own = latest.filter(|_| is_uninstall);
@@ -84,19 +85,16 @@ fn check(
     me: &ObjectKey,
     manifests: &BTreeMap<ObjectKey, Value>,
 ) -> Result<(), String> {
-    let mut releases = BTreeMap::new();
+    let (before, mut changes) = (released_by(hub, me).unwrap_or_default(), Vec::new());
+    let hash = |it| fingerprint(it, policies);
     for (key, manifest) in manifests {
         let Some(live) = hub.cache.value(key) else { continue };
-        let release = release_of(&live).filter(|it| it != me).filter(|other| {
-            let all = releases.entry(other.clone()).or_insert_with(|| released_by(hub, other));
-            let theirs = all.as_ref().and_then(|it| it.get(key));
-            theirs.is_some_and(|it| fingerprint(it, policies) != fingerprint(manifest, policies))
-        });
-        if let Some(other) = release.or_else(|| other_kind(&hub.cache, me, manifest, &live)) {
-            return Err(conflict(key, me, &other));
+        let is_own = release_of(&live).as_ref() == Some(me);
+        if !is_own || before.get(key).is_none_or(|it| hash(it) != hash(manifest)) {
+            changes.push(Change { manifest, live });
         }
     }
-    Ok(())
+    sharers::check((hub, policies), me, &changes, |_| true)
 }
 
 /// The ids of the objects of all other owners.

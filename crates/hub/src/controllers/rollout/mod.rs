@@ -148,7 +148,7 @@ impl Controller for RolloutController {
         let key = &change.key;
         let is_input = rollouts::may_be_staged(key)
             || bindings::is_binding(key)
-            || key.kind == "Namespace"
+            || key.is_namespace()
             || key.group == policies::GROUP
             || is_rollout(&key.group, &key.kind);
         // A rollout that completes may hand templates over to another one.

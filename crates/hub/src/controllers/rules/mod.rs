@@ -7,6 +7,7 @@ pub(crate) mod ignore;
 pub(crate) mod ownership;
 pub(crate) mod placeable;
 pub(crate) mod released;
+pub(crate) mod sharers;
 mod target;
 
 pub(crate) use self::{

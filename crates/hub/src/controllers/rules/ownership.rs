@@ -2,18 +2,22 @@
 //! other content, or for other clusters.
 //!
 //! Two owners of one kind share a field manager, so their manifests must be equal: [`fingerprint`].
-//! A Kustomization and a release may add fields to each other's objects, but change none:
-//! [`other_kind`]. [`reserve`] covers objects that do not exist yet.
+//! A Kustomization and a release may add fields to each other's objects, but change none.
+//! [`reserve`] covers objects that do not exist yet, and `sharers` all that involve a release.
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::flux::{HAS_SECRETS, OWNER_NAME, OWNER_NAMESPACE};
 use kogge_client::{ObjectKey, object};
-use kogge_sync::{canonical, inventory::Id};
+use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 
 use crate::{
     engine::context::Context,
-    state::{cache::Cache, flux::DEFINITION, policies::Policies},
+    state::{cache::Cache, policies::Policies},
 };
+
+/// The field manager of everything that comes from Git.
+pub(crate) const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
 
 /// Labels and annotations that name the owner of an object, or that its tool adds.
 const MARKS: [&str; 9] = [
@@ -74,29 +78,45 @@ pub(crate) fn overwrites(cache: &Cache, owner: &ObjectKey, manifest: &Value, liv
         && contradicts(manifest, live)
 }
 
-/// The owner of another kind than `me` whose fields a manifest would change.
-pub(crate) fn other_kind(
-    cache: &Cache,
-    me: &ObjectKey,
-    manifest: &Value,
-    live: &Value,
-) -> Option<ObjectKey> {
-    let owners = [kustomization_of(live), release_of(live)].into_iter().flatten();
-    let (own, others): (Vec<_>, Vec<_>) = owners.partition(|it| it.kind == me.kind);
-    // Helm never updates a chart's definitions by default, so users apply newer ones themselves.
-    let may_change = own.contains(me) || live["kind"] == DEFINITION;
-    others.into_iter().find(|it| !may_change && overwrites(cache, it, manifest, live))
+/// Whether a manifest has another value than `live` in a field that both have.
+pub(super) fn contradicts(manifest: &Value, live: &Value) -> bool {
+    differs(&as_stored(manifest), live)
 }
 
-fn contradicts(manifest: &Value, live: &Value) -> bool {
-    let is_other = |(key, text): (&String, &Value)| {
-        object::secret_data(live, key)
-            .is_some_and(|it| Some(&*it) != text.as_str().map(str::as_bytes))
-    };
-    let mut plain = manifest["stringData"].as_object().into_iter().flatten();
+/// Whether a manifest would change a field that a Kustomization has applied.
+pub(super) fn changes_applied(manifest: &Value, live: &Value) -> bool {
+    let (manifest, mut all) = (as_stored(manifest), entries(live));
+    all.any(|it| it.manager == KUSTOMIZATION_MANAGER && differs_in(it.fields, &manifest, live))
+}
+
+/// The content of a manifest, with the values of a Secret as the hub stores them.
+fn as_stored(manifest: &Value) -> Value {
     let mut content = content(manifest);
     (content["apiVersion"], content["status"]) = (Value::Null, Value::Null);
-    plain.any(is_other) || differs(&content, live)
+    let plain = manifest["stringData"].as_object().into_iter().flatten();
+    let mut data = manifest["data"].as_object().cloned().unwrap_or_default();
+    data.extend(
+        plain.filter_map(|it| Some((it.0.clone(), STANDARD.encode(it.1.as_str()?).into()))),
+    );
+    if !data.is_empty() {
+        content["data"] = data.into();
+    }
+    content
+}
+
+/// Like [`differs`], but only in the fields of an entry of managedFields.
+fn differs_in(fields: &Value, a: &Value, b: &Value) -> bool {
+    let Some(fields) = fields.as_object().filter(|it| !it.is_empty()) else { return differs(a, b) };
+    fields.iter().any(|(name, inner)| match name.split_once(':') {
+        Some(("f", "stringData")) => differs_in(inner, &a["data"], &b["data"]),
+        Some(("f", name)) => differs_in(inner, &a[name], &b[name]),
+        Some(("k", key)) => {
+            let key = serde_json::from_str(key).unwrap_or_default();
+            let [a, b] = [a, b].map(|list| list.as_array()?.iter().find(|it| !differs(&key, it)));
+            a.zip(b).is_some_and(|(a, b)| differs_in(inner, a, b))
+        }
+        _ => false,
+    })
 }
 
 /// Whether a field that both sides have has two values.
@@ -150,6 +170,16 @@ mod tests {
     fn map(owner: &str, data: &Value) -> Value {
         json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data,
             "metadata": {"name": "a", "namespace": "shop", "labels": {OWNER_NAME: owner}}})
+    }
+
+    #[test]
+    fn only_applied_fields_count_as_changed() {
+        let pod = |image: &str, port: u32| json!({"spec": {"containers": [{"name": "b"}, {"name": "a", "image": image, "port": port}]}});
+        let item = json!({r#"k:{"name":"a"}"#: {".": {}, "f:name": {}, "f:image": {}}});
+        let mut live = pod("1", 1);
+        live["metadata"] = json!({"managedFields": [
+            {"manager": KUSTOMIZATION_MANAGER, "fieldsV1": {"f:spec": {"f:containers": item}}}]});
+        assert!(changes_applied(&pod("2", 1), &live) && !changes_applied(&pod("1", 2), &live));
     }
 
     #[test]

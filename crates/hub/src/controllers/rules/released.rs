@@ -11,15 +11,12 @@ use serde_json::Value;
 use super::ownership::inventory_of;
 use crate::{engine::context::Context, state::cache::Object};
 
-/// The start of the names of Helm's Secrets.
-pub(crate) const REVISION: &str = "sh.helm.release.v1.";
-
 /// The ids of the objects in the latest revision. A running upgrade has given the others up, so the
 /// last of several owners that drop an object deletes it. After a failure the inventory counts too.
 pub(crate) fn ids(hub: &Context, key: &ObjectKey) -> BTreeSet<String> {
     let Some(stored) = latest(hub, key) else { return BTreeSet::new() };
-    let manifests = located(hub, stored.objects(), &stored.namespace);
-    let mut ids: BTreeSet<_> = manifests.values().map(|it| Id::of(it).to_string()).collect();
+    let id = |it: &Value| Id::of(it).to_string();
+    let mut ids: BTreeSet<_> = manifests(hub, &stored).values().map(id).collect();
     if stored.status == "failed" {
         ids.extend(hub.cache.value(key).iter().flat_map(inventory_of));
     }
@@ -28,13 +25,17 @@ pub(crate) fn ids(hub: &Context, key: &ObjectKey) -> BTreeSet<String> {
 
 /// The manifests in the latest revision. `None` if the HelmRelease is deleted.
 pub(crate) fn released_by(hub: &Context, key: &ObjectKey) -> Option<BTreeMap<ObjectKey, Value>> {
-    latest(hub, key).map(|it| located(hub, it.objects(), &it.namespace))
+    latest(hub, key).map(|it| manifests(hub, &it))
+}
+
+fn manifests(hub: &Context, stored: &Stored) -> BTreeMap<ObjectKey, Value> {
+    located(hub, stored.objects(), &stored.namespace)
 }
 
 fn latest(hub: &Context, key: &ObjectKey) -> Option<Stored> {
     let release = hub.cache.value(key).filter(|it| !object::is_deleting(it))?;
     let target = Target::present(&serde_json::from_value::<HelmRelease>(release).ok()?);
-    let prefix = format!("{REVISION}{}.v", target.name);
+    let prefix = target.revision_prefix();
     let is_revision = |name: &str| name[prefix.len()..].bytes().all(|it| it.is_ascii_digit());
     let secrets = ObjectKey::new("", "Secret", &target.storage, &prefix);
     let secrets: Vec<Value> =

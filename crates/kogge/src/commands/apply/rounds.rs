@@ -194,7 +194,7 @@ struct New {
 impl New {
     fn of(manifests: &[Manifest]) -> Self {
         let all = || manifests.iter().map(|it| &it.value);
-        let is_namespace = |it: &&Value| it["apiVersion"] == "v1" && it["kind"] == "Namespace";
+        let is_namespace = |it: &&Value| ObjectKey::of(it).is_namespace();
         let name = |it: &Value| object::name(it).to_owned();
         Self {
             kinds: all().filter(|it| is_definition(it)).map(defined_by).collect(),
@@ -236,8 +236,7 @@ fn defined_by(definition: &Value) -> Kind {
 }
 
 fn is_definition(object: &Value) -> bool {
-    let (group, kind) = kind_of(object);
-    group == "apiextensions.k8s.io" && kind == "CustomResourceDefinition"
+    ObjectKey::of(object).is_definition()
 }
 
 fn stage(object: &Value) -> u8 {

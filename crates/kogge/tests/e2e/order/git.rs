@@ -91,6 +91,7 @@ fn no_owner_takes_an_object_that_another_one_renders() {
             refused_policy_in_a_new_namespace_stops_the_revision,
             encrypted_file_of_a_config_map_is_refused,
             releases::release_takes_no_object_of_another_owner,
+            releases::shared_object_changes_only_when_all_owners_agree,
             releases::rollback_takes_no_object_of_another_owner,
             releases::release_deletes_no_object_of_another_owner,
             releases::later_cluster_needs_the_install_hooks,

@@ -41,6 +41,47 @@ pub fn release_takes_no_object_of_another_owner(fleet: &Fleet) {
     assert_eq!(fleet.field("-n books cm/web", ".data.value"), "6");
 }
 
+pub fn shared_object_changes_only_when_all_owners_agree(fleet: &Fleet) {
+    if !chart(fleet, "poems", &config_map("poems", "web", "{{ .Values.version }}")) {
+        return;
+    }
+    let value = || fleet.field("-n poems cm/web", ".data.value");
+    let set = |name, version| release(fleet, "poems", name, &format!("version: {version}"));
+    let succeeds = |name, revision| {
+        let text = format!("succeeded for release poems/{name}.v{revision}");
+        fleet.shows(&format!("hr/{name}"), &text);
+    };
+    for name in ["early", "late"] {
+        set(name, 1);
+        succeeds(name, 1);
+    }
+    set("late", 2);
+    fleet.shows("hr/late", "and HelmRelease kogge-system/early both have");
+    assert_eq!(value(), "1");
+    set("early", 2);
+    succeeds("early", 2);
+    succeeds("late", 2);
+
+    // The object keeps the labels of a deleted release.
+    fleet.hub.line("delete hr/late -n kogge-system --timeout=60s").ok();
+    set("third", 3);
+    fleet.shows("hr/third", "and HelmRelease kogge-system/early both have");
+    fleet.hub.line("delete hr/third -n kogge-system --timeout=60s").ok();
+
+    let git = fleet.repository("verse", &[("verse/a.yaml", &config_map("poems", "web", "2"))]);
+    fleet.follow("verse", "verse");
+    fleet.shows("kustomization/verse", "Ready=True");
+    git.commit(&[("verse/a.yaml", &config_map("poems", "web", "4"))]);
+    fleet.shows("kustomization/verse", "and HelmRelease kogge-system/early both have");
+    set("early", 5);
+    fleet.shows("hr/early", "and Kustomization kogge-system/verse both have");
+    assert_eq!(value(), "2");
+    set("early", 4);
+    succeeds("early", 3);
+    fleet.shows("kustomization/verse", "Ready=True");
+    assert_eq!(value(), "4");
+}
+
 pub fn rollback_takes_no_object_of_another_owner(fleet: &Fleet) {
     let invalid = "apiVersion: v1\nkind: ConfigMap\n\
                    metadata: {name: In_Valid, annotations: {helm.sh/hook: pre-upgrade}}\n";
@@ -49,13 +90,13 @@ pub fn rollback_takes_no_object_of_another_owner(fleet: &Fleet) {
     if !chart(fleet, "films", &templates.concat()) {
         return;
     }
-    for (name, version, revision) in [("first", 1, 1), ("second", 1, 1), ("second", 2, 2)] {
-        release(fleet, "films", name, &format!("version: {version}"));
-        fleet.shows(
-            &format!("hr/{name}"),
-            &format!("succeeded for release films/{name}.v{revision}"),
-        );
-    }
+    release(fleet, "films", "first", "version: 1");
+    fleet.shows("hr/first", "succeeded for release films/first.v1");
+    let fails = r#"{"spec":{"values":{"version":0},"upgrade":null}}"#;
+    fleet.hub.line(&format!("patch hr/first -n kogge-system --type=merge -p {fails}")).ok();
+    fleet.shows("hr/first", "Ready=False UpgradeFailed");
+    release(fleet, "films", "second", "version: 2");
+    fleet.shows("hr/second", "succeeded for release films/second.v1");
     release(fleet, "films", "first", "version: 0");
     fleet.shows("hr/first", "Ready=False ObjectConflict: the upgrade has failed, and the rollback");
     assert_eq!(fleet.field("-n films cm/web", ".data.value"), "2");

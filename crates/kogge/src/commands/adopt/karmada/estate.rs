@@ -134,11 +134,11 @@ fn is_derived(key: &ObjectKey, all: &Objects) -> bool {
 pub fn select(it: &Value, is_bound: bool) -> Selection {
     let key = ObjectKey::of(it);
     let kind = key.kind.as_str();
-    let namespace = if kind == "Namespace" { &key.name } else { &key.namespace };
+    let namespace = if key.is_namespace() { &key.name } else { &key.namespace };
     let is_own_namespace = ["karmada-system", "karmada-cluster", kogge_agent::SYSTEM_NAMESPACE]
         .contains(&namespace.as_str())
         || ["karmada-es-", "kube-"].iter().any(|prefix| namespace.starts_with(prefix));
-    let is_release = key.group.is_empty() && key.name.starts_with("sh.helm.release.");
+    let is_release = key.group.is_empty() && key.name.starts_with(kogge_release::REVISION_PREFIX);
     let defines_own_kind =
         [".karmada.io", ".multicluster.x-k8s.io"].iter().any(|it| key.name.ends_with(it));
     match kind {

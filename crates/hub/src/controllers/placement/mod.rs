@@ -25,8 +25,10 @@ pub(crate) mod upgrade;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use kogge_client::{Error, ObjectKey};
+use jiff::Timestamp;
+use kogge_client::{Error, ObjectKey, object};
 use kogge_placement::Cluster;
+use kogge_sync::{fields::entries, ownership::may_hold_data};
 use serde_json::{Value, json};
 
 use self::decide::{Effect, Plan, decide};
@@ -60,6 +62,9 @@ const SUSPENSION_CHECK: Duration = Duration::from_secs(1);
 
 /// The time until a template is checked again if its quota's usage changed during the decision.
 const QUOTA_CHECK: Duration = Duration::from_millis(200);
+
+/// The time after its creation in which a template waits for a policy further down in its file.
+const POLICY_GRACE: Duration = Duration::from_secs(2);
 
 pub(crate) struct PlacementController {
     hub: Shared,
@@ -203,6 +208,19 @@ impl PlacementController {
     }
 }
 
+/// The time before a policy for `*` places a new template. kubectl writes in the order of its
+/// files, and an object with data would stay on each cluster that it has reached.
+fn wait_for_policy(seen: &Observed, now: Timestamp) -> Option<Duration> {
+    let (template, policy) = seen.template.as_ref().zip(seen.policy.as_ref())?;
+    let waits = seen.binding.is_none()
+        && may_hold_data(template)
+        && entries(template).any(|it| it.manager.starts_with("kubectl"))
+        && !policies::names_kind_of(policy, template);
+    let created = waits.then(|| object::text(template, "/metadata/creationTimestamp"))?;
+    let age = now.duration_since(created.parse().ok()?);
+    POLICY_GRACE.checked_sub(age.try_into().ok()?)
+}
+
 /// Reads the input of a decision about a template.
 pub(crate) fn observe(
     hub: &Shared,
@@ -276,7 +294,13 @@ impl Controller for PlacementController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
-        let (_peer_turn, seen) = match self.observe(key) {
+        let mut seen = self.observe(key);
+        if let Some(wait) = wait_for_policy(&seen, (self.hub.now)()) {
+            // With a requeue, a cluster's set would count as complete without the template.
+            tokio::time::sleep(wait).await;
+            seen = self.observe(key);
+        }
+        let (_peer_turn, seen) = match seen {
             seen if !seen.has_workload_affinity() => (None, seen),
             _ => (Some(self.peer_turn.lock().await), self.observe(key)),
         };

@@ -53,8 +53,8 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         test::run_tests(test("e2e", "open_pages").env("KOGGE_CHURN_SECONDS", &seconds))?;
     }
     if runs(Check::Histories) {
-        let mut histories = run::cargo(&["test", "--package", "kogge", "--lib"]);
-        histories.args(["--package", "kogge-hub", "histories_keep", "--", "--nocapture"]);
+        let mut histories = run::cargo(&["test", "--release", "--package", "kogge-hub", "--lib"]);
+        histories.args(["histories_keep", "--", "--nocapture"]);
         test::run_tests(histories.env("KOGGE_HISTORIES", &args.seeds))?;
     }
     Ok(ExitCode::SUCCESS)

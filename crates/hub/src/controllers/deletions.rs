@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::{
     engine::{
         context::{Context, Shared},
-        runner::{Controller, Requeue},
+        runner::{Controller, Handle, Requeue},
     },
     state::{
         bindings,
@@ -28,9 +28,6 @@ use crate::{
 
 /// The time that connected agents get before a deletion is written.
 const GRACE: Duration = Duration::from_secs(1);
-
-/// The time between two checks of a stored deletion, whose cluster may leave the fleet.
-const RESYNC: Duration = Duration::from_mins(1);
 
 pub(crate) struct DeletionsController {
     hub: Shared,
@@ -83,6 +80,15 @@ pub(crate) fn restore(hub: &Context) {
     {
         clusters.retain(|name, _| hub.cache.get(&cluster_key(name)).is_some());
         hub.works.restore_deletions(&key, clusters);
+    }
+}
+
+/// Enqueues all stored deletions. Call it after some were forgotten. The next start of the hub would
+/// otherwise carry them out, on objects that users have created since.
+pub(crate) fn enqueue_stored(hub: &Context, queue: &Handle) {
+    let records = hub.cache.with_prefix(&deletions::prefix(), |_| true);
+    for (key, _) in records.iter().filter_map(|it| deletions::read::<Value>(&it.value())) {
+        queue.enqueue(key);
     }
 }
 
@@ -146,6 +152,6 @@ impl Controller for DeletionsController {
             hub.revisions.reached(&written).await;
         }
         hub.works.end_deletions(key, &finished);
-        Ok((!hub.works.deletions(key).is_empty()).then_some(RESYNC))
+        Ok(None)
     }
 }

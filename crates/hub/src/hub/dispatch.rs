@@ -149,11 +149,11 @@ impl Dispatch {
         self.enqueue_staged(change);
         self.enqueue_defined(&change.key);
         self.controllers.enqueue_affected(change);
-        if is_cluster(&change.key) {
-            match change.object {
-                Some(_) => self.complete_set(&change.key.name),
-                None => self.hub.works.leave(&change.key.name),
-            }
+        if is_cluster(&change.key) && change.object.is_some() {
+            self.complete_set(&change.key.name);
+        } else if is_cluster(&change.key) {
+            self.hub.works.leave(&change.key.name);
+            deletions::enqueue_stored(&self.hub, &self.controllers.deletions);
         }
     }
 

@@ -14,6 +14,7 @@ use kogge_placement::{
 
 use super::dispatch::Dispatch;
 use crate::{
+    controllers::deletions,
     engine::context::Context,
     state::kinds::{CLUSTER_GROUP, cluster_key},
 };
@@ -75,6 +76,7 @@ impl Dispatch {
             self.hub.recovery.begun().await;
             self.hub.works.hold();
             self.hub.works.forget_deletions();
+            deletions::enqueue_stored(&self.hub, &self.controllers.deletions);
             self.enqueue_clusters();
             self.complete_recovered_sets().await;
         }

@@ -11,12 +11,14 @@ mod promises;
 mod rig;
 mod steps;
 
-use std::{collections::BTreeMap, env, ops::Range, time::Duration};
+use std::{collections::BTreeMap, env, time::Duration};
 
 use self::{promises::Promises, rig::Rig, steps::Story};
 
 /// The seeds to play, as `FIRST..END`.
 const SEEDS: &str = "KOGGE_HISTORIES";
+/// Further seeds that have found a fault.
+const FOUND_FAULTS: [u64; 2] = [553, 626];
 const STEPS: usize = 14;
 
 /// The wait after which the hub has noticed a silent agent, and retries have ended.
@@ -76,6 +78,7 @@ async fn play(seed: u64, story: &mut Story, promises: &mut Promises) {
         story.log.push(format!("wait {millis} ms"));
         pass(Duration::from_millis(millis)).await;
         promises.check_survivors(&rig).await;
+        story.log.extend((!promises.broken.is_empty()).then(|| "(broken by now)".to_owned()));
         operators::run(&rig, story, promises).await;
         if rig.is_working() && dice.below(4) == 0 {
             story.log.push("calm".to_owned());
@@ -99,10 +102,11 @@ async fn play(seed: u64, story: &mut Story, promises: &mut Promises) {
     promises.check_end(&rig).await;
 }
 
-fn seeds() -> Range<u64> {
-    let Ok(range) = env::var(SEEDS) else { return 0..200 };
+fn seeds() -> impl Iterator<Item = u64> {
+    let range = env::var(SEEDS).unwrap_or_else(|_| "0..200".to_owned());
     let (first, end) = range.split_once("..").expect("FIRST..END");
-    first.parse().unwrap()..end.parse().unwrap()
+    let found = FOUND_FAULTS.into_iter().filter(|_| env::var(SEEDS).is_err());
+    (first.parse().unwrap()..end.parse().unwrap()).chain(found)
 }
 
 /// Plays every second seed, so that two tests share two cores.

@@ -42,7 +42,8 @@ type Place = (&'static str, ObjectKey, String);
 #[derive(Default)]
 pub struct Promises {
     protected: BTreeMap<Place, Protection>,
-    /// The last life of each template that a user has deleted.
+    /// The last life of each template that a user has deleted. After a recovery the hub may have an
+    /// earlier life than the clusters, so a deletion covers all lives up to its time.
     requested: BTreeMap<&'static str, usize>,
     /// The copies of deleted templates, with the time of the deletion.
     doomed: Vec<(Place, Instant)>,
@@ -97,7 +98,7 @@ impl Promises {
         &mut self,
         rig: &Rig,
         name: &'static str,
-        propagation: &'static str,
+        (propagation, last_life): (&'static str, usize),
     ) -> Option<()> {
         if propagation == "Orphan" {
             // An agent may be deleting pods that have just moved.
@@ -111,7 +112,7 @@ impl Promises {
             copies.extend(live.filter(is_managed).map(|it| (cluster, it)));
         }
         hub.delete(&key, propagation).await?;
-        self.requested.insert(name, life);
+        self.requested.insert(name, last_life);
         for (cluster, live) in copies {
             self.doomed.extend(rig.is_working().then(|| (copy(cluster, &live), Instant::now())));
             if propagation == "Orphan" && !object::is_deleting(&live) {

@@ -136,7 +136,7 @@ impl Story {
                 let orphan = if name == "web" { "Orphan" } else { "Background" };
                 let propagation = dice.pick(&["Background", "Foreground", orphan, orphan]);
                 self.log.push(format!("delete {name}: {propagation}"));
-                promises.delete(rig, name, propagation).await?;
+                promises.delete(rig, name, (propagation, self.counter)).await?;
                 if dice.below(2) == 0 { Some(()) } else { self.apply(hub, name, dice).await }
             }
             23 => {

@@ -1,6 +1,6 @@
 //! One fault of one object, as a rule reports it.
 
-use kogge_model::shell;
+use kogge_model::{command, shell};
 
 use serde::Serialize;
 use serde_json::Value;
@@ -81,15 +81,15 @@ pub enum Mend {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
     /// The quoted arguments of kubectl. The report adds the flag for the finding's cluster.
-    Kubectl(String),
+    Kubectl(shell::Command),
     /// A quoted command line that is complete.
-    Line(String),
+    Line(shell::Command),
 }
 
 impl Command {
     /// Returns kubectl with these arguments, for the finding's cluster.
     pub fn kubectl<S: AsRef<str>>(arguments: impl IntoIterator<Item = S>) -> Self {
-        Self::Kubectl(shell::join(arguments))
+        Self::Kubectl(shell::Command::of(arguments))
     }
 
     /// Returns `kubectl VERB OBJECT -n NAMESPACE FLAGS`, for the finding's cluster.
@@ -101,7 +101,20 @@ impl Command {
 
     /// Returns a complete command, such as `kogge why`.
     pub fn line<S: AsRef<str>>(words: impl IntoIterator<Item = S>) -> Self {
-        Self::Line(shell::join(words))
+        Self::Line(shell::Command::of(words))
+    }
+
+    /// Returns the line with the context that `kogge kubeconfig` writes for a cluster. `None` stands
+    /// for the hub.
+    pub(crate) fn in_context(&self, cluster: Option<&str>) -> String {
+        // The context `fleet` is the hub's.
+        let context = cluster.map(|it| if it == "fleet" { "fleet.cluster" } else { it });
+        let line = match (self, context) {
+            (Self::Line(line), _) => line.clone(),
+            (Self::Kubectl(rest), None) => command!("kubectl {}", rest),
+            (Self::Kubectl(rest), Some(it)) => command!("kubectl --context {} {}", it, rest),
+        };
+        line.into()
     }
 }
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::shell;
+use kogge_model::{command, shell::Command};
 
 use kogge_model::Quantity;
 
@@ -174,17 +174,20 @@ fn instruction(it: &Instance, changes: &[Change], is_partial: bool) -> (String, 
         return (format!("Set the requests {requests} in {source}."), None);
     }
     let (sentence, context) = if it.controller.is_managed {
-        ("Change it at the hub, for all its clusters:", String::new())
+        ("Change it at the hub, for all its clusters:", Command::default())
     } else {
         // The context `fleet` is the hub's.
         let context = if it.cluster == "fleet" { "fleet.cluster" } else { it.cluster };
-        ("Change it on the cluster:", format!(" --context {}", shell::quote(context)))
+        ("Change it on the cluster:", command!(" --context {}", context))
     };
     let workload = &it.pod.workload;
-    let [object, namespace, container] =
-        [&workload.to_string(), &workload.namespace, &it.container.name].map(|it| shell::quote(it));
-    let command = format!(
-        "kubectl{context} -n {namespace} set resources {object} -c {container} --requests={requests}"
+    let command = command!(
+        "kubectl{} -n {} set resources {} -c {} --requests={}",
+        context,
+        workload.namespace,
+        workload.to_string(),
+        it.container.name,
+        requests
     );
-    (sentence.to_owned(), Some(command))
+    (sentence.to_owned(), Some(command.into()))
 }

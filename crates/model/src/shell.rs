@@ -78,7 +78,7 @@ impl<T: Words + ?Sized> Words for &T {
 }
 
 /// Quotes a word for a shell.
-pub fn quote(word: &str) -> String {
+fn quote(word: &str) -> String {
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "/._-+=:,@".contains(it);
     if !word.is_empty() && word.chars().all(is_plain) {
         word.to_owned()
@@ -87,18 +87,16 @@ pub fn quote(word: &str) -> String {
     }
 }
 
-/// Quotes the words, and joins them with spaces.
-pub fn join<S: AsRef<str>>(words: impl IntoIterator<Item = S>) -> String {
-    Command::of(words).into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn words_that_a_shell_interprets_are_quoted() {
-        assert_eq!(join(["a=b/c", "", "it's", "[::1]"]), r"a=b/c '' 'it'\''s' '[::1]'");
+        assert_eq!(
+            Command::of(["a=b/c", "", "it's", "[::1]"]).to_string(),
+            r"a=b/c '' 'it'\''s' '[::1]'"
+        );
     }
 
     #[test]

@@ -136,7 +136,7 @@ pub fn findings(rule: &Rule, objects: &[Value]) -> Vec<Finding> {
 /// Returns the command that mends the first finding, or else its patch or the kind of its mend.
 pub fn mend(rule: &Rule, objects: &[Value]) -> String {
     match findings(rule, objects).remove(0).mend {
-        Mend::Run(Command::Kubectl(it) | Command::Line(it)) => it,
+        Mend::Run(Command::Kubectl(it) | Command::Line(it)) => it.into(),
         Mend::Patch(it) | Mend::PodSpec(it) => it.to_string(),
         other => format!("{other:?}"),
     }

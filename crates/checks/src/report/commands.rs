@@ -1,7 +1,5 @@
 //! The commands of a finding. A change goes to the place where nothing reverts it.
 
-use kogge_model::shell::quote;
-
 use serde_json::{Value, json};
 
 use super::origin::Origin;
@@ -108,13 +106,8 @@ impl Site<'_> {
 /// Returns a command line with the context that `kogge kubeconfig` writes for the cluster.
 fn line(command: &Command, target: Target, cluster: &Cluster) -> Option<String> {
     match (command, target) {
-        (Command::Line(line), _) => Some(line.clone()),
         (Command::Kubectl(_), Target::Manifests) => None,
-        (Command::Kubectl(arguments), Target::Hub) => Some(format!("kubectl {arguments}")),
-        (Command::Kubectl(arguments), Target::Cluster) => {
-            // The context `fleet` is the hub's.
-            let context = if cluster.name == "fleet" { "fleet.cluster" } else { &cluster.name };
-            Some(format!("kubectl --context {} {arguments}", quote(context)))
-        }
+        (_, Target::Cluster) => Some(command.in_context(Some(&cluster.name))),
+        (_, Target::Hub | Target::Manifests) => Some(command.in_context(None)),
     }
 }

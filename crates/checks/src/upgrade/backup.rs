@@ -1,7 +1,7 @@
 //! The obstacle of a cluster without a recent backup, by the hub or by its own Velero.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::shell;
+use kogge_model::command;
 
 use super::plan::{Level, Obstacle};
 use crate::{Cluster, Command, Kind, Object, kinds, text};
@@ -37,7 +37,7 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
     if let Some(unread) = cluster.unread.get(&BACKUP).or(unread_hub) {
         return Some(Obstacle::unread(CHECK, "Backups", unread));
     }
-    let create = shell::join(["kogge", "backup", "create", "--cluster", &cluster.name]);
+    let create = command!("kogge backup create --cluster {}", cluster.name);
     if by_hub.is_empty() && !has_velero {
         let message = "Neither the hub nor Velero has a Backup of the cluster.".to_owned();
         let advice = format!("If you have another backup, add --accept backup. Else run: {create}");
@@ -55,7 +55,7 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
     } else {
         Command::line(["kogge", "backup", "list"])
     };
-    Some(obstacle.shown_by(Some(&cluster.name), show))
+    Some(obstacle.shown_by(Some(&cluster.name), &show))
 }
 
 fn completion(backup: &Object) -> Option<Timestamp> {

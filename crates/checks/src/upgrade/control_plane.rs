@@ -39,7 +39,7 @@ fn webhooks(cluster: &Cluster) -> Vec<Obstacle> {
             let message = format!("Webhook {} of {key} {fault}.", text(&hook["name"]));
             let show = Command::on("get", &key, &["-o", "yaml"]);
             let obstacle = Obstacle::new(level, WEBHOOKS.0, message, advice);
-            found.push(obstacle.shown_by(Some(&cluster.name), show));
+            found.push(obstacle.shown_by(Some(&cluster.name), &show));
         }
     }
     found
@@ -95,7 +95,7 @@ fn stored_versions(cluster: &Cluster) -> Vec<Obstacle> {
         let show = Command::on("get", &key, &["-o", "jsonpath={.status.storedVersions}"]);
         Some(
             Obstacle::new(Level::Warning, STORED.0, message, advice)
-                .shown_by(Some(&cluster.name), show),
+                .shown_by(Some(&cluster.name), &show),
         )
     };
     cluster.all(kinds::CRD).iter().filter_map(check).collect()

@@ -66,7 +66,7 @@ fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
         } else {
             return None;
         };
-        Some(obstacle.shown_by(Some(&cluster.name), Command::on("get", &key, &[])))
+        Some(obstacle.shown_by(Some(&cluster.name), &Command::on("get", &key, &[])))
     };
     cluster.all(kinds::DISRUPTION_BUDGET).iter().filter_map(check).collect()
 }
@@ -102,7 +102,7 @@ fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
         );
         let advice = "Delete a budget, or narrow its selector.";
         let obstacle = Obstacle::new(Level::Blocker, BUDGETS.0, message, advice);
-        obstacle.shown_by(Some(&cluster.name), Command::on("describe", budgets[0], &[]))
+        obstacle.shown_by(Some(&cluster.name), &Command::on("describe", budgets[0], &[]))
     };
     pods.into_iter().filter(|it| it.0.len() > 1).map(to_obstacle).collect()
 }
@@ -160,7 +160,7 @@ fn headroom(cluster: &Cluster) -> Vec<Obstacle> {
         );
         let advice = "Add a node before the drain, unless your provider or autoscaler does.";
         let obstacle = Obstacle::new(Level::Warning, HEADROOM.0, message, advice);
-        Some(obstacle.shown_by(Some(&cluster.name), Command::kubectl(["describe", "nodes"])))
+        Some(obstacle.shown_by(Some(&cluster.name), &Command::kubectl(["describe", "nodes"])))
     };
     nodes.iter().filter_map(check).collect()
 }

@@ -161,7 +161,7 @@ fn state(
     } else {
         let message = "The cluster is not ready, so nothing on it was checked.".to_owned();
         let obstacle = Obstacle::new(Level::Blocker, "ready", message, "Bring it back first.");
-        (vec![obstacle.shown_by(None, Command::line(["kogge", "doctor"]))], Vec::new())
+        (vec![obstacle.shown_by(None, &Command::line(["kogge", "doctor"]))], Vec::new())
     };
     State {
         name: name.clone(),
@@ -197,7 +197,7 @@ fn removal(snapshot: &Snapshot, it: &ApiUse, cluster: Option<&str>) -> Obstacle 
     };
     let advice = format!("{} {}", tables.advice(&it.api), it.action());
     Obstacle::new(level, REMOVED, message, &advice)
-        .shown_by(cluster, it.show(cluster.unwrap_or_default()))
+        .shown_by(cluster, &it.show(cluster.unwrap_or_default()))
 }
 
 fn unread(usage: &Usage, place: &str) -> Vec<Obstacle> {

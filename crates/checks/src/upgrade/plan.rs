@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use kogge_model::shell;
-
 use serde::Serialize;
 
 use crate::{Command, Unread, prose::count, versions::Minor};
@@ -173,14 +171,7 @@ impl Obstacle {
     }
 
     /// `context` is the name of a cluster, or `None` for the hub.
-    pub(super) fn shown_by(self, context: Option<&str>, command: Command) -> Self {
-        // `kogge kubeconfig` gives the name `fleet` to the hub's context.
-        let context = context.map(|it| if it == "fleet" { "fleet.cluster" } else { it });
-        let line = match (command, context.map(shell::quote)) {
-            (Command::Line(line), _) => line,
-            (Command::Kubectl(rest), None) => format!("kubectl {rest}"),
-            (Command::Kubectl(rest), Some(it)) => format!("kubectl --context {it} {rest}"),
-        };
-        Self { show: Some(line), ..self }
+    pub(super) fn shown_by(self, context: Option<&str>, command: &Command) -> Self {
+        Self { show: Some(command.in_context(context)), ..self }
     }
 }

@@ -3,7 +3,7 @@
 //! Invariants: the control plane rises by one minor version in a step. After each step no kubelet
 //! is newer than the API server, and none is older than the skew policy allows.
 
-use kogge_model::shell;
+use kogge_model::command;
 
 use super::{
     observe::{Kubelets, State},
@@ -54,30 +54,23 @@ pub fn steps(cluster: &State, to: Minor, options: &Options) -> Vec<Step> {
 
 /// The commands use the context of the hub.
 fn gate(cluster: &str, part: Part, version: Minor) -> Vec<String> {
-    let kubectl = |words: &[&str]| format!("kubectl {}", shell::join(words));
-    let nodes = format!("kogge.dev/cluster={cluster}");
-    match part {
-        Part::ControlPlane => {
-            let path = |name| format!("/clusters/{cluster}/{name}");
-            vec![
-                format!(
-                    "{} | grep -F '\"v{version}.'",
-                    kubectl(&["get", "--raw", &path("version")])
-                ),
-                kubectl(&["get", "--raw", &path("readyz")]),
-            ]
-        }
-        Part::Nodes => {
-            let list = kubectl(&["get", "nodes", "-l", &nodes, "--no-headers"]);
-            vec![
-                kubectl(&["wait", "nodes", "-l", &nodes, "--for=condition=Ready", "--timeout=10m"]),
-                // The exit status is 1 if the list is empty, or a node is cordoned or has another
-                // version.
-                format!(
-                    "{list} | awk '!/ v{version}\\./ || /SchedulingDisabled/ {{bad = 1}} \
-                     END {{exit bad || !NR}}'"
-                ),
-            ]
-        }
-    }
+    let (nodes, version) = (format!("kogge.dev/cluster={cluster}"), version.to_string());
+    let commands = match part {
+        Part::ControlPlane => [
+            command!("kubectl get --raw /clusters/{}/version | grep -F '\"v{}.'", cluster, version),
+            command!("kubectl get --raw /clusters/{}/readyz", cluster),
+        ],
+        Part::Nodes => [
+            command!("kubectl wait nodes -l {} --for=condition=Ready --timeout=10m", nodes),
+            // The exit status is 1 if the list is empty, or a node is cordoned or has another
+            // version.
+            command!(
+                "kubectl get nodes -l {} --no-headers | awk '!/ v{}\\./ || /SchedulingDisabled/ \
+                 {{bad = 1}} END {{exit bad || !NR}}'",
+                nodes,
+                version
+            ),
+        ],
+    };
+    commands.map(String::from).into()
 }

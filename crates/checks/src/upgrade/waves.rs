@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::shell;
+use kogge_model::{command, shell::Command};
 
 use super::{
     observe::Groups,
@@ -63,15 +63,16 @@ fn add_gates(wave: &mut Wave, plans: &BTreeMap<&str, &ClusterPlan>, flags: &[Str
     }
     let plan = |(to, names): (Minor, Vec<&str>)| {
         let words = ["--cluster".to_owned(), names.join(",")];
+        let flags = Command::of(words.iter().chain(flags));
         // A gate must not pass because a check could not read its data.
-        format!("kogge upgrade plan --strict --to {to} {}", shell::join(words.iter().chain(flags)))
+        String::from(command!("kogge upgrade plan --strict --to {} {}", to.to_string(), flags))
     };
     // A fault that exists before the wave would hide one that the wave causes.
-    let health = format!("kogge check health --cluster {}", shell::quote(&wave.clusters.join(",")));
+    let health = String::from(command!("kogge check health --cluster {}", wave.clusters.join(",")));
     wave.before = by_version.into_iter().map(plan).chain([health.clone()]).collect();
-    let objects = shell::join(wave.clusters.iter().map(|it| format!("cluster/{it}")));
+    let objects = Command::of(wave.clusters.iter().map(|it| format!("cluster/{it}")));
     wave.after = vec![
-        format!("kubectl wait {objects} --for=condition=Ready --timeout=10m"),
+        command!("kubectl wait {} --for=condition=Ready --timeout=10m", objects).into(),
         SOAK.to_owned(),
         health,
     ];

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::shell;
+use kogge_model::command;
 
 use serde_json::Value;
 
@@ -208,8 +208,11 @@ impl ApiUse {
         match (self.source, &self.user) {
             (Source::Request, _) => {
                 // With the context of a cluster, `--raw /metrics` would return the hub's metrics.
-                let path = shell::quote(&format!("/clusters/{cluster}/metrics"));
-                Command::Line(format!("kubectl get --raw {path} | grep requested_deprecated_apis"))
+                let path = format!("/clusters/{cluster}/metrics");
+                Command::Line(command!(
+                    "kubectl get --raw {} | grep requested_deprecated_apis",
+                    path
+                ))
             }
             (Source::Release, Some(it)) => Command::on("get", it, &["--show-labels"]),
             _ => Command::on("get", &self.object, &["-o", "yaml", "--show-managed-fields"]),

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_agent::link::{Notice, NoticeKind, Notices};
 use kogge_api::{Condition, set_condition};
 use kogge_client::ObjectKey;
-use kogge_model::shell;
+use kogge_model::shell::Command;
 use kogge_sync::steered::ANNOTATION;
 
 use super::{ReportEvent, Reports};
@@ -115,5 +115,5 @@ pub(crate) fn removal(cluster: &str, key: &ObjectKey) -> String {
     let object = ObjectKey { namespace: String::new(), ..key.clone() }.to_string();
     let namespace = ["-n", &key.namespace].into_iter().filter(|_| !key.namespace.is_empty());
     let words = ["kubectl", "--context", cluster, "delete", &object].into_iter().chain(namespace);
-    format!("to remove it, run: {}", shell::join(words))
+    format!("to remove it, run: {}", Command::of(words))
 }

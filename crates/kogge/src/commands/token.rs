@@ -16,7 +16,7 @@ use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::pki;
 use kogge_client::{Apply, Client, DeleteOptions, Resource, object};
 use kogge_hub::pull::{AUTHORITY_PATH, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
-use kogge_model::{names, shell};
+use kogge_model::{command, names, shell::Command as Line};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -130,35 +130,38 @@ impl Commands<'_> {
     /// Returns one line, for scripts.
     fn plain(&self) -> String {
         let Self { url, token, .. } = self;
-        format!("kogge agent --hub {url} --token {token}{}\n", self.name())
+        format!("{}\n", command!("kogge agent --hub {} --token {}{}", url, token, self.name()))
     }
 
     /// Returns one line for a shell. The chart refuses the placeholder of a missing name.
     fn helm(&self) -> String {
         let values = [("hub", self.url), ("cluster.name", self.cluster.unwrap_or("NAME"))];
-        let [hub, name] = values.map(|(key, value)| shell::quote(&format!("{key}={value}")));
-        format!(
-            "helm install kogge-agent \"$(kogge chart agent)\" --namespace {SYSTEM_NAMESPACE} \
-             --create-namespace --set-literal {hub} --set-literal {name} --set-literal token={}\n",
+        let [hub, name] = values.map(|(key, value)| format!("{key}={value}"));
+        let line = command!(
+            "helm install kogge-agent \"$(kogge chart agent)\" --namespace {} \
+             --create-namespace --set-literal {} --set-literal {} --set-literal token={}",
+            SYSTEM_NAMESPACE,
+            hub,
+            name,
             self.token
-        )
+        );
+        format!("{line}\n")
     }
 
     fn all(&self) -> String {
         let Self { url, token, .. } = self;
         format!(
-            "Run this on a machine that reaches the cluster:\n\n  \
-             echo {token} | kogge agent --hub {url} --token-file -{}\n\n\
+            "Run this on a machine that reaches the cluster:\n\n  {}\n\n\
              This does the same, but the token shows up in the process list:\n\n  {}\n\
              Or install the agent in the cluster, and add --set image.repository=YOUR_IMAGE:\n\n  {}",
-            self.name(),
+            command!("echo {} | kogge agent --hub {} --token-file -{}", token, url, self.name()),
             self.plain(),
             self.helm()
         )
     }
 
-    fn name(&self) -> String {
-        self.cluster.map(|it| format!(" --name {it}")).unwrap_or_default()
+    fn name(&self) -> Line {
+        self.cluster.map(|it| command!(" --name {}", it)).unwrap_or_default()
     }
 }
 

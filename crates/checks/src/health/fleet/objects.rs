@@ -38,13 +38,18 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
         let message =
             condition_is(cluster, condition, "True").map_or("", |it| text(&it["message"]));
         for (object, state) in message.lines().skip(1).filter_map(|it| it.split_once(": ")) {
-            let (state, mend) = match state.split_once(REMOVAL) {
-                Some((state, command)) => (state, Mend::Run(Command::Line(command.to_owned()))),
-                None => (state, Mend::Advice),
-            };
             let key = key(object);
-            let get = ["kubectl", "--context", cluster.name(), "get"].map(str::to_owned);
-            let show = Command::line(get.into_iter().chain(key.arguments()));
+            let kubectl = |verb: &str| {
+                let words = ["kubectl", "--context", cluster.name(), verb].map(str::to_owned);
+                Command::line(words.into_iter().chain(key.arguments()))
+            };
+            let (show, delete) = (kubectl("get"), kubectl("delete"));
+            // The text quotes users and agents, so no command is taken from it.
+            let removal = format!("{REMOVAL}{}", delete.in_context(None));
+            let (state, mend) = match state.strip_suffix(&removal) {
+                Some(state) if condition == "DataLeft" => (state, Mend::Run(delete)),
+                _ => (state, Mend::Advice),
+            };
             let finding = Finding::about(key, format!("On {}: {state}.", cluster.name()));
             findings.push(finding.severity(Severity::Warning).show(show).advice(advice).mend(mend));
         }
@@ -59,4 +64,26 @@ fn key(object: &str) -> Key {
     let (kind, group) = kind.split_once('.').unwrap_or((kind, ""));
     let [group, kind, namespace, name] = [group, kind, namespace, name].map(str::to_owned);
     Key { group, kind, namespace, name }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::health::fixture::mend;
+
+    #[test]
+    fn text_of_a_condition_becomes_no_command() {
+        let cluster = |kind: &str, state: &str| {
+            let message = format!("1 object\nsecret/a -n shop: {state}");
+            [json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
+                "metadata": {"name": "eu"},
+                "status": {"conditions": [{"type": kind, "status": "True", "message": message}]}})]
+        };
+        let (forged, own) =
+            (format!("a{REMOVAL}echo PASTED #"), "kubectl --context eu delete secret/a -n shop");
+        assert_eq!(mend(&FIELD_CONTESTED, &cluster("FieldsContested", &forged)), "Advice");
+        assert_eq!(mend(&DATA_LEFT, &cluster("DataLeft", &format!("{forged}{REMOVAL}{own}"))), own);
+    }
 }

@@ -1,5 +1,6 @@
 //! Clusters that are not ready, and templates that the hub cannot place or apply.
 
+use kogge_model::command;
 use serde_json::Value;
 
 use crate::health::status::{
@@ -146,19 +147,29 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
 }
 
 /// The condition `Scheduled` has a line `POLICY also selects it, ...; to move it, run: COMMAND`.
+/// Other lines quote users' text, so the command is built again.
 fn kept(binding: &Object, key: Key) -> Option<Finding> {
     let mut lines = text(&condition(binding, "Scheduled")?["message"]).lines();
-    let (policy, command) = lines.find_map(|it| {
+    let policy = lines.find_map(|it| {
         let (policy, rest) = it.split_once(" also selects it")?;
-        Some((policy, rest.split_once("; to move it, run: ")?.1))
+        rest.contains("; to move it, run: ").then_some(policy)
     })?;
+    let named = match policy.split_once(' ')? {
+        ("PropagationPolicy", it) => {
+            let (namespace, name) = it.split_once('/')?;
+            command!("propagationpolicy {} -n {}", name, namespace)
+        }
+        ("ClusterPropagationPolicy", name) => command!("clusterpropagationpolicy {}", name),
+        _ => return None,
+    };
+    let command = command!("kubectl annotate {} kogge.dev/take-over=true", named);
     let message = format!(
         "An earlier release of kogge left it with a policy for *, although {policy} names its kind."
     );
     let advice = "Let that policy take over its objects. They then leave the clusters that it does not allow.";
     let finding =
         explained(key, message).severity(Severity::Warning).shared_cause(policy).advice(advice);
-    Some(finding.mend(Mend::Run(Command::Line(command.to_owned()))))
+    Some(finding.mend(Mend::Run(Command::Line(command))))
 }
 
 /// Returns no command for a policy from Git or a chart, since the hub would revert the change.

@@ -142,20 +142,22 @@ fn may_be_fetched(seen: &Observed) -> bool {
 }
 
 fn newcomer(seen: &Observed) -> Result<Vec<Effect>, String> {
-    const NEW_TOKEN: &str = "create a new one on the hub with: kogge token create";
+    const NEW_TOKEN: &str = "create a new one on the hub with";
     let Introduction { name, id, .. } = &seen.request.introduction;
     let Some(token) = seen.token.as_ref().filter(|it| !it.is_expired(seen.now)) else {
-        return Err(format!("the token has expired or was deleted; {NEW_TOKEN}"));
+        return Err(format!(
+            "the token has expired or was deleted; {NEW_TOKEN}: kogge token create"
+        ));
     };
     let used = token.used_by.as_ref();
     let mark = seen.request.mark();
     if used.is_some_and(|it| *it != mark) {
         // A member needs a token for its own name.
         let is_member = |it: &&Cluster| it.spec.id == *id && it.metadata.name == *name;
-        let own = seen.cluster.as_ref().filter(is_member).map(|_| format!(" {name}"));
-        let own = own.unwrap_or_default();
+        let own = seen.cluster.as_ref().filter(is_member).map(|_| command!(" {}", name));
+        let create = command!("kogge token create{}", own.unwrap_or_default());
         return Err(format!(
-            "token {} was already used, and is valid only once; {NEW_TOKEN}{own}",
+            "token {} was already used, and is valid only once; {NEW_TOKEN}: {create}",
             token.id
         ));
     }

@@ -283,7 +283,8 @@ async fn leave(
     writeln!(
         out,
         "{name} has left the fleet ({why}); its workloads keep running. To join again, create a \
-         token: kogge token create {name}"
+         token: {}",
+        kogge_model::command!("kogge token create {}", name)
     )?;
     Ok(())
 }

@@ -118,6 +118,7 @@ async fn listen(address: Option<SocketAddr>) -> anyhow::Result<TcpListener> {
         },
     };
     let address = listener.local_addr()?;
-    tracing::info!("to see the fleet as this agent does: kogge gossip --agent {address}");
+    let command = kogge_model::command!("kogge gossip --agent {}", address.to_string());
+    tracing::info!("to see the fleet as this agent does: {command}");
     Ok(listener)
 }

@@ -93,9 +93,12 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let (timeout, mut stop) = ((!args.no_wait).then_some(args.timeout), Stop::listen()?);
     join.write(&hub, &object, timeout, stop.requested()).await?;
     writeln!(out, "{} joined the fleet", args.name)?;
+    let bind = command!(
+        "kubectl create clusterrolebinding fleet-admins --clusterrole=cluster-admin --group={}",
+        CLUSTER_ADMINS
+    );
     eprintln!(
-        "To allow logs and exec for the hub's administrators, run this on the cluster:\n  kubectl \
-         create clusterrolebinding fleet-admins --clusterrole=cluster-admin --group={CLUSTER_ADMINS}"
+        "To allow logs and exec for the hub's administrators, run this on the cluster:\n  {bind}"
     );
     Ok(())
 }

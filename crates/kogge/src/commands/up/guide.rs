@@ -6,12 +6,14 @@ use std::{
     path::Path,
 };
 
+use kogge_model::{command, shell::Command};
+
 /// Prints commands that work when pasted. They use kubectl if it is installed.
 pub fn write(dir: &Path, member: &str, out: &mut dyn Write) -> io::Result<()> {
     let kubeconfig = quoted(&dir.join("kubeconfig"));
     let kogge = match (on_path("kogge"), env::current_exe()) {
         (false, Ok(here)) => quoted(&here),
-        _ => "kogge".to_owned(),
+        _ => command!("kogge"),
     };
     let repository = dir.join("my-project");
     let lines = if on_path("kubectl") {
@@ -23,9 +25,9 @@ pub fn write(dir: &Path, member: &str, out: &mut dyn Write) -> io::Result<()> {
 }
 
 fn print(
-    lines: &[String],
-    kubeconfig: &str,
-    repository: &str,
+    lines: &[Command],
+    kubeconfig: &Command,
+    repository: &Command,
     out: &mut dyn Write,
 ) -> io::Result<()> {
     writeln!(out, "\nThe fleet is ready. Its kubeconfig: {kubeconfig}\nTry:")?;
@@ -35,30 +37,30 @@ fn print(
     writeln!(out, "Commit to {repository} to update every cluster. Ctrl-C stops everything.")
 }
 
-fn with_kubectl(kogge: &str, kubeconfig: &str, member: &str) -> Vec<String> {
-    let kubectl = |words: &str| format!("kubectl --kubeconfig {kubeconfig} {words}");
+fn with_kubectl(kogge: &Command, kubeconfig: &Command, member: &str) -> Vec<Command> {
+    let kubectl = |words: Command| command!("kubectl --kubeconfig {} {}", kubeconfig, words);
     vec![
-        kubectl("get clusters,deployments -A"),
-        kubectl("get pods -A"),
-        kubectl("logs deploy/web -n my-project"),
-        kubectl("scale deployment web -n my-project --replicas=40"),
-        kubectl("get clusterautoscaler kubernetes-autoscaler -o yaml"),
-        kubectl(&format!("--context {member} delete deployment web -n my-project")),
-        format!("{kogge} why deploy/web -n my-project --kubeconfig {kubeconfig}"),
+        kubectl(command!("get clusters,deployments -A")),
+        kubectl(command!("get pods -A")),
+        kubectl(command!("logs deploy/web -n my-project")),
+        kubectl(command!("scale deployment web -n my-project --replicas=40")),
+        kubectl(command!("get clusterautoscaler kubernetes-autoscaler -o yaml")),
+        kubectl(command!("--context {} delete deployment web -n my-project", member)),
+        command!("{} why deploy/web -n my-project --kubeconfig {}", kogge, kubeconfig),
     ]
 }
 
-fn without_kubectl(kogge: &str, kubeconfig: &str, manifests: &str) -> Vec<String> {
+fn without_kubectl(kogge: &Command, kubeconfig: &Command, manifests: &Command) -> Vec<Command> {
     [
-        "get deployments -A",
-        "get pods -A",
-        "why deploy/web -n my-project",
-        "why service/web -n my-project",
-        "why namespace/my-project",
-        &format!("apply --dry-run -f {manifests}"),
-        &format!("apply -f {manifests}"),
+        command!("get deployments -A"),
+        command!("get pods -A"),
+        command!("why deploy/web -n my-project"),
+        command!("why service/web -n my-project"),
+        command!("why namespace/my-project"),
+        command!("apply --dry-run -f {}", manifests),
+        command!("apply -f {}", manifests),
     ]
-    .map(|words| format!("{kogge} {words} --kubeconfig {kubeconfig}"))
+    .map(|words| command!("{} {} --kubeconfig {}", kogge, words, kubeconfig))
     .into()
 }
 
@@ -68,8 +70,8 @@ fn on_path(program: &str) -> bool {
 }
 
 /// Quotes a path for a shell.
-fn quoted(path: &Path) -> String {
-    kogge_model::shell::quote(&path.display().to_string())
+fn quoted(path: &Path) -> Command {
+    Command::of([path.to_string_lossy()])
 }
 
 #[cfg(test)]
@@ -80,16 +82,17 @@ mod tests {
 
     #[test]
     fn readme_shows_the_printed_text() {
-        let (kubeconfig, mut shown) = ("~/.local/share/kogge/kubeconfig", Vec::new());
-        let lines = with_kubectl("kogge", kubeconfig, "member3");
-        print(&lines, kubeconfig, "~/.local/share/kogge/my-project", &mut shown).expect("written");
+        let (kubeconfig, mut shown) = (command!("~/.local/share/kogge/kubeconfig"), Vec::new());
+        let lines = with_kubectl(&command!("kogge"), &kubeconfig, "member3");
+        let repository = command!("~/.local/share/kogge/my-project");
+        print(&lines, &kubeconfig, &repository, &mut shown).expect("written");
         let shown = String::from_utf8(shown).expect("text");
         assert!(README.contains(&shown), "README.md does not have:\n{shown}");
     }
 
     #[test]
     fn paths_are_quoted_for_the_shell() {
-        assert_eq!(quoted(Path::new("/tmp/x")), "/tmp/x");
-        assert_eq!(quoted(Path::new("/tmp/it's here")), r"'/tmp/it'\''s here'");
+        assert_eq!(quoted(Path::new("/tmp/x")).to_string(), "/tmp/x");
+        assert_eq!(quoted(Path::new("/tmp/it's here")).to_string(), r"'/tmp/it'\''s here'");
     }
 }

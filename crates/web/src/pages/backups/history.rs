@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_backup::{
     Backup, BackupPhase, BackupSummary, Restore, RestorePhase, age, names, newest_first,
 };
-use kogge_model::{command, shell};
+use kogge_model::{command, shell::Command};
 use maud::{Markup, html};
 
 use super::{link, matches, table_card};
@@ -26,7 +26,7 @@ pub fn backups(visit: &Visit, all: Vec<Backup>) -> Markup {
     let tested = page.items.iter().find(|it| it.is_good());
     let commands = tested.iter().flat_map(|it| {
         let verbs = [&["backup", "verify"][..], &["backup", "drill"], &["restore", "--dry-run"]];
-        verbs.map(|verb| shell::join([&["kogge"], verb, &[it.name()]].concat()))
+        verbs.map(|verb| String::from(command!("kogge {} {}", Command::of(verb), it.name())))
     });
     table_card("Backups", &page, headings, &rows, &commands.collect::<Vec<_>>())
 }

@@ -11,7 +11,7 @@ use kogge_backup::{
     protection,
 };
 use kogge_client::{ObjectKey, Resource};
-use kogge_model::shell;
+use kogge_model::command;
 use maud::{Markup, html};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -124,7 +124,7 @@ fn sources_card(visit: &Visit, sources: &[Protection]) -> Markup {
 fn create_command(source: &Source) -> String {
     match source {
         Source::Hub => "kogge backup create --hub-only".to_owned(),
-        Source::Cluster(name) => shell::join(["kogge", "backup", "create", "--cluster", name]),
+        Source::Cluster(name) => command!("kogge backup create --cluster {}", name).into(),
     }
 }
 

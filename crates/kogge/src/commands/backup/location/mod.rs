@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use kogge_client::object;
-use kogge_model::{shell, terminal::printable};
+use kogge_model::{command, terminal::printable};
 use serde_json::{Value, json};
 
 pub use self::setup::Settings;
@@ -86,8 +86,8 @@ pub async fn for_url(hub: &Hub, url: &str, settings: &Settings) -> anyhow::Resul
         let name = object::name(found);
         ensure!(
             settings.agree_with(hub, found, url).await?,
-            "location {name} has this URL with other settings; to replace them, run: kogge backup \
-             location add {name} URL FLAGS"
+            "location {name} has this URL with other settings; to replace them, run: {}",
+            command!("kogge backup location add {} URL FLAGS", name)
         );
         return Ok(name.to_owned());
     }
@@ -178,7 +178,7 @@ fn keygen(file: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
         .with_context(|| format!("could not create {path}"))?;
     eprintln!(
         "The private key is in {}. Keep a copy away from the hub: nobody can restore without it.",
-        shell::quote(&path)
+        command!("{}", path)
     );
     Ok(writeln!(out, "{}", key.recipient)?)
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use kogge_backup::{Backup, age};
 use kogge_hub::{RECOVERED, SavedHub};
-use kogge_model::{shell, terminal::printable};
+use kogge_model::{command, shell::Command, terminal::printable};
 
 use super::entries::Totals;
 
@@ -95,13 +95,13 @@ impl Report {
         let dir = self.dir.to_string_lossy();
         let mut start = ["kogge", "hub", "--data-dir", &dir].map(str::to_owned).to_vec();
         start.extend(self.hub_flags.iter().cloned());
-        let kubeconfig = shell::quote(&self.dir.join("kubeconfig").to_string_lossy());
+        let kubeconfig = self.dir.join("kubeconfig").display().to_string();
         let mut lines = vec![
             String::new(),
             "1. Start the hub at its old address. Add the other flags that it had:".into(),
-            format!("     {}", shell::join(start)),
+            format!("     {}", Command::of(start)),
             "2. Check the clusters, and apply the changes that are newer than the backup:".into(),
-            format!("     export KUBECONFIG={kubeconfig}"),
+            format!("     {}", command!("export KUBECONFIG={}", kubeconfig)),
             "     kubectl get clusters".into(),
         ];
         if self.identity == IdentitySource::New && !self.totals.pulled.is_empty() {
@@ -126,8 +126,12 @@ impl Report {
         if self.parts.is_empty() {
             return Vec::new();
         }
-        let (name, source) = (self.backup.name(), shell::join(&self.source_flags));
-        let own = shell::quote(OWN_OBJECTS);
+        let restore = command!(
+            "kogge restore {}.CLUSTER {} -l {} --kubeconfig FILE",
+            self.backup.name(),
+            Command::of(&self.source_flags),
+            OWN_OBJECTS
+        );
         vec![
             String::new(),
             format!("The backup also has the objects of {}.", names(&self.parts)),
@@ -137,7 +141,7 @@ impl Report {
             "     kogge unjoin CLUSTER --force".into(),
             "     kogge join CLUSTER --cluster-kubeconfig FILE".into(),
             "After step 3, restore the objects that the hub does not place:".into(),
-            format!("     kogge restore {name}.CLUSTER {source} -l {own} --kubeconfig FILE"),
+            format!("     {restore}"),
         ]
     }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use kogge_hub::Recovering;
-use kogge_model::shell;
+use kogge_model::command;
 use kogge_store::{Import, Revision};
 use uuid::Uuid;
 
@@ -33,10 +33,10 @@ pub fn refuse_hub(dir: &Path) -> anyhow::Result<()> {
         Err(error) => Err(error).with_context(|| format!("could not read {}", dir.display())),
         Ok(None) => Ok(()),
         Ok(Some(_)) => bail!(
-            "{} has a hub already, which stays as it is. To start it, run: kogge hub --data-dir \
-             {}. To replace it, stop it and move {} away",
+            "{} has a hub already, which stays as it is. To start it, run: {}. To replace it, \
+             stop it and move {} away",
             dir.display(),
-            shell::quote(&dir.to_string_lossy()),
+            command!("kogge hub --data-dir {}", dir.display().to_string()),
             dir.join("hub").display()
         ),
     }

@@ -1,6 +1,6 @@
 //! Finds the addresses at which other members may reach the cluster's API server.
 //!
-//! A pod knows only the ClusterIP. The EndpointSlices of the Service `kubernetes` have the servers'
+//! A pod knows only the ClusterIP. The EndpointSlice `default/kubernetes` has the servers'
 //! own addresses.
 
 use kogge_api::fleet::{AgentSummary, ApiServerAddress};
@@ -55,6 +55,10 @@ fn or_default<T: Default>(read: Result<T, Error>) -> Result<T, Error> {
 }
 
 fn endpoints(slice: &Value) -> Vec<ApiServerAddress> {
+    // The API server writes only this slice. A user of the namespace may have labelled others.
+    if object::name(slice) != "kubernetes" {
+        return Vec::new();
+    }
     let port = object::number(slice, "/ports/0/port").unwrap_or(443);
     let hosts = object::items(slice, "/endpoints").iter();
     let hosts = hosts.flat_map(|it| object::items(it, "/addresses")).filter_map(Value::as_str);
@@ -74,10 +78,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_endpoint_is_an_address() {
-        let slice = serde_json::json!({"ports": [{"name": "https", "port": 6443}],
+    fn only_the_slice_of_the_api_server_gives_addresses() {
+        let mut slice = serde_json::json!({"metadata": {"name": "kubernetes"},
+            "ports": [{"name": "https", "port": 6443}],
             "endpoints": [{"addresses": ["192.0.2.1"]}, {"addresses": ["2001:db8::1"]}]});
         let found: Vec<String> = endpoints(&slice).into_iter().map(|it| it.address).collect();
         assert_eq!(found, ["192.0.2.1:6443", "[2001:db8::1]:6443"]);
+        slice["metadata"]["name"] = "kubernetes-2".into();
+        assert!(endpoints(&slice).is_empty());
     }
 }

@@ -37,16 +37,27 @@ pub(super) enum Exporter {
     Silent(String),
     /// The slices exceed this limit.
     Oversized(String),
+    /// A slice has an address that Kubernetes refuses.
+    Invalid,
     Dead,
 }
 
 impl Exporter {
+    /// `local` are the slices of a cluster that answers.
+    pub fn of(local: &[&str]) -> Self {
+        match slices::parse(local) {
+            Ok(all) if all.iter().all(slices::has_valid_addresses) => Self::Live(all),
+            Ok(_) => Self::Invalid,
+            Err(limit) => Self::Oversized(limit),
+        }
+    }
+
     pub fn slices(&self) -> &[Value] {
         if let Self::Live(slices) = self { slices } else { &[] }
     }
 
     fn is_unknown(&self) -> bool {
-        matches!(self, Self::Connecting | Self::Silent(_) | Self::Oversized(_))
+        matches!(self, Self::Connecting | Self::Silent(_) | Self::Oversized(_) | Self::Invalid)
     }
 }
 

@@ -13,10 +13,7 @@ use kogge_model::locks;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::{
-    decide::Exporter,
-    slices::{self, Slice},
-};
+use super::{decide::Exporter, slices::Slice};
 use crate::{
     reports::Reports,
     state::services::slice_key,
@@ -79,8 +76,7 @@ impl SliceIndex {
             Slice::Imported(_) => None,
         });
         match inner.interrupted {
-            None => slices::parse(&local.collect::<Vec<_>>())
-                .map_or_else(Exporter::Oversized, Exporter::Live),
+            None => Exporter::of(&local.collect::<Vec<_>>()),
             Some(since) if since.elapsed() < PATIENCE => Exporter::Connecting,
             Some(_) => Exporter::Silent(inner.failure.as_deref().unwrap_or("no answer").into()),
         }

@@ -1,5 +1,7 @@
 //! Reads the EndpointSlices of clusters, and builds their imported copies. Pure.
 
+use std::net::IpAddr;
+
 use kogge_agent::IMPORTED_SLICE_LABEL;
 use kogge_api::services::{GROUP, IMPORT};
 use kogge_apiserver::decode::count_values;
@@ -73,6 +75,27 @@ pub(super) fn parse(local: &[&str]) -> Result<Vec<Value>, String> {
     } else {
         Ok(local.iter().filter_map(|it| serde_json::from_str(it).ok()).collect())
     }
+}
+
+/// Whether the importers can use the addresses of a slice. Kubernetes refuses the others, since
+/// they lead to the importer's own node or to the metadata service of its cloud.
+pub(super) fn has_valid_addresses(slice: &Value) -> bool {
+    let is_valid = |address: &Value| {
+        let text = address.as_str().unwrap_or_default();
+        match (object::text(slice, "/addressType"), text.parse::<IpAddr>()) {
+            (_, Ok(it)) if it.is_unspecified() || it.is_loopback() || it.is_multicast() => false,
+            ("IPv4", Ok(IpAddr::V4(it))) => !it.is_link_local(),
+            ("IPv6", Ok(IpAddr::V6(it))) => {
+                !it.is_unicast_link_local() && it.to_ipv4_mapped().is_none()
+            }
+            ("FQDN", Err(_)) => {
+                kogge_model::names::dns_subdomain(text.trim_end_matches('.')).is_ok()
+            }
+            _ => false,
+        }
+    };
+    let endpoints = object::items(slice, "/endpoints").iter();
+    endpoints.flat_map(|it| object::items(it, "/addresses")).all(is_valid)
 }
 
 /// The copy of an exporter's slice, with Karmada's name and labels.

@@ -66,6 +66,10 @@ fn exported(seen: &Observed, object: &Value) -> Condition {
         Exporter::Oversized(why) => Some(format!(
             "the last endpoints of {name} stay, since Service {service} has {why} there"
         )),
+        Exporter::Invalid => Some(format!(
+            "the last endpoints of {name} stay, since Service {service} has a loopback, \
+             link-local or invalid address there"
+        )),
         Exporter::Dead => Some(format!("{name} is dead, so its endpoints are withdrawn")),
         Exporter::Live(_) | Exporter::Connecting => None,
     });
@@ -77,6 +81,8 @@ fn exported(seen: &Observed, object: &Value) -> Condition {
         (ConditionStatus::Unknown, "ClusterUnreachable")
     } else if seen.exporters.values().any(|it| matches!(it, Exporter::Oversized(_))) {
         (ConditionStatus::False, "TooManyEndpoints")
+    } else if seen.exporters.values().any(|it| *it == Exporter::Invalid) {
+        (ConditionStatus::False, "InvalidEndpoints")
     } else if seen.exporters.values().any(|it| *it == Exporter::Dead) {
         (ConditionStatus::False, "ClusterDead")
     } else {

@@ -148,3 +148,23 @@ fn oversized_export_keeps_the_last_endpoints_and_is_reported() {
         assert_eq!(status["conditions"][0]["reason"], "TooManyEndpoints");
     }
 }
+
+#[test]
+fn export_with_an_address_that_kubernetes_refuses_keeps_the_last_endpoints() {
+    let exporter = |(kind, address): (&str, &str)| {
+        let slice = json!({"addressType": kind, "endpoints": [{"addresses": [address]}]});
+        Exporter::of(&[&slice.to_string()])
+    };
+    for valid in [("IPv4", "10.0.0.1"), ("IPv6", "fd00::1"), ("FQDN", "db.example.com")] {
+        assert_eq!(exporter(valid).slices().len(), 1, "{valid:?}");
+    }
+    let v4 = ["127.0.0.2", "0.0.0.0", "169.254.0.1", "224.0.0.1", "010.0.0.1", "fd00::1", "a"];
+    let v6 = ["::1", "::", "fe80::1", "ff02::1", "::ffff:127.0.0.1"];
+    for invalid in v4.map(|it| ("IPv4", it)).into_iter().chain(v6.map(|it| ("IPv6", it))) {
+        assert_eq!(exporter(invalid), Exporter::Invalid, "{invalid:?}");
+    }
+    let running = Importer { claimed: old(), is_complete: true, ..importer() };
+    check(Some(Exporter::Invalid), &running, &["keep imported-eu-old"]);
+    let status = status::of_import(&observed(Some(Exporter::Invalid), &running), &import());
+    assert_eq!(status["conditions"][0]["reason"], "InvalidEndpoints");
+}

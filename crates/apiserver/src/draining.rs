@@ -23,6 +23,11 @@ impl Draining {
         Self { credential, ..self.clone() }
     }
 
+    /// Whether the caller's credential ends with the present rotation of the authority.
+    pub fn is_of_previous_authority(&self) -> bool {
+        self.credential.as_ref().is_some_and(Credential::is_of_previous_authority)
+    }
+
     /// Returns when the server stops, or the caller's credential ends.
     pub async fn begun(&mut self) {
         self.reason().await;

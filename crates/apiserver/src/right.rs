@@ -21,12 +21,14 @@ pub(crate) struct Right {
     refusal: Option<Failure>,
 }
 
+#[derive(Clone)]
 struct Authorized {
     state: Weak<State>,
     caller: Arc<User>,
     impersonation: HeaderMap,
     info: RequestInfo,
-    creation: Option<RequestInfo>,
+    /// The further rights that the request needs.
+    others: Vec<RequestInfo>,
 }
 
 /// A WebSocket starts with a GET, but it can run commands. So it also needs the verb `create`, as in
@@ -46,13 +48,18 @@ impl Right {
             caller: caller.clone(),
             impersonation: headers.map(|(name, value)| (name.clone(), value.clone())).collect(),
             info: authz::with_selected_name(info, query).into_owned(),
-            creation: implied_creation(info, parts),
+            others: Vec::from_iter(implied_creation(info, parts)),
         };
         let mut changes = state.rights_changed.subscribe();
         // The roles may have changed since the request was authorized.
         changes.mark_changed();
         let credential = parts.extensions.get::<Credential>().cloned();
         Self { request: Arc::new(request), changes, credential, refusal: None }
+    }
+
+    /// Ends the request also with this right.
+    pub fn require(&mut self, other: RequestInfo) {
+        Arc::make_mut(&mut self.request).others.push(other);
     }
 
     /// 401 once the credential has ended, 403 once the roles have denied the request, or 404 once
@@ -86,7 +93,7 @@ impl Authorized {
     fn check(&self) -> Result<(), Failure> {
         let (Some(state), info) = (self.state.upgrade(), &self.info) else { return Ok(()) };
         let user = impersonate(&state, self.caller.clone(), &self.impersonation)?;
-        for needed in self.creation.iter().chain([info]) {
+        for needed in self.others.iter().chain([info]) {
             authz::check(&*state.authorizer, &user, needed)?;
         }
         let is_served = state.registry().find(&info.group, &info.version, &info.resource).is_some();

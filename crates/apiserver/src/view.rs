@@ -7,7 +7,6 @@ use kogge_store::Entry;
 use serde_json::Value;
 
 use crate::{
-    authz::{self, Authorizer},
     mirror::{Mirror, MirrorReader},
     object::to_stored,
     registry::Resource,
@@ -43,7 +42,7 @@ pub struct ViewRequest<'a> {
     pub info: &'a RequestInfo,
     pub resource: &'a Arc<Resource>,
     pub(crate) selector: &'a Selector,
-    pub(crate) authorizer: &'a dyn Authorizer,
+    pub(crate) is_allowed_everywhere: bool,
 }
 
 impl ViewRequest<'_> {
@@ -52,10 +51,10 @@ impl ViewRequest<'_> {
         self.info.namespace.as_deref().filter(|_| self.resource.is_namespaced())
     }
 
-    /// Whether the user may make this request in every namespace.
+    /// Whether the user may make this request in every namespace. A watch then ends with that
+    /// right. Only [`View::read`] gets the answer.
     pub fn is_allowed_everywhere(&self) -> bool {
-        let everywhere = RequestInfo { namespace: None, ..self.info.clone() };
-        authz::check(self.authorizer, self.user, &everywhere).is_ok()
+        self.is_allowed_everywhere
     }
 
     /// The name that the field selector of a list or watch requires.

@@ -92,6 +92,11 @@ impl OwnToken<'_> {
         self.0.audiences()
     }
 
+    /// Whether the previous authority has signed it.
+    pub fn is_replaced(&self) -> bool {
+        self.1
+    }
+
     /// The id of a token that the previous authority has signed.
     pub fn replaced_id(&self) -> Option<&str> {
         self.0.claims["jti"].as_str().filter(|_| self.1)

@@ -46,6 +46,20 @@ impl Credential {
         Some(Self { authenticators: authenticators.clone(), proof, valid_at: None })
     }
 
+    /// Whether the end of the present rotation of the authority ends this credential.
+    pub fn is_of_previous_authority(&self) -> bool {
+        let Authenticators { authority, accounts, .. } = &*self.authenticators;
+        match &self.proof {
+            Proof::Certificate(peer) => authority.as_ref().is_some_and(|current| {
+                let current = current.certificate_pem();
+                peer.anchors.iter().any(|it| *it != current)
+            }),
+            Proof::Token(token) => {
+                accounts.as_ref().and_then(|it| it.own(token)).is_some_and(|it| it.is_replaced())
+            }
+        }
+    }
+
     /// 401 if the credential has ended.
     pub fn refusal(&mut self) -> Option<Failure> {
         let authenticators = &self.authenticators;

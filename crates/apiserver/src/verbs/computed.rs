@@ -4,7 +4,9 @@ use kogge_store::Entry;
 
 use super::selector;
 use crate::{
+    authz,
     call::Call,
+    request::RequestInfo,
     selector::Selector,
     status::Failure,
     view::{Encoded, Source, ViewRequest},
@@ -17,11 +19,17 @@ pub(super) async fn read_view(call: &mut Call) -> Result<(), Failure> {
     }
     let selector = if call.info.name.is_some() { Selector::default() } else { selector(call)? };
     let (user, info, resource) = (&call.user, &call.info, &call.resource);
-    let authorizer = &*call.state.authorizer;
-    let request = ViewRequest { user, info, resource, selector: &selector, authorizer };
+    let mut request =
+        ViewRequest { user, info, resource, selector: &selector, is_allowed_everywhere: false };
     let Some(view) = call.state.views().find(|it| it.serves(&request)) else { return Ok(()) };
     if view.limits_itself(&request) {
         call.permit = None;
+    }
+    let everywhere = RequestInfo { namespace: None, ..info.clone() };
+    request.is_allowed_everywhere =
+        authz::check(&*call.state.authorizer, user, &everywhere).is_ok();
+    if let Some(right) = call.right.as_mut().filter(|_| request.is_allowed_everywhere) {
+        right.require(everywhere);
     }
     let reading = view.read(request).await?;
     if matches!(reading.source, Source::Unpaged(_)) {

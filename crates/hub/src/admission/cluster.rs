@@ -1,13 +1,20 @@
 //! Checks the name of a new Cluster, warns about fields without effect, and records a removal.
+//! A cluster that has left returns only with a token.
 
 use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
+use kogge_client::object::text;
+use kogge_model::command;
 use serde_json::Value;
 
 use super::{invalid, invalid_value};
-use crate::{engine::context::Context, state::kinds::CLUSTER_GROUP};
+use crate::{
+    engine::context::Context,
+    pull::ADMITTER,
+    state::{departures::Departure, kinds::CLUSTER_GROUP},
+};
 
 /// Stores that a Cluster is being deleted. After a restart its agent could otherwise join again.
 pub(super) fn announce_removal(
@@ -19,6 +26,28 @@ pub(super) fn announce_removal(
     hub.departures.announce(&request.name).map_err(|error| {
         Failure::internal(format!("could not record the removal of {}: {error}", request.name))
     })
+}
+
+/// Refuses a Cluster that would accept the certificate of an agent that has left. A join with a
+/// token revokes that certificate first.
+pub(super) fn refuse_return(request: &AdmissionRequest, hub: &Context) -> Result<(), Failure> {
+    fn agent(cluster: &Value) -> &str {
+        if cluster["spec"]["syncMode"] == "Pull" { text(cluster, "/spec/id") } else { "" }
+    }
+    let (resource, name) = (&request.resource, text(&request.object, "/metadata/name"));
+    let is_cluster = resource.group == CLUSTER_GROUP && resource.kind == "Cluster";
+    if !is_cluster
+        || ["", agent(&request.old)].contains(&agent(&request.object))
+        || request.user.name == ADMITTER
+        || hub.departures.of(name, (hub.now)()) != Departure::Left
+    {
+        return Ok(());
+    }
+    Err(Failure::forbidden(format!(
+        "cluster {name} has left the fleet, and spec.id would admit its old certificate; leave \
+         that field out, and let its agent join with: {}",
+        command!("kogge token create {}", name)
+    )))
 }
 
 pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {

@@ -173,6 +173,7 @@ impl Admission for HubAdmission {
         if let Some(hub) = self.hub.get() {
             agents::review(request, &self.pace, (hub.now)())?;
             secrets::review(request, &hub)?;
+            cluster::refuse_return(request, &hub)?;
             template::await_stored_deletion(request, &hub)?;
         }
         health_rules::review(request)?;

@@ -39,10 +39,15 @@ impl Fences {
     /// Voids all earlier incarnations of a member, which keeps its key. A removed member stays
     /// removed.
     pub async fn reset(&self, name: &Name) {
+        self.rebind(name, None).await;
+    }
+
+    /// Like `reset`, but a given key replaces that of the member.
+    pub async fn rebind(&self, name: &Name, key: Option<[u8; KEY]>) {
         let _update = self.update.lock().await;
         let current = self.current(name).await;
         if current.is_none_or(|it| it.incarnation != Fence::REMOVED) {
-            self.void(name, current, current.and_then(|it| it.key)).await;
+            self.void(name, current, key.or(current.and_then(|it| it.key))).await;
         }
     }
 

@@ -162,6 +162,14 @@ impl FleetGossip {
         Ok(Admission { issued, seeds: self.gossip.advertised().await })
     }
 
+    /// Cuts a member off until its next admission. Its name goes to a key that nobody has, since a
+    /// removal would also prove that its cluster has left the fleet.
+    pub(crate) async fn expel(&self, member: &str) -> Result<(), GossipError> {
+        let key = MemberKey::generate().map_err(AuthorityError::Key)?.public();
+        self.fences.rebind(&member_name(member)?, Some(key)).await;
+        Ok(())
+    }
+
     /// Voids all records of a member that was removed, or that returns with another key.
     async fn fence_earlier_life(&self, name: &Name, key: &[u8; 32]) {
         let view = self.gossip.view().await;

@@ -31,6 +31,9 @@ pub const SIGNER: &str = "kogge.dev/agent";
 /// The group in the certificate of every agent.
 pub const CLUSTERS: &str = "system:clusters";
 
+/// The user as which the hub writes the Cluster of an agent with a valid token.
+pub(crate) const ADMITTER: &str = "system:kogge:admitter";
+
 /// The group of users with a bootstrap token.
 pub const BOOTSTRAPPERS: &str = "system:bootstrappers";
 

@@ -1,7 +1,7 @@
 //! The routes for agents that dial the hub: desired state, reports, the tunnel, handovers, and
 //! admission to the gossip. Each agent can use only the paths of its own cluster.
 
-use futures::StreamExt as _;
+use futures::{StreamExt as _, future::OptionFuture};
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use kogge_agent::remote_link::{
@@ -72,7 +72,14 @@ impl Routes {
                 let relay = relay(request.uri().query());
                 self.receive_reports(name, relay.as_deref(), request.into_body()).await
             }
-            AgentRoute::Gossip => self.admit(name, id, request.into_body()).await,
+            // An admission must not undo the revocation of its agent, however slow its body is.
+            AgentRoute::Gossip => tokio::select! {
+                biased;
+                Some(why) = OptionFuture::from(draining.map(Draining::interrupted)) => {
+                    Err(error(503, "ServiceUnavailable", &why))
+                }
+                admitted = self.admit(name, id, request.into_body()) => admitted,
+            },
             AgentRoute::Tunnel => self.accept_tunnel(name, id, request),
             AgentRoute::Handover => {
                 let not_found =

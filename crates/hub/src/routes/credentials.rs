@@ -1,13 +1,19 @@
 //! The routes that revoke certificates and rotate the hub's CA.
 
-use http::{Method, Response};
-use kogge_apiserver::{Body, authn::revocation::Revoked, pki::PkiError};
+use http::{Method, Response, request::Parts};
+use kogge_apiserver::{Body, authn::revocation::Revoked, pki::PkiError, serve::Draining};
 
 use super::{
     Routes,
     response::{Refusal, error, json_answer},
 };
-use crate::pull::credentials::{CaReport, FINISH, FORCE, ROTATE, revoke};
+use crate::{
+    pull::{
+        credentials::{CaReport, FINISH, FORCE, ROTATE, revoke},
+        user_of,
+    },
+    state::kinds::CLUSTER_GROUP,
+};
 
 impl Routes {
     pub(super) async fn revoke(&self, query: Option<&str>) -> Result<Response<Body>, Refusal> {
@@ -16,20 +22,36 @@ impl Routes {
             return Err(error(400, "BadRequest", message));
         };
         let stored = revoke(&self.hub, &revoked).await;
-        Ok(json_answer(&stored.map_err(|it| error(500, "InternalError", &it.chain()))?))
+        let stored = stored.map_err(|it| error(500, "InternalError", &it.chain()))?;
+        if let Revoked::User(user) = &revoked
+            && let Some(cluster) = self.dialling_cluster(user)
+        {
+            let expelled = self.gossip()?.expel(&cluster).await;
+            expelled.map_err(|it| error(500, "InternalError", &it.to_string()))?;
+        }
+        Ok(json_answer(&stored))
+    }
+
+    /// The cluster whose agent is this user.
+    fn dialling_cluster(&self, user: &str) -> Option<String> {
+        let mut all = self.hub.cache.all(CLUSTER_GROUP, "Cluster").into_iter();
+        let (key, cluster) = all.find(|it| user_of(&it.0.name) == user)?;
+        (cluster.value()["spec"]["syncMode"] == "Pull").then_some(key.name)
     }
 
     /// Reports the hub's CA. A POST begins or finishes its rotation.
-    pub(super) fn ca(
-        &self,
-        method: &Method,
-        query: Option<&str>,
-    ) -> Result<Response<Body>, Refusal> {
+    pub(super) fn ca(&self, head: &Parts) -> Result<Response<Body>, Refusal> {
+        let is_old = head.extensions.get().is_some_and(Draining::is_of_previous_authority);
         let authority = &self.positions.authority;
         let report = || CaReport::read(&self.hub, authority).map_err(|it| refusal(&it));
-        let changed = match query {
-            _ if method != Method::POST => Ok(()),
+        let changed = match head.uri.query() {
+            _ if head.method != Method::POST => Ok(()),
             Some(ROTATE) => authority.rotate((self.hub.now)()),
+            Some(FINISH | FORCE) if is_old => {
+                let message = "your own credential is of the old CA, and would end too; use the \
+                               new kubeconfig in the hub's data directory, or a new certificate";
+                return Err(error(409, "Conflict", message));
+            }
             Some(FINISH) => {
                 self.check_renewed(&report()?)?;
                 authority.finish()

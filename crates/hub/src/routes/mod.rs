@@ -132,7 +132,7 @@ impl Routes {
             }
             Route::Gossip => self.fleet_report(query).await,
             Route::FleetKey => self.fleet_key(request.method()).await,
-            Route::Ca => self.ca(request.method(), query),
+            Route::Ca => self.ca(&request.into_parts().0),
             Route::Revocations => self.revoke(query).await,
             Route::Recovery => self.recovery(request.method(), query).await,
             Route::Diagnosis => self.diagnosis(name).await,

@@ -3,13 +3,17 @@
 //! The author of a planned change could put a secret into a name or a key, which plans print. So no
 //! secret enters that build. The hub's own revision is then built with and without placeholders.
 //! A field that the change leaves as it is gets its real value back, and so shows no difference.
+//!
+//! The author could also write a guess of a secret, and see whether the plan has a difference. So a
+//! value that the change writes always differs from the secret that it replaces.
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::flux::{HAS_SECRETS, Kustomization, has_secrets};
 use kogge_client::ObjectKey;
 use kogge_git::{BuildError, Decryption, Options, RenderedObject};
-use kogge_model::Quantity;
+use kogge_model::{Quantity, locks};
 use serde_json::Value;
 
 use super::{
@@ -32,28 +36,72 @@ impl KustomizationController {
     ) -> Result<Rendered, Failure> {
         let masked = self.masked_options(live, it).map_err(|it| failure(&it))?;
         let has_no_secret = render_options(it, &self.hub.cache).is_ok_and(|it| it == masked);
-        let mut planned = self.build_with(it, source, masked).await?;
+        let mut planned = self.build_with(it, source.clone(), masked).await?;
         if !has_no_secret && let Some([masked, real]) = live.both_builds(it).await {
             restore_all(Arc::make_mut(&mut planned).as_mut_slice(), &masked, &real);
         }
+        if self.git.is_untrusted && planned.iter().any(|it| it.value["kind"] == "Secret") {
+            let written = self.undecrypted(live, it, source).await.unwrap_or_default();
+            let stored = match live.stored(it) {
+                Some((it, source)) => live.undecrypted(live, &it, source).await.unwrap_or_default(),
+                None => Rendered::default(),
+            };
+            let all = Arc::make_mut(&mut planned).iter_mut().enumerate();
+            for (index, it) in all.filter(|it| it.1.value["kind"] == "Secret") {
+                let mut key = ObjectKey::of(&it.value);
+                if key.namespace.is_empty() {
+                    "default".clone_into(&mut key.namespace);
+                }
+                let real = live.hub.cache.value(&key).unwrap_or_default();
+                spoil_guesses(&mut it.value, &real, |field, name| {
+                    written.get(index).is_some_and(|it| is_among(&it.value, &stored, field, name))
+                });
+            }
+        }
+        self.record_placeholders(it, &planned);
         Ok(planned)
     }
 
-    /// Whether a new use of a secret has left a placeholder in the planned objects.
-    pub(super) async fn has_placeholders(&self, it: &Kustomization) -> bool {
-        let source = SourceFiles::of(&self.hub.cache, &source_of(it)).ok();
-        let Some((live, source)) = self.live.as_ref().zip(source) else { return false };
+    pub(super) fn record_placeholders(&self, it: &Kustomization, objects: &[RenderedObject]) {
         let is_code =
             |it: &str| it.get(..6).is_some_and(|it| it.bytes().all(|it| it.is_ascii_hexdigit()));
         let has_one = |it: &RenderedObject| it.value.to_string().split(HIDDEN).skip(1).any(is_code);
-        self.build_masked(live, it, source).await.is_ok_and(|all| all.iter().any(has_one))
+        let mut all = locks::lock(&self.with_placeholders);
+        if objects.iter().any(has_one) {
+            all.insert(id(it));
+        } else {
+            all.remove(&id(it));
+        }
+    }
+
+    /// Whether a new use of a secret has left a placeholder in the planned objects.
+    pub(super) fn has_placeholders(&self, it: &Kustomization) -> bool {
+        locks::lock(&self.with_placeholders).contains(&id(it))
+    }
+
+    /// The objects as their author wrote them. They depend on no secret.
+    async fn undecrypted(
+        &self,
+        live: &Self,
+        it: &Kustomization,
+        source: SourceFiles,
+    ) -> Option<Rendered> {
+        let options =
+            Options { decryption: Decryption::Keep, ..self.masked_options(live, it).ok()? };
+        self.build_with(it, source, options).await.ok()
+    }
+
+    /// The stored version of a Kustomization, with its source.
+    fn stored(&self, planned: &Kustomization) -> Option<(Kustomization, SourceFiles)> {
+        let it = self.find(&planned.metadata.namespace, &planned.metadata.name);
+        let it = it.filter(|it| self.may_use_source(it))?;
+        let source = SourceFiles::of(&self.hub.cache, &source_of(&it)).ok()?;
+        Some((it, source))
     }
 
     /// The objects of the stored version of a Kustomization, with placeholders and without.
     async fn both_builds(&self, planned: &Kustomization) -> Option<[Rendered; 2]> {
-        let it = self.find(&planned.metadata.namespace, &planned.metadata.name);
-        let it = it.filter(|it| self.may_use_source(it))?;
-        let source = SourceFiles::of(&self.hub.cache, &source_of(&it)).ok()?;
+        let (it, source) = self.stored(planned)?;
         let masked = self.masked_options(self, &it).ok()?;
         let real = render_options(&it, &self.hub.cache).ok()?;
         let masked = self.build_with(&it, source.clone(), masked).await.ok()?;
@@ -84,6 +132,35 @@ impl KustomizationController {
             options.decryption = Decryption::Masked(keys);
         }
         Ok(options)
+    }
+}
+
+fn id(it: &Kustomization) -> (String, String) {
+    (it.metadata.namespace.clone(), it.metadata.name.clone())
+}
+
+/// Whether one of `all` is this Secret, with the same entry.
+fn is_among(secret: &Value, all: &[RenderedObject], field: &str, name: &str) -> bool {
+    let (key, entry) = (ObjectKey::of(secret), &secret[field][name]);
+    let is_same = |it: &Value| it[field][name] == *entry && ObjectKey::of(it) == key;
+    !entry.is_null() && all.iter().any(|it| is_same(&it.value))
+}
+
+/// Adds a line feed to each changed entry of a Secret that has its `real` value.
+fn spoil_guesses(secret: &mut Value, real: &Value, is_unchanged: impl Fn(&str, &str) -> bool) {
+    for field in ["data", "stringData"] {
+        let entries = secret.get_mut(field).and_then(Value::as_object_mut).into_iter().flatten();
+        for (name, value) in entries.filter(|it| !is_unchanged(field, it.0)) {
+            let (Some(text), Some(mut real)) = (value.as_str(), secret_data(real, name)) else {
+                continue;
+            };
+            if field == "stringData" && text.as_bytes() == real {
+                *value = format!("{text}\n").into();
+            } else if field == "data" && text.replace(['\r', '\n'], "") == STANDARD.encode(&real) {
+                real.push(b'\n');
+                *value = STANDARD.encode(real).into();
+            }
+        }
     }
 }
 
@@ -168,6 +245,7 @@ fn restore(planned: &mut Value, masked: &Value, real: &Value) {
                 }
             }
         }
+        _ if planned == real => planned.clone_from(masked),
         _ => {}
     }
 }

@@ -89,6 +89,8 @@ pub(crate) struct KustomizationController {
     git: Git,
     /// Set in a plan: a controller that only reads the hub itself.
     live: Option<Box<Self>>,
+    /// In a plan: the namespaces and names of the Kustomizations whose last build has placeholders.
+    with_placeholders: Mutex<BTreeSet<(String, String)>>,
     policies: Policies,
     reports: Reports,
     memory: Memory,
@@ -104,6 +106,7 @@ impl KustomizationController {
             hub,
             git,
             live: None,
+            with_placeholders: Mutex::default(),
             policies,
             reports,
             memory: Memory::default(),

@@ -68,11 +68,12 @@ impl KustomizationController {
             return Some(Obstacle::Waits(message.to_owned()));
         }
         skip_waits(&mut it);
+        self.record_placeholders(&it, &[]);
         let attempt = self.attempt(key, &it, &object, "plan").await;
         match attempt.map_or_else(|error| Some(failed(error)), |it| obstacle(it.outcome))? {
-            Obstacle::Fails(why) if self.has_placeholders(&it).await => Some(Obstacle::Waits(
-                format!("not planned, possibly since placeholders stand for its secrets: {why}"),
-            )),
+            Obstacle::Fails(why) if self.has_placeholders(&it) => Some(Obstacle::Waits(format!(
+                "not planned, possibly since placeholders stand for its secrets: {why}"
+            ))),
             other => Some(other),
         }
     }

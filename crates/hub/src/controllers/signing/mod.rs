@@ -15,8 +15,8 @@ pub(crate) mod users;
 use std::{sync::Mutex, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_apiserver::{authn::revocation::issue_time, pki::CertificateSubject};
-use kogge_client::{DeleteOptions, Error, ObjectKey, Resource, object};
+use kogge_apiserver::{User, authn::revocation::issue_time, pki::CertificateSubject};
+use kogge_client::{Client, DeleteOptions, Error, ObjectKey, Resource, object};
 use kogge_model::locks;
 use serde_json::{Value, json};
 
@@ -32,7 +32,7 @@ use crate::{
         runner::{Controller, Requeue},
     },
     pull::{
-        APPROVED_WITH_WARNING, AgentCertificates, Bootstrap, SIGNER, TOKEN_TYPE, USED_BY,
+        ADMITTER, APPROVED_WITH_WARNING, AgentCertificates, Bootstrap, SIGNER, TOKEN_TYPE, USED_BY,
         credentials::revoke,
     },
     state::{
@@ -73,17 +73,21 @@ impl SigningController {
             }
             Effect::CreateCluster(cluster) => {
                 let clusters = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
-                self.write(self.hub.client.create(&clusters, &cluster)).await
+                self.write(self.admitter().create(&clusters, &cluster)).await
             }
             Effect::AdoptCluster(patch) => {
                 let clusters = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
                 let name = Request::of(request).introduction.name;
-                self.write(self.hub.client.merge(&clusters, "", &name, None, &patch)).await
+                self.write(self.admitter().merge(&clusters, "", &name, None, &patch)).await
             }
             Effect::Issue(subject, warning) => self.issue(key, request, &subject, warning).await,
             Effect::Deny(message) => self.answer(key, "Denied", "Refused", &message, None).await,
             Effect::Remove(name) => self.remove(&name).await,
         }
+    }
+
+    fn admitter(&self) -> Client {
+        kogge_client::from_service(self.hub.written.server().local(User::system(ADMITTER)))
     }
 
     /// Returns after the hub's cache has received the write, since the next decision reads it.

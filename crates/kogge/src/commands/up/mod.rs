@@ -19,10 +19,16 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use kogge_apiserver::User;
+use kogge_apiserver::{
+    User,
+    authn::StaticTokens,
+    user::{ADMIN, CLUSTER_ADMINS},
+};
 use kogge_hub::Tenancy;
 use kogge_store::Embedded;
+use serde_json::json;
 use tokio::task::JoinSet;
+use uuid::Uuid;
 
 use self::members::Member;
 use super::hub::{self, CONTEXT};
@@ -97,7 +103,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         fleet = Fleet::start(args, &dir, out) => {
             let fleet = fleet?;
             let (path, admin) = (dir.join("kubeconfig"), fleet.endpoint.admin.clone());
-            let access = Access::read(&Loaded::file(&path)?, None)?;
+            let user = json!({"token": fleet.console_token});
+            let access = Access { user, ..Access::read(&Loaded::file(&path)?, None)? };
             let _renewal = serving::renew_kubeconfig(&fleet.hub, path, admin);
             let console = console::Local::start(&access, args.port_for(console::PORT)).await?;
             writeln!(out, "console  {}", console.url)?;
@@ -130,6 +137,8 @@ struct Fleet {
     endpoint: serving::Endpoint,
     members: Vec<Member>,
     gossip: JoinSet<()>,
+    /// It exists only in this process. A certificate would end with its CA.
+    console_token: String,
 }
 
 impl Fleet {
@@ -148,8 +157,10 @@ impl Fleet {
             port: args.port.map_or(Port::Preferred(hub::PORT), Port::Exact),
             names: &[],
         };
-        let endpoint =
-            console::serve_with_hub(hub.server(), &options, hub.extensions(), None).await?;
+        let (console_token, mut extensions) = (Uuid::new_v4().to_string(), hub.extensions());
+        let admin = User::new(ADMIN, [CLUSTER_ADMINS.to_owned()]);
+        extensions.tokens.push(Arc::new(StaticTokens([(console_token.clone(), admin)].into())));
+        let endpoint = console::serve_with_hub(hub.server(), &options, extensions, None).await?;
         writeln!(
             out,
             "hub      {}{}",
@@ -181,7 +192,7 @@ impl Fleet {
         }
         writeln!(out, "Git      {}", dir.join("my-project").display())?;
         ready::wait(&client, &ready::sample(), out).await?;
-        Ok(Self { hub, endpoint, members, gossip: tasks })
+        Ok(Self { hub, endpoint, members, gossip: tasks, console_token })
     }
 
     /// Stops the hub's API first, so that no client sees half a fleet, then the hub, then its

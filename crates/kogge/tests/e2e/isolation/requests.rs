@@ -121,7 +121,7 @@ fn accounts_of_a_namespace_have_one_share_on_all_routes() {
 #[test]
 fn bodies_are_limited_by_their_values() {
     let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _process)) = hub_or_skip(dir.path(), &[]) else { return };
+    let Some((hub, process)) = hub_or_skip(dir.path(), &[]) else { return };
     let (caller, token) = (Caller::of(&hub), account(&hub, "shop", "ci"));
     hub.line("create rolebinding ci -n shop --clusterrole=edit --serviceaccount=shop:ci").ok();
     let plan = |objects: &[String]| {
@@ -137,6 +137,13 @@ fn bodies_are_limited_by_their_values() {
         caller.post("/api/v1/namespaces/shop/configmaps", &token, &dense(250_000)),
     ];
     assert_eq!(codes, [413; 3]);
+
+    // Parsed at once, these 30 MB would need more than 2 GiB.
+    let maps = format!(r#"{{"a":[{}1]}}"#, r#"{"a":1},"#.repeat(100_000));
+    assert_eq!(plan(&vec![maps; 38]), 413);
+    if let Ok((_, peak)) = kogge_testkit::usage::memory_mib(process.pid()) {
+        assert!(peak < 512, "{peak} MiB");
+    }
 
     // Rights in one namespace are enough for a plan.
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web"}});

@@ -97,4 +97,9 @@ fn fleet_view_withholds_reserved_namespaces() {
     user.line("get pods -n vault").warns("the namespace is reserved on 1 of the clusters");
     user.line("get pod a.member2 -n vault").fails("NotFound");
     user.line("get pod a.member1 -n vault").ok();
+
+    hub.line("create clusterrolebinding all --clusterrole=view --serviceaccount=vault:ann").ok();
+    let watch = user.open(&["get", "--raw", "/api/v1/namespaces/vault/pods?watch=1"], "a.member2");
+    hub.line("delete clusterrolebinding all").ok();
+    crate::people::assert_ends(watch, "Forbidden");
 }

@@ -1,10 +1,13 @@
 //! Users' text stays text: in advice, in the terminal and in plans.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use serde_json::json;
 
-use super::hub_or_skip;
+use super::{account, hub_or_skip, with_token};
 use crate::{
     flux::followed::{Followed, file, kustomization},
     watch::logs::sources,
@@ -87,6 +90,8 @@ fn plan_puts_no_secret_into_names_and_shows_only_real_changes() {
         assert!(!plan.contains(absent), "{absent}: {plan}");
     }
 
+    check_guesses(&it, base, &map("web", "size: a"));
+
     let claim = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: a}\nspec: \
                  {accessModes: [ReadWriteOnce], resources: {requests: {storage: '${size}'}}}\n";
     let plan = |manifest: &str| {
@@ -104,6 +109,34 @@ fn plan_puts_no_secret_into_names_and_shows_only_real_changes() {
     let marked = marked.replace("KEY", kogge_api::flux::HAS_SECRETS);
     it.hub.line(&format!("patch kustomization app --type=merge -p {marked}")).ok();
     assert!(plan(claim).contains("its patches may contain a secret"));
+}
+
+const PLANNER: &str = "
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: planner}
+rules: [{apiGroups: ['*'], resources: ['*'], verbs: [get, plan]}]
+";
+
+/// A caller without `patch` cannot tell a right guess of a secret from a wrong one.
+fn check_guesses(it: &Followed, base: &str, map: &str) {
+    it.hub.send("apply", PLANNER);
+    it.hub
+        .line("create clusterrolebinding ci --clusterrole=planner --serviceaccount=default:ci")
+        .ok();
+    let pipeline = with_token(&it.hub, &account(&it.hub, "default", "ci"));
+    let plan = |manifests: &str| {
+        let files = [file("app/map.yaml", manifests), file("app/kustomization.yaml", base)];
+        let commit = it.commit_unfetched(&files);
+        pipeline.kogge(&format!("plan -o json --from {commit}")).ok().replace(&commit, "")
+    };
+    let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: vars}\nstringData:";
+    let in_secret = |guess: &str| plan(&format!("{map}{secret} {{password: {guess}}}\n"));
+    assert_eq!(in_secret("hunter2"), in_secret("hunter3"));
+    let in_field = |guess: &str| plan(&map.replace("${password}", guess));
+    assert_eq!(in_field("hunter2"), in_field("hunter3"));
+    let unchanged = plan(map);
+    assert!(!unchanged.contains("Secret") && !unchanged.contains("ConfigMap"), "{unchanged}");
 }
 
 #[test]
@@ -128,33 +161,66 @@ spec: {type: generic, suspend: true, address: 'https://chat.invalid/hunter2-old'
     assert!(!plan.contains("hunter2"), "{plan}");
 }
 
-/// The starts of command lines.
-const COMMANDS: &str = "kubectl annotate,kubectl create,kubectl delete,kubectl describe,kubectl get,\
-    kubectl label,kubectl logs,kubectl patch,kubectl rollout,kubectl scale,helm get,kogge approve,\
-    kogge backup,kogge failover,kogge join,kogge restore,kogge rollout,kogge token,kogge unjoin,kogge why";
+/// Programs, each with the first words of its commands. Any flag also starts a command.
+const COMMANDS: [(&str, &str); 5] = [
+    (
+        "kubectl",
+        "annotate apply auth certificate cordon create delete describe drain edit exec get label \
+        logs patch rollout scale set taint top uncordon wait",
+    ),
+    (
+        "kogge",
+        "adopt agent apply approve backup check cost doctor events failover get gossip hub identity \
+        import join kubeconfig plan rebalance render restore rollout token unjoin upgrade why",
+    ),
+    ("helm", "get history install rollback status uninstall upgrade"),
+    ("flux", "get reconcile resume suspend"),
+    ("velero", "backup restore"),
+];
+
+/// Whether a literal has a command with an argument of `format!`.
+fn has_formatted_command(literal: &str) -> bool {
+    COMMANDS.iter().any(|(program, verbs)| {
+        let program = format!("{program} ");
+        literal.split(&program).skip(1).any(|rest| {
+            let ends = [";", ": ", ", ", ". ", "\\n", "\n"];
+            let command = ends.iter().fold(rest, |it, end| it.split(end).next().unwrap());
+            let first = command.split(' ').next().unwrap();
+            (first.starts_with('-') || verbs.split(' ').any(|it| it == first))
+                && command.contains('{')
+        })
+    })
+}
 
 #[test]
 fn commands_with_arguments_are_built_by_the_macro() {
-    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    assert!(has_formatted_command("run: kubectl --context {it} get pods"));
+    let crates = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("..")).unwrap();
+    let is_shipped =
+        |it: &PathBuf| !["fuzz", "testbed", "testkit"].iter().any(|name| it.ends_with(name));
+    let crates = crates.map(|it| it.unwrap().path()).filter(is_shipped);
     let mut found = Vec::new();
-    for name in ["agent", "hub", "placement", "release", "sync", "web", "why"] {
-        for file in sources(&crates.join(name).join("src")) {
-            let text = fs::read_to_string(&file).unwrap().replace("'\"'", "").replace("\\\"", "");
-            let text = text.split("mod tests {").next().unwrap();
-            let code = text.lines().map(str::trim).filter(|it| !it.starts_with("//"));
-            let code = code.collect::<Vec<_>>().join("\n").replace("\\\n", "");
-            let parts: Vec<&str> = code.split('"').collect();
-            for pair in parts.chunks_exact(2).filter(|it| !it[0].trim_end().ends_with("command!("))
-            {
-                let rest = COMMANDS.split(',').filter_map(|it| Some(pair[1].split_once(it)?.1));
-                let has_argument =
-                    |it: &str| it.split([';', ':', ',']).next().unwrap().contains('{');
-                found.extend(
-                    rest.filter(|it| has_argument(it))
-                        .map(|_| format!("{}: {}", file.display(), pair[1])),
-                );
-            }
+    for file in crates.flat_map(|it| sources(&it.join("src"))) {
+        // The examples of `--help` are constant.
+        if file.ends_with("examples.rs")
+            || file.iter().skip_while(|it| *it != "..").any(|it| it == "tests")
+        {
+            continue;
         }
+        let text = fs::read_to_string(&file).unwrap();
+        assert!(
+            !text.contains("from_macro") || file.ends_with("model/src/shell.rs"),
+            "{}",
+            file.display()
+        );
+        let text = text.replace("\\\\", "").replace("'\"'", "").replace("\\\"", "");
+        let text = text.split("mod tests {").next().unwrap();
+        let code = text.lines().map(str::trim).filter(|it| !it.starts_with("//"));
+        let code = code.collect::<Vec<_>>().join("\n").replace("\\\n", "");
+        let parts: Vec<&str> = code.split('"').collect();
+        let plain = parts.chunks_exact(2).filter(|it| !it[0].trim_end().ends_with("command!("));
+        let faulty = plain.filter(|it| has_formatted_command(it[1]));
+        found.extend(faulty.map(|it| format!("{}: {}", file.display(), it[1])));
     }
     assert_eq!(found, [""; 0], "kogge_model::command! quotes the arguments");
 }

@@ -75,7 +75,7 @@ impl Kubectl {
     }
 
     /// Starts kubectl, and waits for its first output.
-    fn open(&self, args: &[&str], output: &str) -> Process {
+    pub fn open(&self, args: &[&str], output: &str) -> Process {
         let mut command = kubectl::command(&self.binary, &self.kubeconfig);
         command.args(args);
         let log = self.kubeconfig.with_extension(format!("{}.log", args[0]));
@@ -104,7 +104,7 @@ impl Kubectl {
 }
 
 #[track_caller]
-fn assert_ends(mut request: Process, reason: &str) {
+pub fn assert_ends(mut request: Process, reason: &str) {
     let has_ended = request.wait_exit(SOON).unwrap().is_some();
     assert!(has_ended && request.log().contains(reason), "{reason}: {}", request.log_tail(3));
 }

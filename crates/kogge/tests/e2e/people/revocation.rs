@@ -6,7 +6,7 @@ use kogge_testkit::wait_until;
 use serde_json::json;
 
 use super::{
-    assert_ends,
+    assert_ends, assert_error,
     issuer::{Issuer, Key},
 };
 use crate::{
@@ -78,18 +78,32 @@ fn certificate_of_a_cluster_that_left_stays_refused_when_its_name_returns() {
         hub.kubectl.wait(&["get", "cluster", "eu"], "True");
         running
     };
+    let gossips = |state: &str| {
+        wait_until(SOON, state, || {
+            let is_in_state = |it: &str| it.starts_with("eu ") && it.contains(state);
+            hub.ok(&["gossip"]).lines().any(is_in_state).then_some(())
+        });
+    };
     let mut first = join("first", eu);
+    let id = hub.kubectl.ok_line("get cluster eu -ojsonpath={.spec.id}");
     hub.ok(&["unjoin", "eu"]);
     assert!(first.wait_exit(SOON).unwrap().is_some());
+    let cluster = json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
+        "metadata": {"name": "eu"}, "spec": {"id": id, "syncMode": "Pull"}});
+    assert_error(hub.kubectl.create(&cluster), "would admit its old certificate");
     let mut second = join("second", eu);
     assert!(!desired("first").contains("Begin"), "{}", desired("first"));
 
+    gossips("Alive");
     hub.ok(&["identity", "revoke", "--agent=eu"]);
+    gossips("Removed");
     second.wait_log("no connection to the hub", SOON);
     assert!(!desired("second").contains("Begin"), "{}", desired("second"));
     second.wait_log("run on the hub: kogge token create eu", SOON);
     second.kill().unwrap();
-    join("second", eu).kill().unwrap();
+    let mut second = join("second", eu);
+    gossips("Alive");
+    second.kill().unwrap();
 
     // The agent of an earlier cluster with this name is still dismissed, so that it ends.
     hub.ok(&["unjoin", "eu", "--force"]);

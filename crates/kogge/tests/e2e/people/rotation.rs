@@ -1,6 +1,11 @@
 //! The hub's CA is replaced while the fleet runs.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    io::{Read as _, Write as _},
+    net::TcpStream,
+    path::Path,
+};
 
 use kogge_testkit::wait_until;
 use serde_json::Value;
@@ -11,7 +16,7 @@ use super::{
     tokens::{secret, token_in},
 };
 use crate::{
-    common::{Kubectl, SOON},
+    common::{Kubectl, SOON, up_with},
     pulled::{Hub, Member, POLICY, agent},
 };
 
@@ -118,6 +123,12 @@ fn old_kubeconfigs_and_tokens_work_until_the_rotation_is_finished() {
     admin.wait(&["get", "configmap", "kube-root-ca.crt", "-ojsonpath={.data.ca\\.crt}"], &current);
     let (ending, staying) =
         (old.each_ref().map(Kubectl::watch), new.each_ref().map(Kubectl::watch));
+    let flags = "--clusterrole=cluster-admin --serviceaccount=default:jane";
+    admin.ok_line(&format!("create clusterrolebinding jane {flags}"));
+    for caller in [&old[0], &old[2]] {
+        let refusal = caller.kogge("identity ca finish --force");
+        refusal.fails("your own credential is of the old CA");
+    }
     hub.ok(&["identity", "ca", "finish"]);
     for watch in ending {
         assert_ends(watch, "Unauthorized");
@@ -143,4 +154,32 @@ fn old_kubeconfigs_and_tokens_work_until_the_rotation_is_finished() {
         let token = hub.kubectl.ok_line("create token jane");
         old[2].ok_line(&format!("{WHOAMI} --token={token}"));
     }
+}
+
+#[test]
+fn console_of_up_outlasts_a_rotation() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
+    let fleet = up_with(&dir.path().join("fleet"), &["--members=1"], &[]);
+    let log = fleet.log();
+    let link = log.lines().find_map(|it| it.strip_prefix("console  http://")).unwrap();
+    let (address, key) = link.split_once('/').unwrap();
+    let get = |path: &str, cookie: &str| {
+        let (mut stream, mut page) = (TcpStream::connect(address).unwrap(), String::new());
+        let head = format!("Host: {address}\r\nCookie: {cookie}\r\nConnection: close");
+        write!(stream, "GET /{path} HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
+        stream.read_to_string(&mut page).unwrap();
+        page
+    };
+    let signed_in = get(key, "a=b");
+    let cookie = signed_in.lines().find_map(|it| it.strip_prefix("set-cookie: ")).unwrap();
+    let cookie = cookie.split(';').next().unwrap();
+    let before = fs::read(&hub.kubeconfig).unwrap();
+    hub.kogge("identity ca rotate").ok();
+    wait_until(SOON, "a new kubeconfig", || {
+        (fs::read(&hub.kubeconfig).ok()? != before).then_some(())
+    });
+    hub.kogge("identity ca finish").ok();
+    let page = get("ui/clusters/member1", cookie);
+    assert!(page.starts_with("HTTP/1.1 200") && page.contains("member1"), "{page}");
 }

@@ -5,9 +5,10 @@
 //! [`objects`] also checks that the documents are Kubernetes objects, and [`to_string`] writes text
 //! that both read alike.
 //!
-//! Reading order: `text` (encodings), this file, `node` (numbers, duplicate keys), `objects`,
-//! `write`.
+//! Reading order: `text` (encodings), this file, `node` (numbers, duplicate keys), `memory`,
+//! `objects`, `write`.
 
+mod memory;
 mod node;
 mod objects;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use serde_json::Value;
 use serde_saphyr::options::DuplicateKeyPolicy;
 use serde_saphyr::{Location, MessageFormatter, Options, Spanned, UserMessageFormatter};
 
+pub use memory::Memory;
 use node::Node;
 pub use objects::objects;
 pub use text::decode_text;
@@ -57,8 +59,8 @@ pub struct Error {
 
 /// Reads the documents of `text`, in order. Skips empty ones.
 ///
-/// Duplicate keys, numbers that JSON cannot represent, and aliases that expand beyond a limit are
-/// errors.
+/// Duplicate keys, numbers that JSON cannot represent, aliases that expand beyond a limit, and
+/// values that need too much [`Memory`] are errors.
 pub fn documents(text: &str, reading: Reading) -> Result<Vec<Document>, Error> {
     if reading == Reading::Kubeconfig {
         read::<true>(text, reading)
@@ -69,11 +71,14 @@ pub fn documents(text: &str, reading: Reading) -> Result<Vec<Document>, Error> {
 
 fn read<const LAST_WINS: bool>(text: &str, reading: Reading) -> Result<Vec<Document>, Error> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    if text.trim_start().starts_with('{')
-        && let Some(found) = json::<LAST_WINS>(text)
-    {
-        return Ok(found);
+    if text.trim_start().starts_with('{') {
+        memory::start();
+        if let Some(found) = json::<LAST_WINS>(text) {
+            return Ok(found);
+        }
+        memory::check().map_err(|reason| Error { line: 0, column: 0, reason })?;
     }
+    memory::start();
     let found = serde_saphyr::from_multiple_with_options::<Spanned<Node<LAST_WINS>>>(
         text,
         options(text, reading),

@@ -6,12 +6,25 @@ use std::fmt;
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
+use super::memory;
+
 /// A JSON value that was read by these rules.
 pub(super) struct Node<const LAST_WINS: bool>(pub Value);
 
 impl<'de, const LAST_WINS: bool> Deserialize<'de> for Node<LAST_WINS> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Read::<LAST_WINS>).map(Node)
+        let value = deserializer.deserialize_any(Read::<LAST_WINS>)?;
+        memory::count(&value).map_err(D::Error::custom)?;
+        Ok(Node(value))
+    }
+}
+
+/// A key. Its memory counts with its mapping.
+struct Key<const LAST_WINS: bool>(Value);
+
+impl<'de, const LAST_WINS: bool> Deserialize<'de> for Key<LAST_WINS> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(Read::<LAST_WINS>).map(Key)
     }
 }
 
@@ -88,7 +101,7 @@ impl<'de, const LAST_WINS: bool> Visitor<'de> for Read<LAST_WINS> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
         let mut map = Map::new();
-        while let Some(Node(key)) = entries.next_key::<Node<LAST_WINS>>()? {
+        while let Some(Key::<LAST_WINS>(key)) = entries.next_key()? {
             let key = key_text(key).map_err(A::Error::custom)?;
             let Node(value) = entries.next_value::<Node<LAST_WINS>>()?;
             if !LAST_WINS && map.contains_key(&key) {

@@ -3,12 +3,13 @@
 //! Helm gets no credential of the hub. It connects to a `gateway` that exists only for this run,
 //! and that makes each request with the rights of the HelmRelease.
 //!
-//! Reading order: this file, `program`, `arguments`, `gateway` with `waiting`, `post_render`.
+//! Reading order: this file, `program`, `arguments`, `schemas`, `gateway` with `waiting`, `post_render`.
 
 mod arguments;
 mod gateway;
 mod post_render;
 mod program;
+mod schemas;
 mod waiting;
 
 use std::{ffi::OsString, fs, io, os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
@@ -74,6 +75,12 @@ impl Job {
 /// Dropping the future ends Helm. The error is Helm's own, and may contain values.
 pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Result<(), String> {
     let failed = |error: io::Error| format!("could not run helm on the hub: {error}");
+    let skips_schemas = arguments(job).iter().any(|it| it == "--skip-schema-validation");
+    if job.renders() && job.access == Access::Network && !skips_schemas {
+        let chart = job.chart.clone();
+        let checked = tokio::task::spawn_blocking(move || schemas::check(&chart)).await;
+        checked.map_err(|it| failed(it.into()))??;
+    }
     let private = fs::Permissions::from_mode(0o700);
     let directory = tempfile::Builder::new().permissions(private).tempdir().map_err(failed)?;
     let place = directory.path();

@@ -1,0 +1,105 @@
+//! Refuses a tenant's chart whose `values.schema.json` refers to loopback.
+//!
+//! Helm reads such references. Go uses no proxy for loopback, and Landlock limits connections only
+//! from Linux 6.7 on. The gateway refuses all other hosts, so there are no redirects.
+
+use std::net::IpAddr;
+
+use kogge_fetch::archive;
+use serde_json::value::RawValue;
+
+/// Helm's limit for a chart after decompression, in bytes. All subcharts share it here.
+const LARGEST: u64 = 100 << 20;
+const DEEPEST: usize = 8;
+
+/// The keywords whose URLs Helm loads, or uses as the base of others.
+const KEYWORDS: [&str; 6] = ["$ref", "$dynamicRef", "$recursiveRef", "$schema", "$id", "id"];
+
+pub(super) fn check(chart: &[u8]) -> Result<(), String> {
+    let (mut charts, mut room) = (vec![(chart.to_vec(), 0)], LARGEST);
+    while let Some((chart, depth)) = charts.pop() {
+        let files = archive::read(chart.as_slice(), room);
+        for (path, content) in files.map_err(|it| format!("could not unpack the chart: {it}"))? {
+            room = room.saturating_sub(content.len() as u64);
+            let is_subchart = path.contains("charts") && path.rsplit('.').next() == Some("tgz");
+            if is_subchart && depth == DEEPEST {
+                return Err(format!("the chart has more than {DEEPEST} levels of subcharts"));
+            } else if is_subchart {
+                charts.push((content, depth + 1));
+            } else if path.ends_with("values.schema.json")
+                && refers_to_loopback(&String::from_utf8_lossy(&content))
+            {
+                return Err(format!(
+                    "{path} refers to loopback, which is closed to tenants; set \
+                     disableSchemaValidation in spec.install and spec.upgrade"
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Reads the texts of JSON in their order, so it needs no memory and has no limit of levels.
+fn refers_to_loopback(mut json: &str) -> bool {
+    let mut is_url = false;
+    while let Some(start) = json.find('"') {
+        let is_value = json[..start].trim() == ":";
+        let mut texts = serde_json::Deserializer::from_str(&json[start..]).into_iter::<&RawValue>();
+        // Helm refuses such a schema.
+        let Some(Ok(raw)) = texts.next() else { return false };
+        // Go accepts half of a surrogate pair, and this reader does not.
+        let text = serde_json::from_str::<String>(raw.get()).ok();
+        if is_url && is_value && text.as_deref().is_none_or(is_loopback) {
+            return true;
+        }
+        is_url = text.is_some_and(|it| KEYWORDS.contains(&it.as_str()));
+        json = &json[start + raw.get().len()..];
+    }
+    false
+}
+
+fn is_loopback(url: &str) -> bool {
+    let Some((_, rest)) = url.split('#').next().unwrap_or_default().split_once("//") else {
+        return false;
+    };
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    let server = authority.rsplit('@').next().unwrap_or_default();
+    let host = match server.strip_prefix('[') {
+        Some(address) => address.split([']', '%']).next(),
+        None => server.split(':').next(),
+    };
+    // Go decodes a name, and maps other letters to ASCII.
+    host.is_some_and(|host| {
+        !host.is_ascii()
+            || host.contains('%')
+            || host.eq_ignore_ascii_case("localhost")
+            || host.parse::<IpAddr>().is_ok_and(|it| it.to_canonical().is_loopback())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn chart(path: &str, content: &[u8]) -> Vec<u8> {
+        archive::write(&[(format!("web/{path}"), content.to_vec())].into())
+    }
+
+    /// Opens no connection.
+    #[test]
+    fn only_references_to_loopback_are_refused() {
+        for (schema, is_refused) in [
+            (r#"{"$ref": "http://127.0.0.1:1/a"}"#, true),
+            (r#"{"a": ["\"", {"\u0024ref" : "\/\/user@LocalHost/a"}]}"#, true),
+            (r#"{"$id": "https://[::ffff:127.0.0.2]:1/", "$ref": "a"}"#, true),
+            (r#"{"$schema": "http://json-schema.org/draft-07/schema#"}"#, false),
+            (r##"{"$ref": "#/$defs//localhost", "id": {"default": "http://localhost"}}"##, false),
+            (r#"{"enum": ["id", "http://localhost"]}"#, false),
+        ] {
+            let own = chart("values.schema.json", schema.as_bytes());
+            for it in [chart("charts/db.tgz", &own), own] {
+                assert_eq!(check(&it).is_err(), is_refused, "{schema}");
+            }
+        }
+    }
+}

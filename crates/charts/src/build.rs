@@ -45,14 +45,14 @@ impl Request {
     pub fn pull(&self, repository: &Repository) -> Result<Option<Built>> {
         let entry = repository.find(&self.chart, &self.version)?;
         let Some(version) = self.new_version(&entry.name, &entry.version)? else { return Ok(None) };
-        let archive = repository.download(&entry)?;
-        let chart = Chart::from_archive(archive.as_slice())?;
-        let name = entry.name;
-        if !self.changes_chart() {
-            return Ok(Some(Built::unchanged(name, version, archive)));
-        }
-        let values = self.merge_values(|path| Ok(chart.files.get(path).cloned()))?;
-        Ok(Some(Built { name, ..Built::package(chart, version, values) }))
+        repository.with_chart(&entry, |chart, archive| {
+            let name = entry.name.clone();
+            if !self.changes_chart() {
+                return Ok(Some(Built::unchanged(name, version, archive)));
+            }
+            let values = self.merge_values(|path| Ok(chart.files.get(path).cloned()))?;
+            Ok(Some(Built { name, ..Built::package(chart, version, values) }))
+        })
     }
 
     /// Builds a chart from a directory or an archive in a source. `None` if it is the known one.
@@ -100,11 +100,15 @@ impl Request {
     }
 
     fn merge_values(&self, read: impl Fn(&str) -> Result<Option<Vec<u8>>>) -> Result<Merged> {
-        let mut merged = Merged::default();
+        let (mut merged, mut memory) = (Merged::default(), yaml::Memory::default());
         for file in self.effective_values_files() {
             let error = |reason: String| Error::Values { file: file.clone(), reason };
             match read(&clean(file))? {
-                Some(content) => merge(&mut merged.values, mapping(&content).map_err(error)?),
+                Some(content) => {
+                    let values = mapping(&content).map_err(error)?;
+                    values.values().try_for_each(|it| memory.add(it)).map_err(error)?;
+                    merge(&mut merged.values, values);
+                }
                 None if self.ignores_missing_values_files => continue,
                 None => return Err(error("it does not exist".to_owned())),
             }

@@ -3,10 +3,20 @@
 //! An index may have tens of megabytes, most of them descriptions. [`condense`] reads it as a
 //! stream, and writes one short line of JSON for each version. [`versions`] searches these lines.
 
-use std::io::{self, BufRead, Read, Write};
+use std::{
+    cell::Cell,
+    io::{self, BufRead, Read, Write},
+};
 
 use serde::{Deserialize, Serialize};
 use serde_saphyr::granit_parser::{Event, Parser};
+
+/// The characters of one value, which the parser holds in memory.
+const MAX_VALUE: usize = 4 << 20;
+/// The parser holds the names of all anchors. Helm writes none.
+const MAX_ANCHORS: usize = 100_000;
+/// The lines of one chart in the short form: about 100,000 versions.
+const MAX_VERSIONS_BYTES: usize = 16 << 20;
 
 /// One version of a chart. `name` is first, so that [`versions`] finds it at the start of a line.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,21 +42,30 @@ struct Reader {
     has_api_version: bool,
 }
 
-/// Converts an index in YAML or JSON. Skips versions without a URL. The error is a reason.
-pub(crate) fn condense(index: impl BufRead, to: &mut impl Write) -> Result<(), String> {
-    let (mut reader, mut failure) = (Reader::default(), None);
-    let lines = characters(index).map_while(|it| it.map_err(|it| failure = Some(it)).ok());
-    for event in Parser::new_from_iter(lines.flatten()) {
-        let (event, _) = event.map_err(|it| it.to_string())?;
+/// Converts an index in YAML or JSON. Skips versions without a URL. The inner error is the reason why
+/// the index is not valid.
+pub(crate) fn condense(index: impl BufRead, to: &mut impl Write) -> io::Result<Result<(), String>> {
+    let (mut reader, mut failure, pending) = (Reader::default(), None, Cell::new(0));
+    let pieces = characters(index).map_while(|it| it.map_err(|it| failure = Some(it)).ok());
+    let pieces = pieces.take_while(|it| pending.replace(pending.get() + it.len()) <= MAX_VALUE);
+    for event in Parser::new_from_iter(pieces.flatten()) {
+        if pending.replace(0) > MAX_VALUE {
+            return Ok(Err(format!("one of its values has more than {} MiB", MAX_VALUE >> 20)));
+        }
+        let event = match event {
+            Ok((event, _)) if event.anchor_id().is_none_or(|it| it <= MAX_ANCHORS) => event,
+            Ok(_) => return Ok(Err(format!("it has more than {MAX_ANCHORS} anchors"))),
+            Err(error) => return Ok(Err(error.to_string())),
+        };
         if let Some(entry) = reader.read(&event) {
             let line = serde_json::to_string(&entry).expect("an entry has only strings");
-            writeln!(to, "{line}").map_err(|it| it.to_string())?;
+            writeln!(to, "{line}")?;
         }
     }
     match failure {
-        Some(error) => Err(error.to_string()),
-        None if reader.has_api_version => Ok(()),
-        None => Err("it has no apiVersion".to_owned()),
+        Some(error) => Err(error),
+        None if reader.has_api_version => Ok(Ok(())),
+        None => Ok(Err("it has no apiVersion".to_owned())),
     }
 }
 
@@ -123,18 +142,27 @@ impl Reader {
     }
 }
 
-/// The versions of a chart in the output of [`condense`], from the oldest to the newest.
-pub(crate) fn versions(condensed: impl BufRead, chart: &str) -> io::Result<Vec<Entry>> {
+/// The versions of a chart in the output of [`condense`], from the oldest to the newest. The inner
+/// error is the reason why they are too many.
+pub(crate) fn versions(
+    condensed: impl BufRead,
+    chart: &str,
+) -> io::Result<Result<Vec<Entry>, String>> {
     let start = format!(r#"{{"name":{},"#, serde_json::Value::from(chart));
-    let mut found: Vec<Entry> = Vec::new();
+    let (mut found, mut bytes) = (Vec::<Entry>::new(), 0);
     for line in condensed.lines() {
         let line = line?;
         if line.starts_with(&start) {
+            bytes += line.len();
+            if bytes > MAX_VERSIONS_BYTES {
+                let limit = MAX_VERSIONS_BYTES >> 20;
+                return Ok(Err(format!("the versions of '{chart}' have more than {limit} MiB")));
+            }
             found.push(serde_json::from_str(&line)?);
         }
     }
     found.sort_by_cached_key(|it| it.created.parse::<jiff::Timestamp>().ok());
-    Ok(found)
+    Ok(Ok(found))
 }
 
 #[cfg(test)]
@@ -145,8 +173,8 @@ mod tests {
 
     fn read(index: &str, chart: &str) -> Result<Vec<String>, String> {
         let mut condensed = Vec::new();
-        condense(index.as_bytes(), &mut condensed)?;
-        let found = versions(condensed.as_slice(), chart).unwrap();
+        condense(index.as_bytes(), &mut condensed).unwrap()?;
+        let found = versions(condensed.as_slice(), chart).unwrap()?;
         Ok(found.iter().map(|it| format!("{} {}", it.version, it.url)).collect())
     }
 
@@ -181,6 +209,18 @@ generated: now
         let index = json!({"apiVersion": "v1", "entries": {"web": (0..300).map(entry).collect::<Vec<_>>()}});
         let found = read(&index.to_string(), "web").unwrap();
         assert!(found.len() == 300 && found.iter().all(|it| it.ends_with(" ü€🚢")));
+    }
+
+    #[test]
+    fn parts_that_the_memory_would_hold_are_limited() {
+        let long = format!("apiVersion: {}\n", "a".repeat(MAX_VALUE + (64 << 10)));
+        assert_eq!(read(&long, "web").unwrap_err(), "one of its values has more than 4 MiB");
+        let anchors = "- &a 1\n".repeat(MAX_ANCHORS + 1);
+        assert_eq!(read(&anchors, "web").unwrap_err(), "it has more than 100000 anchors");
+        let entry = Entry { name: "web".into(), url: "a".repeat(1 << 20), ..Entry::default() };
+        let lines = format!("{}\n", serde_json::to_string(&entry).unwrap()).repeat(16);
+        let error = versions(lines.as_bytes(), "web").unwrap().unwrap_err();
+        assert_eq!(error, "the versions of 'web' have more than 16 MiB");
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl Source<'_> {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert((self.repository)(repository)?),
         };
-        Chart::from_archive(repository.download(&repository.find(name, version)?)?.as_slice())
+        repository.with_chart(&repository.find(name, version)?, |chart, _| Ok(chart))
     }
 
     fn local_dependency(&self, path: &str, wanted: &str) -> Result<Chart> {

@@ -5,16 +5,17 @@ use std::{
     fs::File,
     io::{BufReader, BufWriter, Seek, Write},
     path::PathBuf,
+    sync::Arc,
 };
 
 use kogge_fetch::{
     Client, Descriptor, Host, Location, Login, Options, Registry, Saved, SecretData, redacted,
     redirected,
 };
-use kogge_git::version_of;
+use kogge_git::{Charged, Quota, UNPACKING, version_of};
 
 use crate::{
-    chart::MAX_ARCHIVE_BYTES,
+    chart::{Chart, MAX_ARCHIVE_BYTES},
     error::{Error, Result},
     index::{self, Entry},
     version,
@@ -41,6 +42,8 @@ pub struct Settings {
     /// A file that [`Repository::fetch_index`] has written. If it is missing, the first search
     /// fetches the index.
     pub index: Option<PathBuf>,
+    /// Gets the bytes of the downloads while they arrive.
+    pub quota: Option<Arc<dyn Quota>>,
 }
 
 impl Settings {
@@ -53,6 +56,7 @@ impl Settings {
             passes_credentials: false,
             is_insecure: false,
             index: None,
+            quota: None,
         }
     }
 }
@@ -93,11 +97,13 @@ impl Repository {
         }
         let etag = response.header("etag").filter(|it| it.len() <= MAX_ETAG).map(str::to_owned);
         let mut original = tempfile::tempfile().map_err(store)?;
-        let saved = response.success()?.save(&mut original, MAX_INDEX_BYTES)?;
+        let saved = response.success()?.save(&mut self.charged(&mut original), MAX_INDEX_BYTES)?;
         if known.is_none_or(|it| it.saved.digest != saved.digest) {
             original.rewind().map_err(store)?;
-            let mut to = BufWriter::new(to);
+            let _permit = UNPACKING.acquire(self.owner());
+            let mut to = BufWriter::new(self.charged(to));
             index::condense(BufReader::new(original), &mut to)
+                .map_err(store)?
                 .map_err(|reason| Error::Index { url: redacted(&url), reason })?;
             to.flush().map_err(store)?;
         }
@@ -110,6 +116,7 @@ impl Repository {
             return self.find_tag(name, wanted);
         }
         let entries = index::versions(BufReader::new(self.index()?), name).map_err(store)?;
+        let entries = entries.map_err(Error::Reference)?;
         if entries.is_empty() {
             let url = redacted(&self.settings.url);
             return Err(Error::Reference(format!("the index of {url} has no chart '{name}'")));
@@ -133,10 +140,31 @@ impl Repository {
         Ok(Entry { name, version, url, created: String::new() })
     }
 
-    /// Downloads the archive. An index may also name a chart in a registry.
-    pub(crate) fn download(&self, entry: &Entry) -> Result<Vec<u8>> {
+    /// Downloads and unpacks a chart. `then` gets it with its archive, and must send no request.
+    pub(crate) fn with_chart<T>(
+        &self,
+        entry: &Entry,
+        then: impl FnOnce(Chart, Vec<u8>) -> Result<T>,
+    ) -> Result<T> {
+        let mut archive = Vec::new();
+        self.download(entry, &mut self.charged(&mut archive))?;
+        let _permit = UNPACKING.acquire(self.owner());
+        then(Chart::from_archive(archive.as_slice())?, archive)
+    }
+
+    fn owner(&self) -> &str {
+        self.settings.quota.as_deref().map_or("", Quota::owner)
+    }
+
+    fn charged<W>(&self, to: W) -> Charged<'_, W> {
+        Charged(to, self.settings.quota.as_deref())
+    }
+
+    /// An index may also name a chart in a registry.
+    fn download(&self, entry: &Entry, to: &mut impl Write) -> Result<()> {
         if !entry.url.starts_with("oci://") {
-            return Ok(self.get(&entry.url, &[])?.success()?.bytes(MAX_ARCHIVE_BYTES)?);
+            self.get(&entry.url, &[])?.success()?.save(to, MAX_ARCHIVE_BYTES)?;
+            return Ok(());
         }
         let tagged = entry.url.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
         let (repository, tag) = tagged.unwrap_or((&entry.url, &entry.version));
@@ -146,9 +174,7 @@ impl Repository {
         let layer = manifest.layers.iter().find(is_chart).ok_or_else(|| {
             Error::Reference(format!("{} is not a Helm chart", redacted(&entry.url)))
         })?;
-        let mut archive = Vec::new();
-        registry.blob(layer, &mut archive, MAX_ARCHIVE_BYTES)?;
-        Ok(archive)
+        Ok(registry.blob(layer, to, MAX_ARCHIVE_BYTES)?)
     }
 
     fn index(&self) -> Result<&File> {

@@ -11,6 +11,9 @@ use zlib_rs::{DeflateConfig, Inflate, InflateFlush, Status};
 /// zlib's `windowBits` for the largest window with gzip's header.
 const GZIP: u8 = 15 + 16;
 
+/// The names in all paths of an archive. Each may become an object in memory and a file on disk.
+const MAX_NAMES: usize = 500_000;
+
 /// Contents by path.
 pub type Files = BTreeMap<String, Vec<u8>>;
 
@@ -19,7 +22,7 @@ pub type Files = BTreeMap<String, Vec<u8>>;
 /// Skips links. Refuses paths that leave the archive.
 pub fn read(compressed: impl Read, limit: u64) -> io::Result<Files> {
     let mut archive = Archive::new(gunzip(compressed).take(limit.saturating_add(1)));
-    let files = regular_files(&mut archive);
+    let files = regular_files(&mut archive, limit);
     let mut rest = archive.into_inner();
     // The checksum is at the end of the stream.
     let files = files.and_then(|it| io::copy(&mut rest, &mut io::sink()).map(|_| it));
@@ -29,19 +32,24 @@ pub fn read(compressed: impl Read, limit: u64) -> io::Result<Files> {
     files
 }
 
-fn regular_files(archive: &mut Archive<impl Read>) -> io::Result<Files> {
-    let mut files = Files::new();
+fn regular_files(archive: &mut Archive<impl Read>, limit: u64) -> io::Result<Files> {
+    let (mut files, mut names) = (Files::new(), 0);
     for entry in archive.entries()? {
         let mut entry = entry?;
         if !entry.header().entry_type().is_file() {
             continue;
         }
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        names += name.split('/').count();
+        if names > MAX_NAMES {
+            return Err(invalid(format!("its paths have more than {MAX_NAMES} names")));
+        }
         let parts: Vec<&str> = name.split('/').filter(|it| !matches!(*it, "" | ".")).collect();
         if name.starts_with('/') || parts.contains(&"..") || parts.is_empty() {
             return Err(invalid(format!("the path {name:?} leaves the archive")));
         }
-        let mut content = Vec::new();
+        // A list that grows would need three times the size.
+        let mut content = Vec::with_capacity(entry.size().min(limit).try_into().unwrap_or(0));
         entry.read_to_end(&mut content)?;
         files.insert(parts.join("/"), content);
     }
@@ -142,6 +150,8 @@ mod tests {
         assert_eq!(error(&archive, 50_000), "it unpacks to more than 50000 bytes");
         assert_eq!(error(&archive[..archive.len() - 4], 200_000), "the gzip stream ends early");
         assert_eq!(error(b"<html>", 200_000), "it is not valid gzip");
+        let deep = write(&[("a/".repeat(MAX_NAMES) + "a", Vec::new())].into());
+        assert_eq!(error(&deep, 1 << 21), "its paths have more than 500000 names");
         let mut header = Header::new_gnu();
         header.as_old_mut().name[..4].copy_from_slice(b"../a");
         header.set_size(0);

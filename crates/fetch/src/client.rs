@@ -119,20 +119,25 @@ impl Client {
         headers: Headers<'_>,
         authorization: Option<&str>,
     ) -> Result<Response> {
-        let (home, mut at) = (Host::of(url), url.to_owned());
-        for _ in 0..=MAX_REDIRECTS {
-            let is_home = home.as_ref().zip(Host::of(&at)).is_some_and(|(it, to)| it.trusts(&to));
-            let mut headers = headers.to_vec();
-            headers.extend(authorization.filter(|_| is_home).map(|it| ("authorization", it)));
-            let response = self.send(method, &at, &headers, None)?;
-            let location = response.header("location").filter(|_| response.status / 100 == 3);
-            match location.and_then(|it| redirected(&at, it)) {
-                Some(next) => at = next,
-                None => return Ok(response),
-            }
-        }
-        let reason = format!("it redirects more than {MAX_REDIRECTS} times");
-        Err(Error::Unreachable { url: redacted(url), reason })
+        let send = |at: &str, is_home: bool| {
+            let login = authorization.filter(|_| is_home).map(|it| ("authorization", it));
+            self.send(method, at, &[headers, login.as_slice()].concat(), None)
+        };
+        with_redirects(url, send, |status, _| status / 100 == 3)
+    }
+
+    /// [`Client::send`] for a request whose headers or body have secrets. It repeats the request at
+    /// the target of a redirect only if that is the same server.
+    pub fn send_to_server(
+        &self,
+        method: &str,
+        url: &str,
+        headers: Headers<'_>,
+        body: Option<&[u8]>,
+    ) -> Result<Response> {
+        // After 302 and 303 the server may have acted on the request.
+        let follows = |status, is_home| is_home && matches!(status, 301 | 307 | 308);
+        with_redirects(url, |at, _| self.send(method, at, headers, body), follows)
     }
 
     /// Sends one request. Returns the response of any status. Errors have only the scheme, host and
@@ -223,6 +228,27 @@ impl Client {
             error => error.to_string(),
         }
     }
+}
+
+/// Sends a request to `url`, and to the target of each redirect that `follows` accepts by its
+/// status. Both functions also get whether their URL may have the credentials of `url`.
+fn with_redirects(
+    url: &str,
+    send: impl Fn(&str, bool) -> Result<Response>,
+    follows: impl Fn(u16, bool) -> bool,
+) -> Result<Response> {
+    let (home, mut at) = (Host::of(url), url.to_owned());
+    let is_home = |it: &str| home.as_ref().zip(Host::of(it)).is_some_and(|(it, to)| it.trusts(&to));
+    for _ in 0..=MAX_REDIRECTS {
+        let response = send(&at, is_home(&at))?;
+        let next = response.header("location").and_then(|it| redirected(&at, it));
+        match next.filter(|it| follows(response.status, is_home(it))) {
+            Some(next) => at = next,
+            None => return Ok(response),
+        }
+    }
+    let reason = format!("it redirects more than {MAX_REDIRECTS} times");
+    Err(Error::Unreachable { url: redacted(url), reason })
 }
 
 fn unreachable(url: &str, reason: String) -> Error {

@@ -55,6 +55,7 @@ impl Error {
             Self::Busy { wait, .. } => Retry::After(*wait),
             // The server has counted the download, and the next one would be the same.
             Self::Refused { .. } | Self::Invalid { .. } => Retry::Late,
+            Self::Store(it) if it.kind() == io::ErrorKind::QuotaExceeded => Retry::Late,
             _ => Retry::Soon,
         }
     }

@@ -66,7 +66,7 @@ fn request_over_http(
 }
 
 /// Reads the head of an HTTP message, and no byte after it.
-pub(crate) fn read_head(mut stream: &TcpStream) -> io::Result<String> {
+fn read_head(mut stream: &TcpStream) -> io::Result<String> {
     let (mut head, mut byte) = (Vec::new(), [0]);
     while !head.ends_with(b"\r\n\r\n") {
         if head.len() == MAX_HEAD_BYTES {

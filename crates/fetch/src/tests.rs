@@ -169,39 +169,30 @@ fn errors_keep_the_reason_and_the_wait_of_the_registry() {
     assert_eq!(fail(429, &["retry-after: 3600"]), Retry::After(std::time::Duration::from_hours(1)));
 }
 
-/// Sends the first line of a request to the proxy, and returns its whole response.
-fn through(proxy: &GateProxy, line: &str, inside: Option<&str>) -> String {
-    use std::io::Write as _;
-    let mut stream = std::net::TcpStream::connect(("127.0.0.1", proxy.port)).unwrap();
-    write!(stream, "{line} HTTP/1.1\r\n\r\n").unwrap();
-    if let Some(inside) = inside {
-        socks::read_head(&stream).unwrap();
-        write!(stream, "{inside} HTTP/1.1\r\n\r\n").unwrap();
-    }
-    std::io::read_to_string(stream).unwrap()
+#[test]
+fn gate_checks_the_target_of_a_redirect() {
+    // It runs until the process ends, so that no closed server gets its port.
+    let (open, closed) = (Box::leak(Box::new(Server::start())), Server::start());
+    Gate::change(|it| it.open.push(open.host().parse().unwrap()));
+    open.redirect("/away", &format!("{}/a", closed.url()));
+    let error = client(Access::Network).get(&format!("{}/away", open.url()), &[], None).err();
+    assert!(error.unwrap().to_string().ends_with("closed to tenants"));
+    assert_eq!((open.requests().len(), closed.requests()), (1, vec![]));
 }
 
 #[test]
-fn proxy_of_the_gate_checks_names_and_redirects() {
-    // It runs until the process ends, so that no closed server gets its port.
-    let open = Box::leak(Box::new(Server::start()));
-    let (closed, proxy) = (Server::start(), GateProxy::start().unwrap());
-    Gate::change(|it| it.open.push(open.host().parse().unwrap()));
-    open.put("/a", "found");
-    open.redirect("/away", &format!("{}/a", closed.url()));
-    assert!(through(&proxy, &format!("GET {}/a", open.url()), None).ends_with("found"));
-    assert!(
-        through(&proxy, &format!("CONNECT {}", open.host()), Some("GET /a")).ends_with("found")
-    );
-    for line in [
-        format!("GET {}/away", open.url()),
-        format!("GET {}/a", closed.url()),
-        format!("CONNECT {}", closed.host().replace("127.0.0.1", "localhost")),
-    ] {
-        assert!(through(&proxy, &line, None).starts_with("HTTP/1.1 502"), "{line}");
-        assert!(proxy.failure().unwrap().ends_with("closed to tenants"), "{line}");
-    }
-    assert_eq!(closed.requests(), []);
+fn request_with_secrets_is_repeated_only_on_its_own_server() {
+    let (home, other) = (Server::start(), Server::start());
+    home.redirect("/old", "/new");
+    home.put("/new", "");
+    home.redirect("/away", &other.url());
+    home.respond("/done", 303, &["location: /new"], "");
+    let status = |path: &str| {
+        let url = format!("{}{path}", home.url());
+        client(Access::Machine).send_to_server("POST", &url, &[], Some(b"")).unwrap().status
+    };
+    assert_eq!(["/old", "/away", "/done"].map(status), [200, 307, 303]);
+    assert!(home.requests().iter().all(|it| it.method == "POST") && other.requests().is_empty());
 }
 
 #[test]

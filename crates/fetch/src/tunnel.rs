@@ -32,7 +32,7 @@ impl Drop for Tunnel {
 }
 
 /// Copies in both directions until `near` ends.
-pub(crate) fn join(near: &TcpStream, far: &TcpStream) -> io::Result<()> {
+fn join(near: &TcpStream, far: &TcpStream) -> io::Result<()> {
     let pass = |mut from: &TcpStream, mut to: &TcpStream| {
         let copied = io::copy(&mut from, &mut to);
         to.shutdown(Shutdown::Write).and(copied.map(drop))

@@ -4,6 +4,8 @@
 //! The result is a tree in the repository's own store. That store gets copies of all other files,
 //! so the tree stays readable whatever happens to their sources.
 
+use std::sync::Arc;
+
 use gix::ObjectId;
 use gix::objs::tree::EntryKind;
 
@@ -14,6 +16,7 @@ use crate::path::{join, normal};
 use crate::remote::Remote;
 use crate::repository::Repository;
 use crate::source::{Node, Source};
+use crate::space::Quota;
 use crate::store::Store;
 use crate::submodules;
 use crate::tree::{Found, Tree};
@@ -27,6 +30,8 @@ pub struct Composition {
     /// The paths to keep. Empty keeps all.
     pub sparse: Vec<String>,
     pub includes: Vec<Include>,
+    /// Gets the bytes of included files.
+    pub quota: Option<Arc<dyn Quota>>,
 }
 
 /// A file or a directory of another source.
@@ -46,8 +51,9 @@ impl Repository {
     /// The root of a fetched commit after the changes of `composition`. Only a submodule's commit
     /// that is not cached causes a request.
     pub fn compose(&self, commit: &str, composition: &Composition) -> Result<Tree, ComposeError> {
+        let _one_at_a_time = self.start_writing();
         let store = self.store();
-        let fetched = Tree::of_commit(store.repository.clone(), commit)?;
+        let fetched = Tree::of_commit(&store, commit)?;
         let mut draft = Draft { store, commit, root: fetched.id() };
         let sparse = sparse_paths(&composition.sparse)?;
         if let Some(remote) = &composition.submodules {
@@ -61,12 +67,13 @@ impl Repository {
         }
         for include in &composition.includes {
             let failed = |source| ComposeError::Include { name: include.name.clone(), source };
-            let entries = draft.copy(include).map_err(failed)?;
+            let entries = draft.copy(include, composition.quota.as_deref()).map_err(failed)?;
             draft.write(Some(draft.root), entries)?;
         }
         if draft.root != fetched.id() {
             draft.store.record(draft.root)?;
         }
+        self.made(draft.root);
         Ok(draft.tree())
     }
 }
@@ -87,7 +94,7 @@ struct Draft<'a> {
 
 impl Draft<'_> {
     fn tree(&self) -> Tree {
-        Tree::root(self.store.repository.clone(), self.root, format!("commit {}", self.commit))
+        Tree::root(&self.store, self.root, format!("commit {}", self.commit))
     }
 
     fn write(&mut self, base: Option<ObjectId>, entries: Vec<Entry>) -> Result<(), ComposeError> {
@@ -110,7 +117,7 @@ impl Draft<'_> {
     }
 
     /// Copies the files of an include into the store, and returns their new entries.
-    fn copy(&self, include: &Include) -> Result<Vec<Entry>, Cause> {
+    fn copy(&self, include: &Include, quota: Option<&dyn Quota>) -> Result<Vec<Entry>, Cause> {
         let Include { from, to, .. } = include;
         let target = normal(to).ok_or_else(|| format!("toPath {to} leaves the repository"))?;
         if !self.is_free(&target)? {
@@ -124,7 +131,7 @@ impl Draft<'_> {
         };
         let (theirs, ours) = (include.source.objects()?, self.store.repository.to_thread_local());
         let entry = |(path, id): (String, ObjectId)| {
-            copy(&theirs, &ours, id)?;
+            copy(&theirs, &ours, id, quota)?;
             Ok((join(&target, &path), EntryKind::Blob, id))
         };
         files.into_iter().map(entry).collect()

@@ -6,7 +6,7 @@
 //! `ssh` program, as git does. Only a `kustomization.yaml` needs another program, kustomize or
 //! kubectl.
 //!
-//! All functions block, and none reads the clock. Commits that were fetched stay readable if a
+//! All functions block, and none reads the date. Commits that were fetched stay readable if a
 //! later fetch fails. Reading order: [`Reference`], [`Repository`], [`Tree`], [`Composition`],
 //! [`Renderer`]. [`init_with`] and [`commit_all`] write repositories.
 
@@ -19,6 +19,7 @@ mod listing;
 mod objects;
 mod origin;
 mod path;
+mod queue;
 mod range;
 mod reference;
 mod remote;
@@ -26,6 +27,7 @@ mod render;
 mod repository;
 mod signature;
 mod source;
+mod space;
 mod store;
 mod submodules;
 mod tree;
@@ -35,14 +37,16 @@ mod write;
 pub use compose::{Composition, Include};
 pub use directory::Directory;
 pub use error::{ComposeError, FetchError, TreeError};
+pub use queue::UNPACKING;
 pub use range::{Range, version_of};
 pub use reference::{Reference, Revision};
-pub use remote::{Access, Credentials, Quota, Remote};
+pub use remote::{Access, Credentials, Remote};
 pub use render::{
     BuildError, Confined, Decryption, KUSTOMIZATIONS, Lookup, Options, RenderedObject, Renderer,
     Start, Variables, add_keys, render, try_system_calls,
 };
 pub use repository::{Commit, Repository};
 pub use signature::{SignatureError, TrustedKeys};
+pub use space::{Charged, Quota, lacks_space, on_disk, space_of};
 pub use tree::Tree;
 pub use write::{Author, WriteError, commit_all, init_with};

@@ -9,6 +9,7 @@ use gix::objs::Write as _;
 use gix::objs::tree::EntryKind;
 
 use crate::error::Source;
+use crate::space::{Quota, charge, on_disk};
 
 /// The deepest nesting of directories that is copied.
 const MAX_DEPTH: usize = 200;
@@ -44,19 +45,22 @@ pub(crate) fn write_files(
     write_tree(store, None, entries)
 }
 
-/// Copies a file, or a tree with all of its files, unless `to` has it.
+/// Copies an object unless `to` has it, and a tree with all of its files. The copies are charged to
+/// `quota`, since they may be far larger than the deltas of a pack.
 pub(crate) fn copy(
     from: &gix::Repository,
     to: &gix::Repository,
     id: ObjectId,
+    quota: Option<&dyn Quota>,
 ) -> Result<(), Source> {
-    copy_at(from, to, id, 0)
+    copy_at(from, to, id, quota, 0)
 }
 
 fn copy_at(
     from: &gix::Repository,
     to: &gix::Repository,
     id: ObjectId,
+    quota: Option<&dyn Quota>,
     depth: usize,
 ) -> Result<(), Source> {
     if to.has_object(id) {
@@ -70,10 +74,14 @@ fn copy_at(
         for entry in from.find_tree(id)?.iter() {
             let entry = entry?;
             if !entry.mode().is_commit() {
-                copy_at(from, to, entry.object_id(), depth + 1)?;
+                copy_at(from, to, entry.object_id(), quota, depth + 1)?;
             }
         }
     }
     to.objects.write_buf(object.kind, &object.data)?;
-    Ok(())
+    let name = id.to_string();
+    let file = to.git_dir().join("objects").join(&name[..2]).join(&name[2..]);
+    // Only the compressed size counts. An object that does not fit must not stay.
+    let charged = charge(quota, file.metadata().map_or(0, |it| on_disk(it.len())));
+    Ok(charged.inspect_err(|_| drop(std::fs::remove_file(&file)))?)
 }

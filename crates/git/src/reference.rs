@@ -78,6 +78,20 @@ impl Reference {
         Self { branch: Some(name.into()), ..Self::default() }
     }
 
+    /// The possible meanings of a name: a full name, a commit, or else a branch and then a tag.
+    pub fn meanings(name: &str) -> Vec<Self> {
+        let (given, none) = (Some(name.to_owned()), Self::default());
+        if name.is_empty() {
+            Vec::new()
+        } else if name.starts_with("refs/") {
+            vec![Self { name: given, ..none }]
+        } else if name.len() == 40 && name.bytes().all(|it| it.is_ascii_hexdigit()) {
+            vec![Self { commit: given, ..none }]
+        } else {
+            vec![Self::branch(name), Self { tag: given, ..none }]
+        }
+    }
+
     /// Whether it selects a tag.
     pub fn is_tag(&self) -> bool {
         self.wanted().is_ok_and(|it| it.prefix() == "refs/tags/")

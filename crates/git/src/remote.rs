@@ -11,6 +11,7 @@ pub use kogge_fetch::Access;
 use kogge_fetch::{Proxy, redacted};
 
 use crate::error::FetchError;
+use crate::space::Quota;
 
 /// The default timeout of a fetch, as in Flux.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -27,12 +28,6 @@ pub struct Remote {
     /// `None` for the proxy of the environment.
     pub proxy: Option<Proxy>,
     pub quota: Option<Arc<dyn Quota>>,
-}
-
-/// The space on disk that the owner of a source has.
-pub trait Quota: fmt::Debug + Send + Sync {
-    /// Counts bytes that are about to be stored. The error is the reason why they do not fit.
-    fn charge(&self, bytes: u64) -> Result<(), String>;
 }
 
 impl Remote {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::sync::{Mutex, MutexGuard};
 
 use gix::ObjectId;
 use kogge_model::locks;
@@ -16,7 +16,8 @@ use crate::objects::{copy, write_files};
 use crate::origin::{self, Origin, Source};
 use crate::reference::{Reference, RemoteReference, Revision, Wanted};
 use crate::remote::Remote;
-use crate::store::{Store, remove_before};
+use crate::space::{Quota, space_of};
+use crate::store::Store;
 use crate::tree::Tree;
 
 /// The number of attempts to fetch a branch that moves between its listing and its fetch.
@@ -33,10 +34,29 @@ const SUBMODULES: &str = "submodules";
 pub struct Repository {
     directory: PathBuf,
     store: Mutex<Store>,
-    /// The tree that the next store gets as well.
-    kept: Mutex<Option<ObjectId>>,
-    /// Locked during a fetch.
-    fetching: Mutex<()>,
+    kept: Mutex<Kept>,
+    /// Locked while the store is written.
+    writing: Mutex<()>,
+}
+
+/// The trees that the next store gets as well.
+#[derive(Debug, Clone, Copy, Default)]
+struct Kept {
+    in_use: Option<ObjectId>,
+    /// Its user may not have published it yet.
+    newest: Option<ObjectId>,
+}
+
+/// The bytes that a smaller copy of a store may still take.
+#[derive(Debug)]
+struct Room(Mutex<u64>);
+
+impl Quota for Room {
+    fn charge(&self, bytes: u64) -> Result<(), String> {
+        let mut left = locks::lock(&self.0);
+        *left = left.checked_sub(bytes).ok_or("the copy is not smaller")?;
+        Ok(())
+    }
 }
 
 /// The description of a commit.
@@ -55,7 +75,7 @@ impl Repository {
             directory: cache_dir.to_owned(),
             store: Mutex::new(Store::newest(cache_dir)?),
             kept: Mutex::default(),
-            fetching: Mutex::new(()),
+            writing: Mutex::new(()),
         })
     }
 
@@ -69,23 +89,24 @@ impl Repository {
     /// If nothing has changed, this only lists references. For a commit in the store it makes no
     /// request at all. Commits that were fetched long ago may be missing from the store afterwards.
     pub fn fetch(&self, remote: &Remote, reference: &Reference) -> Result<Revision, FetchError> {
-        let _one_at_a_time = locks::lock(&self.fetching);
-        let wanted = reference.wanted()?;
+        self.fetch_wanted(remote, &reference.wanted()?)
+    }
+
+    pub(crate) fn fetch_wanted(
+        &self,
+        remote: &Remote,
+        wanted: &Wanted,
+    ) -> Result<Revision, FetchError> {
+        let _one_at_a_time = self.start_writing();
         let origin = origin::open(remote)?;
         let store = self.store().reading_through(origin.objects().as_deref())?;
-        self.use_store(store.clone());
-        let revision = find(origin.as_ref(), &store, &wanted, remote);
-        if matches!(revision, Err(FetchError::TooLarge { .. })) {
-            self.free_space(&store)?;
+        *locks::lock(&self.store) = store.clone();
+        if store.revisions() <= MAX_REVISIONS {
+            return find(origin.as_ref(), &store, wanted, remote);
         }
-        let revision = revision?;
-        if store.revisions() > MAX_REVISIONS {
-            let next = Store::init(&self.directory, store.generation + 1)?;
-            let next = next.reading_through(origin.objects().as_deref())?;
-            let revision = find(origin.as_ref(), &next, &wanted, remote)?;
-            self.replace_store(&store, next)?;
-            return Ok(revision);
-        }
+        let next = self.next_store()?.reading_through(origin.objects().as_deref())?;
+        let revision = find(origin.as_ref(), &next, wanted, remote)?;
+        self.replace_store(next, remote.quota.as_deref())?;
         Ok(revision)
     }
 
@@ -95,33 +116,41 @@ impl Repository {
         files: &BTreeMap<String, Vec<u8>>,
         name: &str,
     ) -> Result<Tree, FetchError> {
-        let _one_at_a_time = locks::lock(&self.fetching);
-        let old = self.store();
-        if old.revisions() > MAX_REVISIONS {
-            self.replace_store(&old, Store::init(&self.directory, old.generation + 1)?)?;
+        let _one_at_a_time = self.start_writing();
+        if self.store().revisions() > MAX_REVISIONS {
+            self.replace_store(self.next_store()?, None)?;
         }
         let store = self.store();
         let id = write_files(&store.repository.to_thread_local(), files);
         let id = id.map_err(|error| store.error(error))?;
         store.record(id)?;
-        Ok(Tree::root(store.repository, id, name.to_owned()))
+        self.made(id);
+        Ok(Tree::root(&store, id, name.to_owned()))
     }
 
     /// The directory `path` of a fetched commit. `""`, `.` and `./` are the root.
     pub fn tree(&self, commit: &str, path: &str) -> Result<Tree, TreeError> {
-        Tree::of_commit(self.store().repository, commit)?.at(path)
+        Tree::of_commit(&self.store(), commit)?.at(path)
     }
 
     /// The tree with this [`Tree::digest`], if the store has it. `name` describes it in errors.
     pub fn root(&self, digest: &str, name: &str) -> Option<Tree> {
-        let (id, store) = (id_of(digest)?, self.store().repository);
-        let is_stored = store.to_thread_local().find_tree(id).is_ok();
-        is_stored.then(|| Tree::root(store, id, name.to_owned()))
+        let (id, store) = (id_of(digest)?, self.store());
+        let is_stored = store.repository.to_thread_local().find_tree(id).is_ok();
+        is_stored.then(|| Tree::root(&store, id, name.to_owned()))
     }
 
     /// Keeps the tree with this [`Tree::digest`] readable, however many revisions follow.
     pub fn keep(&self, digest: &str) {
-        *locks::lock(&self.kept) = id_of(digest);
+        locks::lock(&self.kept).in_use = id_of(digest);
+    }
+
+    pub(crate) fn made(&self, tree: ObjectId) {
+        locks::lock(&self.kept).newest = Some(tree);
+    }
+
+    pub fn directory(&self) -> &Path {
+        &self.directory
     }
 
     /// Describes a fetched commit. `None` if it is missing or unreadable.
@@ -151,38 +180,44 @@ impl Repository {
         self.directory.join(SUBMODULES).join(kogge_fetch::digest(url.as_bytes()).replace(':', "-"))
     }
 
-    /// Drops old revisions in two steps, since their trees may still be read: the first call
-    /// replaces the store, and the second one removes it.
-    pub fn shrink(&self) -> Result<(), FetchError> {
-        let _one_at_a_time = locks::lock(&self.fetching);
-        self.free_space(&self.store())
+    /// Drops all revisions but the kept one, the newest one and the last fetched commit. Sends no
+    /// request. Returns false if that frees no space, or if the store is being written.
+    pub fn shrink(&self) -> bool {
+        let Ok(_one_at_a_time) = self.writing.try_lock() else { return false };
+        let old = self.store();
+        let replace = || -> Result<(), FetchError> {
+            let (next, room) = (self.next_store()?, Room(space_of(&old.path).into()));
+            old.copy_fetched(&next, Some(&room)).map_err(|it| next.error(it))?;
+            self.replace_store(next, Some(&room))?;
+            self.retain_submodules(&[]);
+            Ok(())
+        };
+        old.revisions() > 1 && replace().is_ok()
     }
 
-    fn free_space(&self, store: &Store) -> Result<(), FetchError> {
-        if store.revisions() > 1 {
-            return self.replace_store(store, Store::init(&self.directory, store.generation + 1)?);
-        }
-        remove_before(&self.directory, store.generation)
+    pub(crate) fn start_writing(&self) -> MutexGuard<'_, ()> {
+        locks::lock(&self.writing)
     }
 
     pub(crate) fn store(&self) -> Store {
         locks::lock(&self.store).clone()
     }
 
-    fn use_store(&self, store: Store) {
-        *locks::lock(&self.store) = store;
+    fn next_store(&self) -> Result<Store, FetchError> {
+        Store::init(&self.directory, self.store().generation + 1)
     }
 
-    /// Replaces the store. The old one stays until the next replacement, for trees that are still
-    /// being read.
-    fn replace_store(&self, old: &Store, next: Store) -> Result<(), FetchError> {
-        let from = old.repository.to_thread_local();
-        let kept = *locks::lock(&self.kept);
-        if let Some(kept) = kept.filter(|it| from.has_object(it)) {
-            copy(&from, &next.repository.to_thread_local(), kept).map_err(|it| next.error(it))?;
+    /// Copies the kept trees into `next`, and makes it the current store.
+    fn replace_store(&self, next: Store, quota: Option<&dyn Quota>) -> Result<(), FetchError> {
+        let (old, Kept { in_use, newest }) = (self.store(), *locks::lock(&self.kept));
+        let (from, to) = (old.repository.to_thread_local(), next.repository.to_thread_local());
+        for tree in in_use.into_iter().chain(newest).filter(|it| from.has_object(it)) {
+            copy(&from, &to, tree, quota).map_err(|it| next.error(it))?;
+            next.record(tree)?;
         }
-        remove_before(&self.directory, old.generation)?;
-        self.use_store(next);
+        next.set_current(true);
+        old.set_current(false);
+        *locks::lock(&self.store) = next;
         Ok(())
     }
 }

@@ -20,6 +20,8 @@ pub(crate) struct Source {
     files: Files,
     spec: Patterns,
     built_in: Patterns,
+    /// Whether `.sourceignore` files apply.
+    has_lists: bool,
     /// The patterns of the `.sourceignore` files that apply in a directory.
     known: RefCell<BTreeMap<String, Patterns>>,
 }
@@ -62,7 +64,12 @@ impl Source {
         let mut spec = Patterns::default();
         spec.add("spec.ignore", "", ignore.unwrap_or_default().as_bytes());
         let known = RefCell::default();
-        Self { files: tree.files(), spec, built_in: Patterns::built_in(), known }
+        Self { files: tree.files(), spec, built_in: Patterns::built_in(), has_lists: true, known }
+    }
+
+    /// A source without any excluded file, as a clone.
+    pub fn whole(tree: &Tree) -> Self {
+        Self { built_in: Patterns::default(), has_lists: false, ..Self::of(tree, None) }
     }
 
     /// Looks up a path and follows symlinks. Ignores the built-in list.
@@ -142,7 +149,7 @@ impl Source {
             "" => Patterns::default(),
             below => self.patterns(split(below).0)?,
         };
-        if let Some(id) = self.files.ignore_file(directory) {
+        if let Some(id) = self.files.ignore_file(directory).filter(|_| self.has_lists) {
             let file = join(directory, IGNORE_FILE);
             patterns.add(&file, directory, &self.files.read(&file, id)?);
         }

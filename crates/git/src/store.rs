@@ -1,14 +1,18 @@
 //! A bare repository in a cache directory. Its name is `<generation>.git`.
 //!
 //! Nothing repacks a store or removes its objects. A store that has grown is replaced by the next
-//! generation.
+//! generation, and is removed when its last reader has ended.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use gix::{ObjectId, ThreadSafeRepository};
 
 use crate::error::{FetchError, Source};
+use crate::objects::copy;
+use crate::space::Quota;
 
 /// The number of packs that gix can open at once, including those of a repository that is read in
 /// place.
@@ -17,11 +21,31 @@ const SLOTS: u16 = 2048;
 /// The directory with an empty file for each tree that was written instead of fetched.
 const WRITTEN: &str = "written";
 
+/// The reference to the last fetched commit or tag.
+pub(crate) const FETCHED: &str = "refs/kogge/brought";
+
 #[derive(Debug, Clone)]
 pub(crate) struct Store {
     pub generation: u32,
     pub path: PathBuf,
     pub repository: ThreadSafeRepository,
+    pub lease: Arc<Lease>,
+}
+
+/// Keeps a store on disk that is not the current one.
+#[derive(Debug)]
+pub(crate) struct Lease {
+    path: PathBuf,
+    is_current: AtomicBool,
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        if !self.is_current.load(Relaxed) {
+            // The next start removes it if this fails.
+            drop(fs::remove_dir_all(&self.path));
+        }
+    }
 }
 
 impl Store {
@@ -30,17 +54,24 @@ impl Store {
         let newest = generations(directory).pop().unwrap_or(1);
         // An interrupted run may have left older stores.
         remove_before(directory, newest)?;
-        Self::open(directory, newest).or_else(|_| Self::init(directory, newest))
+        let store = Self::open(directory, newest).or_else(|_| Self::init(directory, newest))?;
+        store.set_current(true);
+        Ok(store)
+    }
+
+    pub fn set_current(&self, is_current: bool) {
+        self.lease.is_current.store(is_current, Relaxed);
     }
 
     fn open(directory: &Path, generation: u32) -> Result<Self, FetchError> {
         let path = path_of(directory, generation);
         let repository = ThreadSafeRepository::open_opts(&path, options());
         let repository = repository.map_err(|error| store_error(&path, error))?;
-        Ok(Self { generation, path, repository })
+        let lease = Arc::new(Lease { path: path.clone(), is_current: false.into() });
+        Ok(Self { generation, path, repository, lease })
     }
 
-    /// Creates an empty store. Replaces one of the same generation.
+    /// Creates an empty store. Replaces one of the same generation. It is not current yet.
     pub fn init(directory: &Path, generation: u32) -> Result<Self, FetchError> {
         let path = path_of(directory, generation);
         let failed = |error: std::io::Error| store_error(&path, error);
@@ -76,7 +107,7 @@ impl Store {
     pub fn revisions(&self) -> usize {
         let entries = |it: &str| fs::read_dir(self.path.join(it)).into_iter().flatten().flatten();
         let is_pack = |it: &fs::DirEntry| it.path().extension().is_some_and(|it| it == "pack");
-        entries("objects/pack").filter(is_pack).count().max(entries(WRITTEN).count())
+        entries("objects/pack").filter(is_pack).count() + entries(WRITTEN).count()
     }
 
     /// Counts a written tree among the [`Store::revisions`].
@@ -91,13 +122,30 @@ impl Store {
             .map_err(|it| self.error(it))
     }
 
+    /// Copies the last fetched commit without its parents, so that the next fetch brings only its
+    /// changes.
+    pub fn copy_fetched(&self, to: &Self, quota: Option<&dyn Quota>) -> Result<(), Source> {
+        let (from, next) = (self.repository.to_thread_local(), to.repository.to_thread_local());
+        let reference = from.try_find_reference(FETCHED)?;
+        let Some(id) = reference.and_then(|it| it.try_id().map(gix::Id::detach)) else {
+            return Ok(());
+        };
+        let commit = from.find_object(id)?.peel_to_commit()?;
+        for it in [commit.tree_id()?.detach(), commit.id, id] {
+            copy(&from, &next, it, quota)?;
+        }
+        fs::write(to.path.join("shallow"), format!("{}\n", commit.id))?;
+        fs::create_dir_all(to.path.join(crate::path::split(FETCHED).0))?;
+        Ok(fs::write(to.path.join(FETCHED), format!("{id}\n"))?)
+    }
+
     pub fn error(&self, source: impl Into<Source>) -> FetchError {
         store_error(&self.path, source)
     }
 }
 
 /// Removes the stores in `directory` that are older than `generation`.
-pub(crate) fn remove_before(directory: &Path, generation: u32) -> Result<(), FetchError> {
+fn remove_before(directory: &Path, generation: u32) -> Result<(), FetchError> {
     for old in generations(directory).into_iter().filter(|it| *it < generation) {
         let path = path_of(directory, old);
         fs::remove_dir_all(&path).map_err(|error| store_error(&path, error))?;

@@ -50,7 +50,7 @@ pub(crate) fn fetch(
         }
         let module = fetch_one(repository, &it, remote).map_err(failed)?;
         let (from, to) = (module.objects().map_err(failed)?, tree.objects().map_err(failed)?);
-        copy(&from, &to, module.id()).map_err(failed)?;
+        copy(&from, &to, module.id(), remote.quota.as_deref()).map_err(failed)?;
         to_fetch.extend(listed(&module, &it.path, &it.url)?);
         entries.push((it.path, EntryKind::Tree, module.id()));
         urls.push(it.url);

@@ -11,6 +11,7 @@ use gix::{ObjectId, ThreadSafeRepository};
 
 use crate::error::{Source, TreeError};
 use crate::path::{join, normal, resolve, split};
+use crate::store::{Lease, Store};
 use crate::working_dir::WorkingDir;
 
 /// The number of symlinks that one lookup follows, as in Linux.
@@ -37,6 +38,7 @@ pub struct Tree {
     path: String,
     /// The `.sourceignore` files of the directories above `path`.
     above: Vec<ObjectId>,
+    _lease: Option<Arc<Lease>>,
 }
 
 /// The place of a tree's objects.
@@ -53,16 +55,16 @@ impl Tree {
         let (disk, name) = (WorkingDir::default(), format!("directory {}", root.display()));
         let id = disk.id(root.to_owned());
         let store = Objects::Disk(Arc::new(disk));
-        Self { store, name, root: id, id, path: String::new(), above: Vec::new() }
+        Self { store, name, root: id, id, path: String::new(), above: Vec::new(), _lease: None }
     }
 
-    pub(crate) fn root(store: ThreadSafeRepository, id: ObjectId, name: String) -> Self {
-        let store = Objects::Git(store);
-        Self { store, name, root: id, id, path: String::new(), above: Vec::new() }
+    pub(crate) fn root(store: &Store, id: ObjectId, name: String) -> Self {
+        let (lease, store) = (Some(store.lease.clone()), Objects::Git(store.repository.clone()));
+        Self { store, name, root: id, id, path: String::new(), above: Vec::new(), _lease: lease }
     }
 
-    pub(crate) fn of_commit(store: ThreadSafeRepository, commit: &str) -> Result<Self, TreeError> {
-        let (repository, name) = (store.to_thread_local(), format!("commit {commit}"));
+    pub(crate) fn of_commit(store: &Store, commit: &str) -> Result<Self, TreeError> {
+        let (repository, name) = (store.repository.to_thread_local(), format!("commit {commit}"));
         let object = |error: Source| TreeError::object(&name, error);
         let id = ObjectId::from_hex(commit.as_bytes()).map_err(|error| object(error.into()))?;
         let found = repository.find_commit(id).and_then(|it| it.tree_id().map(gix::Id::detach));

@@ -7,6 +7,7 @@
 pub mod apps;
 pub mod browser;
 pub mod cache;
+pub mod git;
 pub mod kube;
 pub mod kubectl;
 pub mod manifests;

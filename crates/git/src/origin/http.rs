@@ -1,7 +1,5 @@
 //! Git's smart HTTP protocol over the client of `kogge_fetch`.
 //!
-//! This module follows redirects itself, so that credentials are sent only to their own host.
-//!
 //! gix requests the response before it writes the request's body. The request is therefore sent
 //! when gix first reads the response. By then the body is complete, and no thread is needed.
 
@@ -13,7 +11,7 @@ use gix_transport::client::blocking_io::Transport;
 use gix_transport::client::blocking_io::http::{
     self, GetResponse, Http, PostBodyDataKind, PostResponse,
 };
-use kogge_fetch::{Host, Options, Response, Retry, Tls, redirected};
+use kogge_fetch::{Host, Options, Response, Retry, Tls};
 use kogge_model::locks;
 
 use super::Fault;
@@ -21,9 +19,6 @@ use super::meter::Meter;
 use super::wire::Connect;
 use crate::error::FetchError;
 use crate::remote::Remote;
-
-/// Redirects occur for moved repositories and from http to https.
-const MAX_REDIRECTS: u32 = 5;
 
 pub(super) struct Connector {
     url: gix::Url,
@@ -87,31 +82,17 @@ pub(super) struct Client {
 impl Client {
     /// Sends a request. Follows redirects only for requests without a body, as git does.
     fn send(&self, url: &str, headers: &[String], body: Option<&[u8]>) -> io::Result<Response> {
-        let mut url = url.to_owned();
-        for _ in 0..=MAX_REDIRECTS {
-            let response = self.send_once(&url, headers, body)?;
-            let next = response.header("location").and_then(|it| redirected(&url, it));
-            match next.filter(|_| body.is_none() && response.status / 100 == 3) {
-                Some(next) => url = next,
-                None => return self.check(response),
-            }
-        }
-        Err(self.unreachable(format!("it redirects more than {MAX_REDIRECTS} times")))
-    }
-
-    fn send_once(
-        &self,
-        url: &str,
-        headers: &[String],
-        body: Option<&[u8]>,
-    ) -> io::Result<Response> {
         let given = headers.iter().filter_map(|it| it.split_once(": "));
         let mut headers: Vec<_> =
             given.filter(|(name, _)| !name.eq_ignore_ascii_case("user-agent")).collect();
         let authorization = self.authorization.as_deref().filter(|_| self.is_home(url));
-        headers.extend(authorization.map(|it| ("authorization", it)));
-        let method = if body.is_some() { "POST" } else { "GET" };
-        self.http.send(method, url, &headers, body).map_err(|it| self.unreachable(it.reason()))
+        let response = if body.is_some() {
+            headers.extend(authorization.map(|it| ("authorization", it)));
+            self.http.send("POST", url, &headers, body)
+        } else {
+            self.http.get(url, &headers, authorization)
+        };
+        self.check(response.map_err(|it| self.unreachable(it.reason()))?)
     }
 
     /// Whether the credentials may be sent to `url`.

@@ -7,7 +7,8 @@ use kogge_model::locks;
 
 use super::Fault;
 use crate::error::FetchError;
-use crate::remote::{Access, Quota, Remote};
+use crate::remote::{Access, Remote};
+use crate::space::Quota;
 
 /// About 500,000 references. They are held in memory.
 const MAX_LISTING_BYTES: u64 = 32 << 20;

@@ -15,14 +15,16 @@ use super::handshake::Checked;
 use super::meter::Meter;
 use super::{Fault, Origin, Source};
 use crate::error::FetchError;
+use crate::queue::LARGE_PACKS;
 use crate::reference::RemoteReference;
 use crate::remote::{Access, Remote};
-
-/// The reference to the last fetched commit.
-const FETCHED: &str = "refs/kogge/brought";
+use crate::space::Quota;
+use crate::store::FETCHED;
 
 /// The largest object in a tenant's pack, which gix unpacks in memory. GitHub allows 100 MiB.
 const MAX_OBJECT_MIB: u32 = 256;
+/// A pack with a larger object is fetched again when its namespace has its turn.
+const USUAL_OBJECT_MIB: u32 = 32;
 
 /// Opens connections to one remote.
 pub(super) trait Connect {
@@ -64,10 +66,6 @@ impl Wire {
             let url = self.remote.redacted();
             match fault.take() {
                 Some(cause) => cause,
-                None if is_above_limit(&error) => {
-                    let reason = format!("one of its files has more than {MAX_OBJECT_MIB} MiB");
-                    FetchError::TooLarge { url, reason }
-                }
                 None => FetchError::Protocol { url, source: Box::new(error) },
             }
         };
@@ -99,15 +97,37 @@ impl Wire {
         from: &str,
         depth: NonZeroU32,
     ) -> Result<(), FetchError> {
-        let mut store = store.clone();
-        if self.remote.access == Access::Network {
-            let limit = format!("gitoxide.objects.allocLimit={MAX_OBJECT_MIB}m");
-            let mut config = store.config_snapshot_mut();
-            config.append_config([limit.as_str()], gix::config::Source::Api).map_err(|it| {
-                FetchError::Protocol { url: self.remote.redacted(), source: Box::new(it) }
-            })?;
+        if self.remote.access == Access::Machine {
+            return self.receive(store, from, depth);
         }
-        self.exchange(&store, &format!("+{from}:{FETCHED}"), |prepared, meter| {
+        let with_limit = |mib: u32| {
+            let (mut store, url) = (store.clone(), self.remote.redacted());
+            let limits = [&format!("gitoxide.objects.allocLimit={mib}m"), "pack.threads=1"];
+            let mut config = store.config_snapshot_mut();
+            let appended = config.append_config(limits, gix::config::Source::Api).map(drop);
+            appended.map_err(|it| FetchError::Protocol { url, source: Box::new(it) })?;
+            drop(config);
+            self.receive(&store, from, depth)
+        };
+        match with_limit(USUAL_OBJECT_MIB) {
+            Err(error) if is_above_limit(&error) => {}
+            other => return other,
+        }
+        let _permit = LARGE_PACKS.acquire(self.remote.quota.as_deref().map_or("", Quota::owner));
+        with_limit(MAX_OBJECT_MIB).map_err(|error| {
+            let reason = format!("one of its files has more than {MAX_OBJECT_MIB} MiB");
+            let too_large = FetchError::TooLarge { url: self.remote.redacted(), reason };
+            if is_above_limit(&error) { too_large } else { error }
+        })
+    }
+
+    fn receive(
+        &self,
+        store: &gix::Repository,
+        from: &str,
+        depth: NonZeroU32,
+    ) -> Result<(), FetchError> {
+        self.exchange(store, &format!("+{from}:{FETCHED}"), |prepared, meter| {
             meter.start_pack();
             let is_interrupted = AtomicBool::new(false);
             let prepared = prepared.with_shallow(Shallow::DepthAtRemote(depth));
@@ -148,7 +168,7 @@ impl Origin for Wire {
     }
 }
 
-/// Whether gix refused an object for [`MAX_OBJECT_MIB`].
+/// Whether gix refused an object for its size.
 fn is_above_limit(error: &(dyn std::error::Error + 'static)) -> bool {
     error.to_string().ends_with("too large to fit in memory")
         || error.source().is_some_and(is_above_limit)

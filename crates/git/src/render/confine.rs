@@ -1,9 +1,9 @@
 //! Confines a program to one directory and the files that every program needs. Linux only.
 //!
-//! Landlock restricts a thread and all processes that it starts. A separate thread therefore
-//! restricts itself, starts the program and ends. A hub that runs as root starts the program as an
-//! unprivileged user. If the machine does not allow one of these, the hub logs a warning and goes
-//! on without it.
+//! Landlock and seccomp restrict a thread and all processes that it starts. A separate thread
+//! therefore restricts itself, starts the program and ends. A hub that runs as root starts the
+//! program as an unprivileged user. If the machine does not allow one of these, the hub logs a
+//! warning and goes on without it.
 
 use std::io;
 use std::path::Path;
@@ -62,14 +62,19 @@ pub(super) fn spawn(
     if !confinement.keys {
         linux::drop_root(&mut command, program, confinement.place)?;
     }
-    if !filter::allows(Calls::Landlock)? {
+    let has_landlock = filter::allows(Calls::Landlock)?;
+    if !has_landlock {
         linux::warn(
             "a seccomp filter forbids Landlock; SystemCallFilter= of systemd needs @sandbox",
         );
-        return Ok(Started { child: command.spawn()?, is_confined: false });
     }
+    let is_offline = !confinement.network && confinement.port.is_none();
+    let has_seccomp = is_offline && filter::allows(Calls::Seccomp)?;
     let start = || {
-        let is_confined = linux::restrict(program, confinement);
+        let is_confined = has_landlock && linux::restrict(program, confinement);
+        if is_offline && !(has_seccomp && linux::forbid_sockets().is_ok()) {
+            linux::warn_of_sockets();
+        }
         let explain = |error: io::Error| {
             let cause = if is_confined { CONFINED } else { "" };
             io::Error::new(error.kind(), format!("{error}{cause}"))
@@ -96,6 +101,7 @@ pub(super) fn survives(calls: Calls) -> bool {
             true
         }
         Calls::User => linux::survives_change_of_user(),
+        Calls::Seccomp => linux::forbid_sockets().is_ok(),
     }
 }
 
@@ -108,8 +114,12 @@ mod linux {
     use std::sync::Once;
 
     use landlock::{
-        ABI, Access, AccessFs, AccessNet, LandlockStatus, NetPort, RestrictionStatus, Ruleset,
-        RulesetAttr, RulesetCreatedAttr, RulesetError, RulesetStatus, Scope, path_beneath_rules,
+        ABI, Access, AccessFs, AccessNet, NetPort, RestrictionStatus, Ruleset, RulesetAttr,
+        RulesetCreatedAttr, RulesetError, RulesetStatus, Scope, path_beneath_rules,
+    };
+    use seccompiler::{
+        BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
+        SeccompRule,
     };
 
     use super::{Calls, Command, Confinement, Path, filter, io};
@@ -154,17 +164,22 @@ mod linux {
             Ok(RestrictionStatus { ruleset: RulesetStatus::NotEnforced, .. }) => {
                 warn("this kernel has no Landlock");
             }
-            Ok(RestrictionStatus { landlock, .. }) => {
-                let is_old = matches!(landlock,
-                    LandlockStatus::Available { effective_abi, .. } if effective_abi < ABI::V4);
-                if is_old && confinement.port.is_some() {
-                    warn_of_loopback();
-                }
-                return true;
-            }
+            Ok(_) => return true,
             Err(error) => warn(&error.to_string()),
         }
         false
+    }
+
+    /// Leaves this thread only local sockets. Landlock limits connections only from Linux 6.7 on.
+    pub fn forbid_sockets() -> Result<(), seccompiler::Error> {
+        let local = libc::AF_UNIX.unsigned_abs().into();
+        let is_other = SeccompCondition::new(0, SeccompCmpArgLen::Dword, SeccompCmpOp::Ne, local)?;
+        #[allow(clippy::useless_conversion, reason = "the number has 32 bits on some processors")]
+        let rules = [(libc::SYS_socket.into(), vec![SeccompRule::new(vec![is_other])?])];
+        let refusal = SeccompAction::Errno(libc::ENETUNREACH.unsigned_abs());
+        let processor = std::env::consts::ARCH.try_into()?;
+        let filter = SeccompFilter::new(rules.into(), SeccompAction::Allow, refusal, processor)?;
+        seccompiler::apply_filter(&BpfProgram::try_from(filter)?)
     }
 
     fn try_restrict(
@@ -281,13 +296,12 @@ mod linux {
             && !["kustomize", "kubectl", "helm"].iter().any(|it| name.contains(it))
     }
 
-    /// Go uses no proxy for loopback, so only the kernel can keep it from there.
-    fn warn_of_loopback() {
+    pub fn warn_of_sockets() {
         static WARNED: Once = Once::new();
         WARNED.call_once(|| {
             tracing::warn!(
-                "remote bases of tenants can reach loopback, since Landlock limits connections only \
-                 from Linux 6.7 on; use a newer kernel, or --no-remote-bases"
+                "kustomize can open sockets, since the hub cannot add a seccomp filter; \
+                 SystemCallFilter= of systemd needs @sandbox"
             );
         });
     }

@@ -25,15 +25,18 @@ pub(super) enum Calls {
     Landlock,
     /// Change the owner of files, and run a program as another user.
     User,
+    /// Forbid the sockets of a thread.
+    Seccomp,
 }
 
 impl Calls {
-    const ALL: [Self; 2] = [Self::Landlock, Self::User];
+    const ALL: [Self; 3] = [Self::Landlock, Self::User, Self::Seccomp];
 
     fn name(self) -> &'static str {
         match self {
             Self::Landlock => "landlock",
             Self::User => "user",
+            Self::Seccomp => "seccomp",
         }
     }
 }
@@ -54,9 +57,11 @@ pub(super) fn run_requested_test() -> Option<ExitCode> {
 pub(super) fn allows(calls: Calls) -> io::Result<bool> {
     static LANDLOCK: OnceLock<bool> = OnceLock::new();
     static USER: OnceLock<bool> = OnceLock::new();
+    static SECCOMP: OnceLock<bool> = OnceLock::new();
     let known = match calls {
         Calls::Landlock => &LANDLOCK,
         Calls::User => &USER,
+        Calls::Seccomp => &SECCOMP,
     };
     if let Some(known) = known.get() {
         return Ok(*known);

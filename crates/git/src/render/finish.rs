@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use kogge_api::flux::HAS_SECRETS;
+use kogge_model::yaml::Memory;
 use serde_json::{Map, Value};
 
 use super::variables::Substitution;
@@ -16,6 +17,7 @@ pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObje
     let Built { mut objects, has_secret_patches } = built;
     objects.retain(|it| !is_kustomization(&it.value));
     let mut substitution = options.variables.as_ref().map(Substitution::new);
+    let mut memory = Memory::default();
     for RenderedObject { value, file, line } in &mut objects {
         // The name in the file, since the final one may contain a secret.
         let name = describe(value);
@@ -38,6 +40,8 @@ pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObje
             let mark = BTreeMap::from([(HAS_SECRETS.to_owned(), "true".to_owned())]);
             add_metadata(value, "annotations", &mark);
         }
+        // Variables and common metadata can multiply the size of a build.
+        memory.add(value).map_err(invalid)?;
     }
     refuse_duplicates(&objects)?;
     Ok(objects)

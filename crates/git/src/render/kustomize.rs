@@ -5,7 +5,6 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use kogge_fetch::GateProxy;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -13,9 +12,9 @@ use super::build_files::{BuildFiles, Reach, original_from, original_path};
 use super::confine::{CONFINED, Confinement};
 use super::mentions::Kind;
 use super::process::{self, Stopped};
-use super::{BuildError, Built, Options, RenderedObject, origin, queue, scalars, secrets};
+use super::{BuildError, Built, Options, RenderedObject, origin, scalars, secrets};
 use crate::path::{join, normal};
-use crate::remote::Access;
+use crate::queue::{BUILDS, SMALL, UNPACKING};
 
 /// The subdirectory with the repository's files.
 const REPOSITORY: &str = "repository";
@@ -26,7 +25,9 @@ pub(super) fn build(files: &BuildFiles, options: &Options) -> Result<Built, Buil
     let contents = files.contents(&options.decryption)?;
     let has_decrypted = !contents.decrypted.is_empty();
     // Remote bases are cloned into the directory, and may not fit into memory.
-    let place = private_directory(has_decrypted && files.reach < Reach::Network)?;
+    let place = private_directory(
+        has_decrypted && !(files.reach == Reach::Network && files.needs_network()),
+    )?;
     let mut has_secrets = has_decrypted;
     for (file, content) in contents.files {
         has_secrets = has_secrets || secrets::may_hold(&String::from_utf8_lossy(&content));
@@ -90,6 +91,7 @@ impl Run<'_> {
             let reason = if self.has_secrets { String::new() } else { format!(": {error}") };
             self.refused(format!("could not read its output{reason}"))
         };
+        let _permit = (output.len() > SMALL).then(|| UNPACKING.acquire(&self.options.owner));
         let documents = scalars::objects(&output).map_err(refused)?;
         Ok(documents.into_iter().map(|it| it.value).collect())
     }
@@ -108,13 +110,9 @@ impl Run<'_> {
     }
 
     /// The environment of the program. Env files and remote bases can read it.
-    fn environment(&self, gate: Option<&GateProxy>) -> Vec<(&'static str, OsString)> {
-        let place = self.place.as_os_str();
-        let protocols = match self.options.access {
-            _ if !self.options.remote_bases => "none",
-            Access::Machine => "https:http:ssh",
-            Access::Network => "https",
-        };
+    fn environment(&self) -> Vec<(&'static str, OsString)> {
+        let (place, network) = (self.place.as_os_str(), self.files.needs_network());
+        let protocols = if network { "https:http:ssh" } else { "none" };
         let mut environment = vec![
             ("HOME", place.to_owned()),
             ("TMPDIR", place.to_owned()),
@@ -122,31 +120,24 @@ impl Run<'_> {
             // `file` is missing, since it would allow access to the repositories of this machine.
             ("GIT_ALLOW_PROTOCOL", protocols.into()),
         ];
-        // No server has the port 0. This helps on a kernel that cannot limit connections.
-        let port = gate.map(|it| it.port).or((!self.options.remote_bases).then_some(0));
-        if let Some(port) = port {
+        if !network {
+            // No server has the port 0. This helps on a machine that cannot limit connections.
             let names = PROXY.into_iter().filter(|it| !it.eq_ignore_ascii_case("no_proxy"));
-            environment.extend(names.map(|it| (it, format!("http://127.0.0.1:{port}").into())));
+            environment.extend(names.map(|it| (it, "http://127.0.0.1:0".into())));
         }
-        let proxy: &[&str] =
-            if self.files.needs_network() && port.is_none() { &PROXY } else { &[] };
+        let proxy: &[&str] = if network { &PROXY } else { &[] };
         let inherited = ["PATH"].iter().chain(proxy);
         environment.extend(inherited.filter_map(|it| Some((*it, std::env::var_os(it)?))));
         environment
     }
 
-    /// Runs the program within its limits and returns its output. A tenant's program connects only to
-    /// the proxy of the gate.
+    /// Runs the program within its limits and returns its output.
     fn run(&self, program: &Path, arguments: Vec<OsString>) -> Result<String, BuildError> {
         let timeout = self.options.timeout;
-        let connects = self.files.needs_network() && self.options.remote_bases;
-        let network = connects && self.options.access == Access::Machine;
-        let _permit = queue::acquire(&self.options.owner);
-        let gate = (connects && !network).then(GateProxy::start).transpose()?;
-        let port = gate.as_ref().map(|it| it.port);
-        let confinement = Confinement { place: self.place, network, port, keys: network };
-        let environment = self.environment(gate.as_ref());
-        let ended = process::run(program, arguments, environment, &confinement, timeout);
+        let network = self.files.needs_network();
+        let _permit = BUILDS.acquire(&self.options.owner);
+        let confinement = Confinement { place: self.place, network, port: None, keys: network };
+        let ended = process::run(program, arguments, self.environment(), &confinement, timeout);
         let printed = ended.map_err(|stopped| {
             self.refused(match stopped {
                 Stopped::NotStarted(error) => {
@@ -170,8 +161,7 @@ impl Run<'_> {
         // The exit codes of a shell for a program that it cannot execute or find.
         let is_missing = matches!(printed.status.code(), Some(126 | 127));
         let cause = if is_missing && printed.is_confined { CONFINED } else { "" };
-        let failure = gate.and_then(|it| it.failure()).map(|it| format!("the hub {it}; "));
-        Err(self.refused(failure.unwrap_or_default() + &error + cause))
+        Err(self.refused(error + cause))
     }
 
     fn refused(&self, reason: String) -> BuildError {

@@ -5,10 +5,11 @@
 //! do the options that only kustomize supports: prefixes, images, patches and components.
 //!
 //! Reading order: `plan`, `plain` with `scalars`, `merge` with `known`, `build_files` with
-//! `mentions` and `remote`, `kustomize` with `process`, `queue`, `confine`, `filter` and `secrets`,
-//! then `namespace`. `finish` follows every build, with `decryption` and `variables`. `spec` reads
-//! the options from a Kustomization.
+//! `mentions`, `remote` and `bases`, `kustomize` with `process`, `confine`, `filter` and
+//! `secrets`, then `namespace`. `finish` follows every build, with `decryption` and `variables`.
+//! `spec` reads the options from a Kustomization.
 
+mod bases;
 mod build_files;
 mod confine;
 mod decryption;
@@ -28,7 +29,6 @@ mod plain;
 mod plan;
 mod process;
 mod program;
-mod queue;
 mod remote;
 mod scalars;
 mod secrets;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use kogge_sops::Keys;
@@ -9,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Decryption, Variables};
 use crate::remote::Access;
+use crate::space::Quota;
 
 /// The default time limit of kustomize.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -43,10 +45,12 @@ pub struct Options {
     pub timeout: Duration,
     /// The parts of this machine that remote bases may use.
     pub access: Access,
-    /// Whether kustomize may fetch bases and files from other hosts.
+    /// Whether a build may have bases and files from other hosts.
     pub remote_bases: bool,
     /// The namespace that the build counts for, in the queue and in the cache.
     pub owner: String,
+    /// Gets the bytes of a tenant's remote bases.
+    pub quota: Option<Arc<dyn Quota>>,
 }
 
 impl Default for Options {
@@ -71,6 +75,7 @@ impl Default for Options {
             access: Access::Machine,
             remote_bases: true,
             owner: String::new(),
+            quota: None,
         }
     }
 }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{BuildError, RenderedObject, scalars};
 use crate::path::split;
+use crate::queue::{SMALL, UNPACKING};
 use crate::source::Source;
 
 /// The total size of the files that one rendering can read.
@@ -31,8 +32,10 @@ const BETWEEN_TOOLS: [&str; 7] = [
 pub(super) fn read(
     source: &Source,
     files: &[(String, ObjectId)],
+    owner: &str,
 ) -> Result<Vec<RenderedObject>, BuildError> {
     let (mut objects, mut size) = (Vec::new(), 0);
+    let (mut memory, mut permit) = (yaml::Memory::default(), None);
     for (file, id) in files {
         let text = text(file, &source.read(file, *id)?)?;
         size += text.len();
@@ -45,7 +48,13 @@ pub(super) fn read(
         if is_hidden(file) && !text.contains("apiVersion") {
             continue;
         }
-        objects.extend(parse(file, &text)?);
+        if size > SMALL {
+            permit.get_or_insert_with(|| UNPACKING.acquire(owner));
+        }
+        for it in parse(file, &text)? {
+            memory.add(&it.value).map_err(|reason| BuildError::invalid(file, it.line, reason))?;
+            objects.push(it);
+        }
     }
     Ok(objects)
 }

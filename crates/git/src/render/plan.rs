@@ -32,7 +32,7 @@ impl Plan {
             (file.clone(), file.clone(), build_files::read(&source, &file, id)?.0)
         } else {
             let found = Listing::of(&source, tree)?;
-            let objects = plain::read(&source, &found.manifests)?;
+            let objects = plain::read(&source, &found.manifests, &options.owner)?;
             super::refuse_duplicates(&objects)?;
             if found.kustomizations.is_empty() && !options.needs_kustomize() {
                 return Ok(Self::Plain(objects));
@@ -47,9 +47,8 @@ impl Plan {
             merge::append(&mut fields, "buildMetadata", [json!(origin::BUILD_METADATA)]);
         }
         let kustomization = Value::Object(fields);
-        let (access, remote_bases) = (options.access, options.remote_bases);
-        let top = Top { file, shown, kustomization, keeps_origins, reach, access, remote_bases };
-        Ok(Self::Build(Box::new(BuildFiles::of(source, top)?)))
+        let top = Top { file, shown, kustomization, keeps_origins, reach };
+        Ok(Self::Build(Box::new(BuildFiles::of(source, top, options)?)))
     }
 
     pub(super) fn reach(&self) -> Reach {

@@ -1,11 +1,9 @@
-//! Recognises remote bases: paths of a kustomization that kustomize fetches from another host.
+//! Recognises remote bases: paths of a kustomization that are on another host.
 //!
 //! kustomize tries to read a path as a URL before it looks for a file, and then passes it to git. A
 //! directory with the name `file:` could therefore give access to the repositories of this machine.
 
-use std::net::{IpAddr, SocketAddr};
-
-use kogge_fetch::Gate;
+use percent_encoding::percent_decode_str;
 
 use crate::remote::Access;
 
@@ -20,6 +18,7 @@ pub(super) enum Place {
 }
 
 const WEB: [&str; 5] = ["https://", "http://", "gh:", "github.com:", "github.com/"];
+const GITHUB: [&str; 3] = ["gh:", "github.com:", "github.com/"];
 const SSH: [&str; 2] = ["ssh://", "git@"];
 
 /// Whether kustomize would read `path` from another host.
@@ -38,9 +37,6 @@ pub(super) fn place_of(path: &str, access: Access) -> Place {
         Access::Network if starts(&SSH) => {
             Place::Refused("needs SSH, but tenants cannot use the hub's SSH keys; use https")
         }
-        Access::Network if is_web && is_closed(url) => {
-            Place::Refused("is an address of the hub's own machine, or another closed to tenants")
-        }
         Access::Network if is_web => Place::Network,
         _ if path.contains("://") || path.contains("::") => {
             Place::Refused("is neither a path of the repository nor an https URL")
@@ -49,29 +45,55 @@ pub(super) fn place_of(path: &str, access: Access) -> Place {
     }
 }
 
-/// Whether the host of a URL is a closed address. Go uses no proxy for loopback, so the proxy of the
-/// gate cannot give this reason. That proxy checks names and redirects.
-fn is_closed(url: &str) -> bool {
-    let Some((scheme, rest)) = url.split_once("://") else {
-        return false;
+/// A directory of another Git repository.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Base {
+    pub repository: Checkout,
+    pub path: String,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Checkout {
+    pub url: String,
+    /// Empty for the default branch.
+    pub reference: String,
+    pub has_submodules: bool,
+}
+
+/// Splits a path of [`Place::Network`] by the rules of kustomize. `None` if it names no repository.
+pub(super) fn base_of(given: &str) -> Option<Base> {
+    let (address, query) = given.split_once('?').unwrap_or((given, ""));
+    let address = after(address, "git::").unwrap_or(address);
+    let (server, rest) = if let Some(rest) = GITHUB.into_iter().find_map(|it| after(address, it)) {
+        ("https://github.com", rest)
+    } else {
+        let host = address.find("://")? + "://".len();
+        address.split_at(host + address[host..].find('/')?)
     };
-    let authority = rest.split(['/', '?', '#', '\\']).next().unwrap_or_default();
-    let host = authority.rsplit('@').next().unwrap_or_default();
-    let port = host.rsplit_once(':').and_then(|it| it.1.parse().ok());
-    let port = port.unwrap_or(if scheme == "https" { 443 } else { 80 });
-    let host = match host.strip_prefix('[') {
-        Some(address) => address.split(']').next().unwrap_or_default(),
-        None => host.split(':').next().unwrap_or_default().trim_end_matches('.'),
+    let rest = rest.trim_start_matches('/');
+    let segment_end = |from: usize| rest[from..].find('/').map_or(rest.len(), |it| from + it);
+    let end = (rest.find("_git/").map(|it| segment_end(it + "_git/".len())))
+        .or_else(|| rest.find("//"))
+        .or_else(|| format!("{rest}/").find(".git/").map(|it| it + ".git".len()))
+        .or_else(|| Some(segment_end(rest.find('/')? + 1)))?;
+    let parameter = |name: &str| {
+        let mut pairs = query.split('&').filter_map(|it| it.split_once('='));
+        let (_, value) = pairs.find(|it| it.0 == name && !it.1.is_empty())?;
+        Some(percent_decode_str(value).decode_utf8_lossy().into_owned())
     };
-    if let Ok(address) = host.parse::<IpAddr>() {
-        // kustomize cannot connect to loopback, even if the gate leaves it open.
-        return address.to_canonical().is_loopback()
-            || Gate::refusal(SocketAddr::new(address, port)).is_some();
-    }
-    // The last part of a name is never a number. This is another form of an address, such as 127.1
-    // or 0x7f000001.
-    let last = host.rsplit('.').next().unwrap_or_default();
-    last == "localhost" || last.starts_with(|it: char| it.is_ascii_digit())
+    let is_false = |it: String| ["0", "f", "false"].contains(&it.to_lowercase().as_str());
+    let repository = Checkout {
+        url: format!("{server}/{}", &rest[..end]),
+        reference: parameter("ref").or_else(|| parameter("version")).unwrap_or_default(),
+        has_submodules: !parameter("submodules").is_some_and(is_false),
+    };
+    Some(Base { repository, path: crate::path::normal(&rest[end..])? })
+}
+
+/// The rest of `text` after a prefix in any case.
+pub(super) fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
+    let (start, rest) = text.split_at_checked(prefix.len())?;
+    start.eq_ignore_ascii_case(prefix).then_some(rest)
 }
 
 /// Whether a path that is missing from the repository may be a remote base without a scheme, such
@@ -126,25 +148,26 @@ mod tests {
         }
     }
 
-    /// Checks only names and opens no connection.
     #[test]
-    fn tenants_cannot_use_remote_bases_on_the_machine_of_the_hub() {
-        for host in [
-            "localhost",
-            "LOCALHOST.:8080",
-            "x.localhost",
-            "127.0.0.1",
-            "127.1",
-            "2130706433",
-            "0x7f000001",
-            "0.0.0.0",
-            "[::1]:80",
-            "[::ffff:127.0.0.1]",
-            "[fe80::1]",
-            "169.254.0.1",
-            "user@127.0.0.1",
+    fn url_is_split_into_repository_path_and_reference() {
+        for (given, expected) in [
+            ("https://h/a/b", "https://h/a/b  "),
+            ("https://u:p@h:1/a/b/c/d?ref=v1", "https://u:p@h:1/a/b c/d v1"),
+            ("https://h/a/b/c//d/?timeout=9&ref=x%2Fy", "https://h/a/b/c d x/y"),
+            ("git::https://h/a.git/b?version=v1", "https://h/a.git b v1"),
+            ("https://h/a/b/c.git", "https://h/a/b/c.git  "),
+            ("https://h/a/a.github.io/.gitops", "https://h/a/a.github.io .gitops "),
+            ("https://h/a/b/_git/c/d", "https://h/a/b/_git/c d "),
+            ("GitHub.com/a/b/c", "https://github.com/a/b c "),
+            ("github.com:a/b//c", "https://github.com/a/b c "),
         ] {
-            check(&format!("http://{host}/x"), "refused", "network");
+            let Base { repository: it, path } = base_of(given).unwrap();
+            assert_eq!(format!("{} {path} {}", it.url, it.reference), expected);
+            assert!(it.has_submodules);
+        }
+        assert!(!base_of("https://h/a/b?submodules=false").unwrap().repository.has_submodules);
+        for given in ["https://h", "https://h/a.yaml", "https://h/a/b//../c"] {
+            assert_eq!(base_of(given), None, "{given}");
         }
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn objects(text: &str) -> Result<Vec<Document>, Error> {
     if found.iter().all(is_text) {
         return Ok(found);
     }
+    drop(found);
     let mut found = objects_with(text, |it, is_first| is_huge(it) || !is_first && !is_word(it))?;
     for Document { value, .. } in &mut found {
         let annotations = value.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
@@ -46,6 +47,8 @@ pub(super) fn kustomization(text: &str) -> Result<Value, Error> {
 
 /// Reads a kustomization that repeats a field. The last one counts, as in kustomize.
 pub(super) fn with_repeats(text: &str) -> Option<Value> {
+    // This reader has no limit of memory.
+    let text = Some(text).filter(|it| it.len() <= 1 << 20)?;
     kogge_goyaml::read(text, Version::V2).ok()?.first()?.to_json()
 }
 

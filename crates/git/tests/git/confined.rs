@@ -287,35 +287,21 @@ fn remote_bases_can_be_fetched_within_the_confinement() {
     let objects = rendered(&fixture, "", &Options::default());
     assert_eq!(objects[0].value["metadata"]["name"], "remote");
     let tenant = Options { access: Access::Network, ..Options::default() };
-    assert!(refused(&fixture, "", &tenant).contains("the hub's own machine"));
+    assert!(refused(&fixture, "", &tenant).contains("closed to tenants"));
 }
 
+/// Landlock would let `socket` pass, and refuse `connect`. Older kernels behave as this one does.
 #[test]
-fn git_of_a_tenant_supports_only_https_to_open_addresses() {
-    if !has_git() {
+fn kustomize_of_a_tenant_cannot_create_a_socket() {
+    if !can_confine() {
         return;
     }
-    let base = Fixture::with(&[("a.yaml", "a: 1\n")]);
-    let (secure, _) = Server::start_tls(base.place.path().to_owned(), None);
-    let (closed, _) = Server::start_tls(base.place.path().to_owned(), None);
-    let (secure, plain) = (secure.open(), Server::start(base.place.path().to_owned(), None));
-    let directory = open_directory();
-    // A kustomization with plugins can open connections.
-    let fixture = single("kustomization.yaml", "generators: []\n");
-    let lists = |url: &str| {
-        let script = format!("GIT_SSL_NO_VERIFY=1 git ls-remote '{url}' main >&2; exit 1");
-        let options = Options { access: Access::Network, ..built_by(directory.path(), &script) };
-        refused(&fixture, "", &options)
-    };
-    let head = base.fetch().commit;
-    let listed = lists(&format!("{}/origin", secure.url));
-    assert!(listed.contains(&head), "{listed}");
-    let error = lists(&format!("{}/origin", closed.url));
-    assert!(error.contains("closed to tenants") && closed.requests().is_empty(), "{error}");
-    for url in [format!("{}/origin", plain.url), format!("file://{}", base.origin().display())] {
-        let error = lists(&url);
-        assert!(error.contains("not allowed"), "{error}");
-    }
+    let (listener, directory) = (TcpListener::bind("127.0.0.1:0").unwrap(), open_directory());
+    let port = listener.local_addr().unwrap().port();
+    let script = format!("exec bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}'");
+    let options = Options { access: Access::Network, ..built_by(directory.path(), &script) };
+    let error = refused(&single("kustomization.yaml", "generators: []\n"), "", &options);
+    assert!(error.contains("socket: Network is unreachable"), "{error}");
 }
 
 #[test]

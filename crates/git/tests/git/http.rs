@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kogge_fetch::Proxy;
-use kogge_git::{Access, Credentials, FetchError, Quota, Reference, Remote};
+use kogge_git::{Access, Credentials, FetchError, Reference, Remote};
 
 use crate::{
-    repo::http::Server,
-    repo::{Fixture, git, has_git, proxy},
+    repo::http::{Server, open},
+    repo::{Fixture, Full, git, has_git, proxy},
 };
 
 /// A repository with a history, and a server for it.
@@ -398,36 +398,49 @@ fn repository_with_other_hashes_is_refused_by_name() {
     assert!(format!("{error:?}").contains("kogge supports only SHA-1"), "{error:?}");
 }
 
-#[derive(Debug)]
-struct Full;
-
-impl Quota for Full {
-    fn charge(&self, _: u64) -> Result<(), String> {
-        Err("no space".to_owned())
-    }
-}
-
 #[test]
-fn full_quota_stops_a_pack_and_drops_old_revisions_but_not_the_one_in_use() {
+fn full_quota_stops_a_pack_and_shrinking_keeps_only_the_revisions_in_use() {
     let Some((fixture, server)) = served(None) else { return };
-    let (branch, free) = (Reference::branch("main"), remote(&server.open()));
+    let (branch, free) = (Reference::branch("main"), remote(&open(server)));
     let free = Remote { access: Access::Network, ..free };
     let full = Remote { quota: Some(Arc::new(Full)), ..free.clone() };
     let change = |text| (fixture.write("a.yaml", text), fixture.commit()).1;
-    fixture.cache.fetch(&free, &branch).unwrap();
-    let used = change("a: used\n");
-    fixture.cache.fetch(&free, &branch).unwrap();
-    let digest = fixture.cache.tree(&used, "").unwrap().digest();
-    fixture.cache.keep(&digest);
-    assert_eq!(fixture.cache.fetch(&full, &branch).unwrap().commit, used);
-    let new = change("a: new\n");
-    for _ in 0..2 {
-        let error = fixture.cache.fetch(&full, &branch).unwrap_err();
-        assert!(error.to_string().ends_with("is too large: no space"), "{error:?}");
-    }
+    let [old, used, last] = ["a: old\n", "a: used\n", "a: last\n"].map(|text| {
+        change(text);
+        fixture.cache.tree(&fixture.cache.fetch(&free, &branch).unwrap().commit, "").unwrap()
+    });
+    let digests = [old.digest(), used.digest(), last.digest()];
+    drop((used, last));
+    fixture.cache.keep(&digests[1]);
+    assert!(fixture.cache.shrink() && !fixture.cache.shrink());
+    assert_eq!(digests.map(|it| fixture.cache.root(&it, "").is_some()), [false, true, true]);
+    assert_eq!(old.read("a.yaml").unwrap(), b"a: old\n", "a reader keeps its store");
+    drop(old);
     assert!(!fixture.place.path().join("cache/1.git").exists());
-    assert!(fixture.cache.root(&digest, "").unwrap().read("a.yaml").is_ok());
+
+    fixture.cache.fetch(&full, &branch).expect("the last commit is not fetched again");
+    let new = change("a: new\n");
+    let error = fixture.cache.fetch(&full, &branch).unwrap_err();
+    assert!(error.to_string().ends_with("is too large: no space"), "{error:?}");
     assert_eq!(fixture.cache.fetch(&free, &branch).unwrap().commit, new);
+    assert!(fixture.cache.tree(&new, "").unwrap().read("big/b.yaml").is_ok());
+}
+
+#[test]
+fn pack_of_a_tenant_with_a_large_file_is_fetched_again_in_its_turn() {
+    let Some((fixture, server)) = served(None) else { return };
+    let server = open(server);
+    let tenant = Remote { access: Access::Network, ..remote(&server) };
+    let requests = |text: &str| {
+        fixture.write("a.yaml", text);
+        let commit = fixture.commit();
+        assert_eq!(
+            fixture.cache.fetch(&tenant, &Reference::branch("main")).unwrap().commit,
+            commit
+        );
+        server.requests().len()
+    };
+    assert!(requests("small") < requests(&"a".repeat(33 << 20)));
 }
 
 #[test]
@@ -446,8 +459,7 @@ fn proxy_with_connect_also_carries_plain_connections() {
 #[test]
 fn server_whose_certificate_is_the_authority_in_the_secret_is_trusted() {
     let Some((fixture, _)) = served(None) else { return };
-    let is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-    let (server, ca) = Server::with_certificate(fixture.place.path().to_owned(), None, is_ca);
+    let (server, ca) = Server::start_self_signed(fixture.place.path().to_owned(), None);
     let fetch = |ca| {
         let credentials = Credentials { ca, ..Credentials::default() };
         fixture.cache.fetch(&Remote { credentials, ..remote(&server) }, &Reference::branch("main"))

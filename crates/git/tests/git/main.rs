@@ -1,6 +1,7 @@
 //! Fetches and renders of real repositories.
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
+mod bases;
 mod confined;
 mod http;
 mod kustomize;

@@ -12,10 +12,13 @@ use kogge_git::{FetchError, Renderer, Repository};
 use kogge_model::locks;
 use tempfile::TempDir;
 
-use super::disk::Disk;
+use super::disk::{Account, Disk};
 
 /// The bytes of cached builds, over all repositories. That is about 40,000 usual objects.
 const CACHED_BYTES: usize = 128 << 20;
+
+/// The start of the name of a plan's directory. No namespace starts with it.
+const SCRATCH: &str = ".tmp";
 
 #[derive(Clone)]
 pub(crate) struct Git {
@@ -23,6 +26,8 @@ pub(crate) struct Git {
     open: Arc<Mutex<BTreeMap<ObjectKey, Open>>>,
     pub renderer: Arc<Renderer>,
     pub disk: Disk,
+    /// The accounts of a fork's copies.
+    held: Arc<Mutex<Vec<Arc<Account>>>>,
     /// Remote bases have the limits of tenants in every namespace. Only plans set this.
     pub is_untrusted: bool,
 }
@@ -36,12 +41,18 @@ pub(crate) struct Open {
 impl Git {
     /// Stores the copies in `directory`, which may be deleted at any time.
     pub fn new(directory: PathBuf) -> Self {
+        // A hub that was killed has left the copies of its plans.
+        let entries = fs::read_dir(&directory).into_iter().flatten().flatten();
+        for it in entries.filter(|it| it.file_name().to_string_lossy().starts_with(SCRATCH)) {
+            drop(fs::remove_dir_all(it.path()));
+        }
         let renderer = Arc::new(Renderer::new(CACHED_BYTES));
         Self {
             directory,
             open: Arc::default(),
             renderer,
             disk: Disk::default(),
+            held: Arc::default(),
             is_untrusted: false,
         }
     }
@@ -89,10 +100,31 @@ impl Git {
     /// Shares the open copies, and creates further ones in a temporary directory.
     pub fn fork(&self) -> io::Result<(Self, TempDir)> {
         fs::create_dir_all(&self.directory)?;
-        let scratch = tempfile::tempdir_in(&self.directory)?;
+        let scratch = TempDir::with_prefix_in(SCRATCH, &self.directory)?;
         let open = Arc::new(Mutex::new(locks::lock(&self.open).clone()));
         let directory = scratch.path().to_owned();
-        Ok((Self { directory, open, disk: Disk::default(), ..self.clone() }, scratch))
+        Ok((Self { directory, open, held: Arc::default(), ..self.clone() }, scratch))
+    }
+
+    /// Counts the downloads of an account as long as this fork exists.
+    pub fn hold(&self, account: Arc<Account>) {
+        locks::lock(&self.held).push(account);
+    }
+
+    /// Counts the copy of a source again. `in_use` is the digest of its artifact. Blocks.
+    pub fn measure(&self, account: &Account, key: &ObjectKey, url: &str, in_use: &str) {
+        let copy = account.is_limited().then(|| self.stored(key, url).ok()?).flatten();
+        if let Some(copy) = &copy {
+            copy.keep(in_use);
+        }
+        account.measure(&self.path(key, url), copy.as_ref());
+    }
+
+    /// Lets the open copy of a source drop all trees but that of its new artifact.
+    pub fn keep(&self, key: &ObjectKey, digest: &str) {
+        if let Some(it) = locks::lock(&self.open).get(key) {
+            it.repository.keep(digest);
+        }
     }
 
     /// Takes a shared copy out of a fork, since a fetch into it may drop the commit that is in use.

@@ -82,7 +82,12 @@ impl Tenants {
 
     /// The bytes that the sources of all tenants may have on disk. `None` for a trusted namespace.
     pub fn source_storage(&self, namespace: &str) -> Option<u64> {
-        (self.access(namespace) == Access::Network).then_some(self.tenancy.source_storage)
+        self.storage_for(self.access(namespace))
+    }
+
+    /// [`Self::source_storage`] for a fetch that may have less access than its namespace.
+    pub fn storage_for(&self, access: Access) -> Option<u64> {
+        (access == Access::Network).then_some(self.tenancy.source_storage)
     }
 
     pub fn remote_bases(&self) -> bool {

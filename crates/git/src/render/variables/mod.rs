@@ -25,6 +25,8 @@ use expand::{Expander, Fault};
 const MARK: &str = "kustomize.toolkit.fluxcd.io/substitute";
 /// The bytes that all substitutions of one rendering can read and write.
 const BUDGET: usize = 64 << 20;
+/// The bytes that variables can add to one object. No stored object is larger.
+const GROWTH: usize = 3 << 20;
 
 /// The variables of a Kustomization.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -83,6 +85,9 @@ impl<'a> Substitution<'a> {
         }
         let text = kogge_goyaml::write(&Node::from_json(object), Version::V2);
         let expanded = self.expander.expand(&text).map_err(|it| explain(&it, was_encrypted))?;
+        if expanded.text.len() > text.len() + GROWTH {
+            return Err(format!("its variables add more than {} MiB", GROWTH >> 20));
+        }
         let may_quote = !was_encrypted && !expanded.has_secrets;
         *object = parse(&expanded.text).map_err(|reason| {
             let reason = if may_quote { format!(": {reason}") } else { String::new() };

@@ -27,6 +27,13 @@ fn check(cases: &[(&str, &str)]) {
 }
 
 #[test]
+fn variables_add_no_more_than_an_object_can_have() {
+    let variables = variables(&[("v", &"a".repeat(1 << 20))]);
+    let error = Substitution::new(&variables).apply(&mut json!({"a": "${v}".repeat(4)}), false);
+    assert_eq!(error.unwrap_err(), "its variables add more than 3 MiB");
+}
+
+#[test]
 fn only_braces_start_an_expression() {
     check(&[("$v $(v) ${v}$", "$v $(v) abc.Def.abc$"), ("$${v} $$v $$$$", "${v} $v $$")]);
     check(&[("$$${n}", "$4"), ("$${a=${n}}", "${a=4}"), (r"\\ \/ }", r"\\ \/ }")]);

@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use jiff::Timestamp;
-use kogge_git::{Author, Reference, Remote, Repository, Revision, Tree, commit_all, init_with};
+use kogge_git::{
+    Author, Quota, Reference, Remote, Repository, Revision, Tree, commit_all, init_with,
+};
 use tempfile::TempDir;
 
 /// A repository and a cache of it.
@@ -62,6 +64,16 @@ impl Fixture {
     /// The directory `path` in the latest commit of the branch main.
     pub fn tree(&self, path: &str) -> Tree {
         self.cache.tree(&self.fetch().commit, path).unwrap()
+    }
+}
+
+/// A quota without any space.
+#[derive(Debug)]
+pub struct Full;
+
+impl Quota for Full {
+    fn charge(&self, _: u64) -> Result<(), String> {
+        Err("no space".to_owned())
     }
 }
 

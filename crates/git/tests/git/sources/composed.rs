@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::Path;
+use std::sync::Arc;
 
 use insta::assert_snapshot;
-use kogge_git::{Access, Composition, Credentials, Include, Reference, Remote, Tree, init_with};
+use kogge_git::{
+    Access, Composition, Credentials, Include, Reference, Remote, Tree, init_with, lacks_space,
+};
 
-use crate::repo::http::Server;
-use crate::repo::{Fixture, at, author, git, has_git};
+use crate::repo::http::{Server, open};
+use crate::repo::{Fixture, Full, at, author, git, has_git};
 
 /// The paths of the composed tree's files, or the error with its causes.
 fn composed(fixture: &Fixture, remote: &Remote, composition: &Composition) -> String {
@@ -72,7 +75,7 @@ fn with_password(server: &Server) -> Remote {
 #[test]
 fn nested_submodules_are_fetched_once_with_the_credentials_of_their_host() {
     let Some(fixture) = with_submodules(|_| "../base".into()) else { return };
-    let server = Server::start(fixture.place.path().to_owned(), Some("Basic YTpi")).open();
+    let server = open(Server::start(fixture.place.path().to_owned(), Some("Basic YTpi")));
     let remote = Remote { access: Access::Network, ..with_password(&server) };
     assert_eq!(composed(&fixture, &remote, &recursing(&remote)), WITH_SUBMODULES);
     server.requests();
@@ -89,7 +92,7 @@ fn nested_submodules_are_fetched_once_with_the_credentials_of_their_host() {
 fn submodule_on_another_host_gets_no_credentials_and_has_the_limits_of_the_tenant() {
     let other = |root: &Path| Server::start(root.to_owned(), Some("Basic YTpi")).url + "/base";
     let Some(fixture) = with_submodules(other) else { return };
-    let home = Server::start(fixture.place.path().to_owned(), Some("Basic YTpi")).open();
+    let home = open(Server::start(fixture.place.path().to_owned(), Some("Basic YTpi")));
     let remote = with_password(&home);
     let error = composed(&fixture, &remote, &recursing(&remote));
     assert!(error.starts_with("could not fetch the submodule deploy/base: "), "{error}");
@@ -159,6 +162,14 @@ fn composed_tree_outlives_its_includes_and_a_restart() {
     drop(other);
     let again = Fixture::in_place(fixture.place);
     assert_eq!(paths(&again.cache.root(&digest, "").unwrap()), "a x/b");
+}
+
+#[test]
+fn included_files_need_space_on_disk() {
+    let (fixture, other) = (Fixture::with(&[("a", "")]), Fixture::with(&[("b", "other")]));
+    let composition = Composition { quota: Some(Arc::new(Full)), ..including(&other, "", "x") };
+    let error = fixture.cache.compose(&fixture.fetch().commit, &composition).unwrap_err();
+    assert!(lacks_space(&error), "{error:?}");
 }
 
 #[test]

@@ -49,6 +49,7 @@ impl Controller for ChartController {
             return Ok(None);
         };
         if it.typed.spec.suspend || it.typed.metadata.deletion_timestamp.is_some() {
+            self.0.measure(key);
             return Ok(None);
         }
         let copy = it.clone();

@@ -64,15 +64,23 @@ impl Charts {
         Self { hub, git, storage: Storage::new(directory), indexes: Arc::default() }
     }
 
-    fn account(&self, key: &ObjectKey) -> Account {
+    fn account(&self, key: &ObjectKey) -> Arc<Account> {
         self.git.disk.account(key, self.hub.tenants.source_storage(&key.namespace))
     }
 
     /// Stores the file of an artifact, if its tenant has the space. Blocks.
     fn keep(&self, key: &ObjectKey, digest: &str, file: NamedTempFile) -> Result<(), Failure> {
         let size = file.as_file().metadata().map_err(|it| Failure::of_storage(&it))?.len();
-        self.account(key).charge(size).map_err(Failure::no_space)?;
-        self.storage.keep(key, digest, file).map_err(|it| Failure::of_storage(&it))
+        let account = self.account(key);
+        account.charge(size).map_err(Failure::no_space)?;
+        self.storage.keep(key, digest, file).map_err(|it| Failure::of_storage(&it))?;
+        account.measure(&self.storage.directory(key), None);
+        Ok(())
+    }
+
+    /// Counts the files of an object again.
+    fn measure(&self, key: &ObjectKey) {
+        self.account(key).measure(&self.storage.directory(key), None);
     }
 
     /// Removes the files of a deleted object.
@@ -139,7 +147,7 @@ impl Charts {
         // A reader may still have the previous status.
         let previous = typed.status.artifact.as_ref().map_or("", |it| &it.digest);
         self.storage.retain(key, &[&artifact.digest, previous]);
-        self.account(key).measure(&self.storage.directory(key));
+        self.measure(key);
         Ok(plan.next_check)
     }
 }

@@ -43,6 +43,7 @@ impl Controller for RepositoryController {
         };
         let is_suspended = it.typed.spec.suspend && !it.typed.spec.is_oci();
         if is_suspended || it.typed.metadata.deletion_timestamp.is_some() {
+            self.0.measure(key);
             return Ok(None);
         }
         let copy = it.clone();
@@ -85,6 +86,7 @@ impl Charts {
             passes_credentials: spec.pass_credentials,
             is_insecure: spec.insecure,
             index: artifact.map(|artifact| self.storage.path(&it.key, &artifact.digest)),
+            quota: Some(self.account(&it.key)),
         })
     }
 
@@ -100,10 +102,10 @@ impl Charts {
         };
         match all.iter().filter(has_url).find_map(|it| self.stored(&ObjectKey::of(it))) {
             Some(it) => self.repository(&it),
-            None => Repository::new(Settings::new(
-                url,
-                Options::new(self.hub.tenants.access(namespace)),
-            )),
+            None => Repository::new(Settings {
+                quota: Some(self.account(&ObjectKey::new(GROUP, REPOSITORY, namespace, ""))),
+                ..Settings::new(url, Options::new(self.hub.tenants.access(namespace)))
+            }),
         }
     }
 

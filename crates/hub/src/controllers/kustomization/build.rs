@@ -96,8 +96,10 @@ impl KustomizationController {
         let access = if self.git.is_untrusted { Access::Network } else { access };
         let (remote_bases, owner) =
             (self.hub.tenants.remote_bases(), it.metadata.namespace.clone());
-        let options =
-            Options { access, remote_bases, owner, ignore: source.ignore.clone(), ..options };
+        let key = ObjectKey::new(GROUP, "Kustomization", &owner, &it.metadata.name);
+        let quota = Some(self.git.disk.account(&key, self.hub.tenants.storage_for(access)) as _);
+        let ignore = source.ignore.clone();
+        let options = Options { access, remote_bases, owner, quota, ignore, ..options };
         let (git, path) = (self.git.clone(), it.spec.path.clone());
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {

@@ -15,6 +15,11 @@ use tokio::sync::Semaphore;
 /// repository with thousands of Kustomizations.
 const QUEUE_LENGTH: usize = 5_000;
 
+/// The bytes of the notifications that wait in one namespace, and in all. A usual one has 1 KiB, but
+/// its message and its annotations may be long.
+const NAMESPACE_BYTES: usize = 64 << 20;
+const TOTAL_BYTES: usize = 512 << 20;
+
 /// The number of requests at a time for the Providers of one namespace. Each takes a thread, and a
 /// tenant must not use up the hub's threads.
 const REQUESTS: usize = 16;
@@ -25,6 +30,15 @@ pub(super) struct Delivery {
     pub event: Arc<Event>,
 }
 
+impl Delivery {
+    fn bytes(&self) -> usize {
+        let Event { labels, annotations, metadata, message, .. } = &*self.event;
+        let entries = labels.iter().chain(annotations).chain(metadata);
+        let entry = |it: (&String, &String)| size_of::<[String; 2]>() + it.0.len() + it.1.len();
+        size_of::<Event>() + message.len() + entries.map(entry).sum::<usize>()
+    }
+}
+
 #[derive(Clone, Default)]
 pub(crate) struct Outbox(Arc<Mutex<State>>);
 
@@ -32,6 +46,9 @@ pub(crate) struct Outbox(Arc<Mutex<State>>);
 struct State {
     /// A queue exists exactly while a task drains it.
     queues: BTreeMap<ObjectKey, Queue>,
+    /// The bytes in the queues of each namespace.
+    bytes: BTreeMap<String, usize>,
+    total: usize,
     /// The condition `Delivered` of each Provider.
     results: BTreeMap<ObjectKey, Condition>,
     permits: BTreeMap<String, Weak<Semaphore>>,
@@ -44,14 +61,20 @@ struct Queue {
 }
 
 impl Outbox {
-    /// Queues a notification. A full queue drops its oldest one. If this returns true, the caller
+    /// Queues a notification. A full queue drops its oldest ones. If this returns true, the caller
     /// must start a task that calls [`Outbox::pop`] until it returns `None`.
     pub(super) fn push(&self, provider: &ObjectKey, delivery: Delivery) -> bool {
-        let mut state = locks::lock(&self.0);
-        let is_new = !state.queues.contains_key(provider);
-        let queue = state.queues.entry(provider.clone()).or_default();
-        if QUEUE_LENGTH <= queue.waiting.len() {
-            queue.waiting.pop_front();
+        let State { queues, bytes, total, .. } = &mut *locks::lock(&self.0);
+        let is_new = !queues.contains_key(provider);
+        let queue = queues.entry(provider.clone()).or_default();
+        let (own, added) = (bytes.entry(provider.namespace.clone()).or_default(), delivery.bytes());
+        (*own, *total) = (*own + added, *total + added);
+        while (QUEUE_LENGTH <= queue.waiting.len()
+            || NAMESPACE_BYTES < *own
+            || TOTAL_BYTES < *total)
+            && let Some(oldest) = queue.waiting.pop_front()
+        {
+            (*own, *total) = (*own - oldest.bytes(), *total - oldest.bytes());
             queue.dropped += 1;
         }
         queue.waiting.push_back(delivery);
@@ -63,10 +86,14 @@ impl Outbox {
         let mut state = locks::lock(&self.0);
         let queue = state.queues.get_mut(provider)?;
         let next = queue.waiting.pop_front().map(|it| (it, std::mem::take(&mut queue.dropped)));
-        if next.is_none() {
+        let Some((delivery, dropped)) = next else {
             state.queues.remove(provider);
-        }
-        next
+            return None;
+        };
+        state.total -= delivery.bytes();
+        let left = state.bytes.remove(&provider.namespace).unwrap_or(0) - delivery.bytes();
+        state.bytes.extend((0 < left).then(|| (provider.namespace.clone(), left)));
+        Some((delivery, dropped))
     }
 
     /// The permits for the requests of a namespace.
@@ -118,5 +145,21 @@ mod tests {
         assert!(!push(&other, 1), "its task still runs");
         assert_eq!([pop(&other), pop(&other)], [Some(("1".into(), 0)), None]);
         assert!(push(&other, 2), "its task has ended");
+    }
+
+    #[test]
+    fn long_notifications_fill_only_the_share_of_their_namespace() {
+        let (outbox, filter) = (Outbox::default(), Arc::new(Filter::compile(Alert::default())));
+        let event = Arc::new(Event { message: "a".repeat(1 << 20), ..Event::default() });
+        let kept = |namespace: &str, name, count| {
+            let provider = ObjectKey::new("", "Provider", namespace, name);
+            for _ in 0..count {
+                outbox.push(&provider, Delivery { filter: filter.clone(), event: event.clone() });
+            }
+            locks::lock(&outbox.0).queues[&provider].waiting.len()
+        };
+        assert_eq!([kept("shop", "a", 60), kept("shop", "b", 60)], [60, 3]);
+        let others: Vec<_> = (0..9).map(|it| kept(&it.to_string(), "a", 100)).collect();
+        assert_eq!(others, [63, 63, 63, 63, 63, 63, 63, 7, 1]);
     }
 }

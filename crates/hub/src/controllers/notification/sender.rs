@@ -11,7 +11,7 @@ use kogge_api::{
     parse_duration,
 };
 use kogge_client::ObjectKey;
-use kogge_fetch::{Client, Host, Options, Proxy, Response, Retry, SecretData, Tls, redirected};
+use kogge_fetch::{Client, Options, Proxy, Retry, SecretData, Tls};
 use kogge_notify::provider::{Destination, Notification, Request, Service};
 use tokio::time::Instant;
 
@@ -34,9 +34,6 @@ const RETRIES: usize = 5;
 
 /// The time between two checks whether a waiting Provider has changed.
 const CHANGE_CHECK: Duration = Duration::from_secs(5);
-
-/// A repository may have been renamed more than once.
-const MAX_REDIRECTS: usize = 3;
 
 const LARGEST_RESPONSE: u64 = 1 << 20;
 
@@ -201,7 +198,10 @@ impl Connection {
 
     /// Returns the body of a successful response.
     fn request(&self, it: &Request) -> Result<Vec<u8>, Failure> {
-        let response = self.follow(it).map_err(|error| Failure {
+        let method = if it.body.is_some() { "POST" } else { "GET" };
+        let headers: Vec<(&str, &str)> = it.headers.iter().map(|it| (&*it.0, &*it.1)).collect();
+        let response = self.client.send_to_server(method, &it.url, &headers, it.body.as_deref());
+        let response = response.map_err(|error| Failure {
             message: format!("the request failed: {}", self.destination.redact(&error.reason())),
             retry: Some(Retry::Soon),
         })?;
@@ -217,27 +217,6 @@ impl Connection {
             response.explanation().map(|it| format!(": {}", self.destination.redact_response(&it)));
         let message = format!("the server responded with {status}{}", reason.unwrap_or_default());
         Err(Failure { message, retry })
-    }
-
-    /// Repeats a request at the target of a redirect, if that is the same server.
-    fn follow(&self, it: &Request) -> kogge_fetch::Result<Response> {
-        let method = if it.body.is_some() { "POST" } else { "GET" };
-        let headers: Vec<(&str, &str)> = it.headers.iter().map(|it| (&*it.0, &*it.1)).collect();
-        let (home, mut url, mut redirects) = (Host::of(&it.url), it.url.clone(), 0..MAX_REDIRECTS);
-        loop {
-            let response = self.client.send(method, &url, &headers, it.body.as_deref())?;
-            // After 302 and 303 the server may have acted on the request.
-            let location =
-                response.header("location").filter(|_| matches!(response.status, 301 | 307 | 308));
-            let next = location.and_then(|it| redirected(&url, it));
-            let is_home = |to: &String| {
-                home.as_ref().zip(Host::of(to)).is_some_and(|(it, to)| it.trusts(&to))
-            };
-            match next.filter(is_home).zip(redirects.next()) {
-                Some((next, _)) => url = next,
-                None => return Ok(response),
-            }
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use kogge_client::chain;
 use kogge_fetch::Retry;
-use kogge_git::{ComposeError, FetchError};
+use kogge_git::{ComposeError, FetchError, lacks_space};
 
 pub(super) const FETCH_FAILED: &str = "FetchFailed";
 pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
@@ -58,6 +58,10 @@ impl Failure {
         Self::new(STORAGE_FAILED, TOO_LARGE, message).retrying(Retry::Late)
     }
 
+    pub fn lacks_space(&self) -> bool {
+        self.reason == TOO_LARGE
+    }
+
     pub fn retrying(self, retry: Retry) -> Self {
         Self { retry, ..self }
     }
@@ -75,12 +79,12 @@ impl Failure {
 impl From<FetchError> for Failure {
     fn from(error: FetchError) -> Self {
         let reason = match error {
+            _ if lacks_space(&error) => return Self::no_space(chain(&error)),
             FetchError::AuthRefused { .. }
             | FetchError::HostKey { .. }
             | FetchError::BadCredentials { .. } => AUTHENTICATION_FAILED,
             FetchError::BadUrl { .. } => URL_INVALID,
             FetchError::Store { .. } => STORAGE_FAILED,
-            FetchError::TooLarge { .. } => return Self::no_space(chain(&error)),
             _ => GIT_FAILED,
         };
         Self::fetch(reason, chain(&error)).retrying(error.retry())
@@ -90,6 +94,7 @@ impl From<FetchError> for Failure {
 impl From<ComposeError> for Failure {
     fn from(error: ComposeError) -> Self {
         match error {
+            _ if lacks_space(&error) => Self::no_space(chain(&error)),
             ComposeError::Store(error) => error.into(),
             ComposeError::Include { .. } => Self::new(STORAGE_FAILED, "CopyFailure", chain(&error)),
             ComposeError::Submodule { ref source, .. } => {

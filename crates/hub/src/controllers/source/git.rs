@@ -9,8 +9,7 @@ use kogge_api::flux::{
 };
 use kogge_client::ObjectKey;
 use kogge_git::{
-    Composition, Credentials, Quota as _, Reference, Remote, Repository, Revision, SignatureError,
-    TrustedKeys,
+    Composition, Credentials, Reference, Remote, Repository, Revision, SignatureError, TrustedKeys,
 };
 
 use super::{
@@ -70,28 +69,28 @@ impl Fetch for GitFetch {
         })
     }
 
-    fn run(mut self, git: &Git, account: &Account) -> Result<Fetched<GitObserved>, Failure> {
+    fn run(mut self, git: &Git, account: &Arc<Account>) -> Result<Fetched<GitObserved>, Failure> {
         self.charge_to(account);
         let repository = git.repository(&self.key, &self.remote.url)?;
         let in_use = self.before.artifact.as_ref().map_or("", |it| it.digest.as_str());
         let was_lost = repository.root(in_use, "").is_none();
         repository.keep(in_use);
-        let revision = repository.fetch(&self.remote, &self.reference)?;
-        // An include is a copy, whose size is known only afterwards.
-        if self.settings.included_artifacts != self.before.observed.included_artifacts
-            && let Err(message) = account.charge(0)
-        {
-            repository.shrink()?;
-            return Err(Failure::no_space(message));
+        let attempt =
+            || self.finish(git, &repository, &repository.fetch(&self.remote, &self.reference)?);
+        let mut fetched = attempt();
+        // The account can shrink all copies but this one, which is being written.
+        if fetched.as_ref().is_err_and(Failure::lacks_space) && repository.shrink() {
+            account.measure(repository.directory(), Some(&repository));
+            fetched = attempt();
         }
-        Ok(Fetched { was_lost, ..self.finish(git, &repository, &revision)? })
+        Ok(Fetched { was_lost, ..fetched? })
     }
 }
 
 impl GitFetch {
-    pub fn charge_to(&mut self, account: &Account) {
+    pub fn charge_to(&mut self, account: &Arc<Account>) {
         for remote in [&mut self.remote].into_iter().chain(&mut self.submodules) {
-            remote.quota = Some(Arc::new(account.clone()));
+            remote.quota = Some(account.clone());
         }
     }
 
@@ -127,6 +126,7 @@ impl GitFetch {
             submodules: self.submodules.clone(),
             sparse: self.settings.sparse_checkout.clone(),
             includes: self.includes.iter().map(|it| it.open(git)).collect::<Result<_, _>>()?,
+            quota: self.remote.quota.clone(),
         };
         Ok(repository.compose(&revision.commit, &composition)?.digest())
     }

@@ -15,7 +15,10 @@ mod unsupported;
 
 use std::{
     fs,
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -53,6 +56,9 @@ pub(crate) const API_VERSION: &str = "source.toolkit.fluxcd.io/v1";
 const GIT: &str = "GitRepository";
 const OCI: &str = "OCIRepository";
 
+const URL: &str = "/spec/url";
+const DIGEST: &str = "/status/artifact/digest";
+
 /// A fetch that takes longer reports its progress. A faster one writes its status only once.
 const SLOW: Duration = Duration::from_secs(1);
 
@@ -68,7 +74,7 @@ trait Fetch: Send + Sized + 'static {
     fn prepare(inputs: &Inputs<'_>, it: &Source<Self>) -> Result<Self, Failure>;
 
     /// Blocks.
-    fn run(self, git: &Git, account: &Account) -> Result<Fetched<Self::Settings>, Failure>;
+    fn run(self, git: &Git, account: &Arc<Account>) -> Result<Fetched<Self::Settings>, Failure>;
 }
 
 pub(crate) struct SourceController {
@@ -111,6 +117,9 @@ impl SourceController {
         let plan = decide(&Observed { metadata, status, unsupported, fetched: &fetched, now });
         if let Some(status) = plan.status {
             self.write_status(key, json!(status)).await?;
+            if let Ok(it) = &fetched {
+                self.git.keep(key, &it.artifact.digest);
+            }
         }
         if let Some((warning, reason, message)) = plan.event {
             let artifact = fetched.as_ref().map(|it| it.artifact.clone()).unwrap_or_default();
@@ -124,7 +133,7 @@ impl SourceController {
         Ok(Some(time_until_fetch(interval, retry, (metadata, &status.conditions), now)))
     }
 
-    fn account(&self, key: &ObjectKey) -> Account {
+    fn account(&self, key: &ObjectKey) -> Arc<Account> {
         self.git.disk.account(key, self.hub.tenants.source_storage(&key.namespace))
     }
 
@@ -137,16 +146,21 @@ impl SourceController {
                 if !only.name.is_empty() && (&namespace, &name) != (&only.namespace, &only.name) {
                     continue;
                 }
-                let uses_it = |key: &ObjectKey| {
-                    let source = hub.cache.value(key);
-                    source.is_some_and(|it| git.path(key, object::text(&it, "/spec/url")) == path)
+                let user = |kind| {
+                    let key = ObjectKey::new(GROUP, kind, &namespace, &name);
+                    let source = hub.cache.value(&key)?;
+                    (git.path(&key, object::text(&source, URL)) == path).then_some((key, source))
                 };
-                let sources = [GIT, OCI].map(|kind| ObjectKey::new(GROUP, kind, &namespace, &name));
-                match sources.into_iter().find(uses_it) {
-                    Some(key) => {
-                        git.disk
-                            .account(&key, hub.tenants.source_storage(&namespace))
-                            .measure(&path);
+                match [GIT, OCI].into_iter().find_map(user) {
+                    Some((key, it)) => {
+                        let account =
+                            git.disk.account(&key, hub.tenants.source_storage(&namespace));
+                        git.measure(
+                            &account,
+                            &key,
+                            object::text(&it, URL),
+                            object::text(&it, DIGEST),
+                        );
                     }
                     // The next start of the hub removes it if this fails.
                     None => drop(fs::remove_dir_all(path)),
@@ -164,10 +178,11 @@ impl SourceController {
         fetch: F,
     ) -> Result<Fetched<F::Settings>, Failure> {
         let (git, account) = (self.git.clone(), self.account(key));
-        let path = git.path(key, object::text(object, "/spec/url"));
+        let [url, in_use] = [URL, DIGEST].map(|it| object::text(object, it).to_owned());
+        let source = key.clone();
         let mut running = tokio::task::spawn_blocking(move || {
             let fetched = fetch.run(&git, &account);
-            account.measure(&path);
+            git.measure(&account, &source, &url, &in_use);
             fetched
         });
         let ended = if let Ok(ended) = tokio::time::timeout(SLOW, &mut running).await {

@@ -1,26 +1,32 @@
 //! Pulls an OCIRepository: selects the tag and the layer, and stores the layer's files as a tree.
 
+use std::{
+    io::{self, Seek as _},
+    sync::Arc,
+};
+
 use kogge_api::flux::{
     Artifact, LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec, SourceStatus,
 };
 use kogge_client::{ObjectKey, chain};
 use kogge_fetch::{
     Client, Error, Location, Login, Manifest, Options, Registry, Retry, Tls, archive,
-    archive::Files,
 };
-use kogge_git::{Quota as _, Range, version_of};
+use kogge_git::{
+    Charged, Quota as _, Range, Repository, UNPACKING, lacks_space, on_disk, version_of,
+};
 use regex::bytes::RegexBuilder;
 
 use super::{
     Fetch,
     decide::Fetched,
-    failure::{Failure, URL_INVALID},
+    failure::{Failure, STORAGE_FAILED, URL_INVALID},
     inputs::Inputs,
     timeout,
 };
 use crate::engine::{disk::Account, git::Git};
 
-/// The largest layer, and the most that it may unpack to. Both are held in memory.
+/// The largest layer, and the most that it may unpack to. Its files are held in memory.
 const MAX_BYTES: u64 = 100 << 20;
 
 /// The layer of a Helm chart. Its tag has `_` for the `+` of its version.
@@ -57,7 +63,7 @@ impl Fetch for OciFetch {
         })
     }
 
-    fn run(self, git: &Git, account: &Account) -> Result<Fetched<OciObserved>, Failure> {
+    fn run(self, git: &Git, account: &Arc<Account>) -> Result<Fetched<OciObserved>, Failure> {
         let repository = git.repository(&self.key, &self.url)?;
         let known = self.before.artifact.clone().unwrap_or_default();
         let was_lost = repository.root(&known.digest, "").is_none();
@@ -76,13 +82,8 @@ impl Fetch for OciFetch {
             let digest = if is_stored && revision == known.revision {
                 known.digest
             } else {
-                let files = self.pull(&manifest).map_err(|it| after_pull(it).at(&revision))?;
-                if let Err(message) = account.charge(files.values().map(|it| it.len() as u64).sum())
-                {
-                    repository.shrink()?;
-                    return Err(Failure::no_space(message).at(&revision));
-                }
-                repository.import(&files, &revision)?.digest()
+                let pulled = self.pull(&manifest, &repository, account);
+                pulled.map_err(|it| after_pull(it).at(&revision))?
             };
             Artifact { revision, digest, metadata: manifest.annotations, ..Artifact::default() }
         };
@@ -107,16 +108,27 @@ impl OciFetch {
         })
     }
 
-    fn pull(&self, manifest: &Manifest) -> Result<Files, Failure> {
+    /// Stores the files of the layer, and returns the digest of their tree.
+    fn pull(
+        &self,
+        manifest: &Manifest,
+        repository: &Repository,
+        account: &Account,
+    ) -> Result<String, Failure> {
         let wanted = &self.layer.media_type;
         let layer = manifest.layers.iter().find(|it| wanted.is_empty() || it.media_type == *wanted);
         let layer =
             layer.ok_or_else(|| Failure::fetch(LAYER_FAILED, no_layer(manifest, wanted)))?;
-        let mut packed = Vec::new();
+        let no_file = |it: io::Error| {
+            Failure::new(STORAGE_FAILED, LAYER_FAILED, format!("could not store the layer: {it}"))
+        };
+        let mut packed = tempfile::tempfile().map_err(no_file)?;
         self.registry
-            .blob(layer, &mut packed, MAX_BYTES)
+            .blob(layer, &mut Charged(&mut packed, Some(account)), MAX_BYTES)
             .map_err(|it| failure(PULL_FAILED, &it))?;
-        let mut files = archive::read(packed.as_slice(), MAX_BYTES).map_err(|error| {
+        packed.rewind().map_err(no_file)?;
+        let _permit = UNPACKING.acquire(&self.key.namespace);
+        let mut files = archive::read(packed, MAX_BYTES).map_err(|error| {
             let message = format!("could not unpack the layer {}: {error}", layer.media_type);
             Failure::fetch(LAYER_FAILED, message)
         })?;
@@ -124,7 +136,9 @@ impl OciFetch {
             // A copy has all files, so no pattern may apply.
             files.retain(|path, _| path.rsplit('/').next() != Some(".sourceignore"));
         }
-        Ok(files)
+        let bytes = files.values().map(|it| on_disk(it.len() as u64)).sum();
+        account.charge(bytes).map_err(Failure::no_space)?;
+        Ok(repository.import(&files, "")?.digest())
     }
 }
 
@@ -211,7 +225,9 @@ fn login(
 }
 
 fn failure(reason: &'static str, error: &Error) -> Failure {
-    if error.is_about_credentials() {
+    if lacks_space(error) {
+        return Failure::no_space(chain(error));
+    } else if error.is_about_credentials() {
         return Failure::authentication(chain(error)).retrying(error.retry());
     }
     Failure::fetch(reason, chain(error)).retrying(error.retry())

@@ -30,8 +30,11 @@ impl SourceController {
         if let Some(remote) = fetch.submodules.as_mut().filter(|_| !is_trusted) {
             (remote.credentials, remote.access) = (Credentials::default(), Access::Network);
         }
-        fetch.charge_to(&self.account(key));
-        let (git, key, references) = (self.git.clone(), key.clone(), references(name));
+        let access = if is_trusted { fetch.remote.access } else { Access::Network };
+        let account = self.git.disk.account(key, self.hub.tenants.storage_for(access));
+        fetch.charge_to(&account);
+        self.git.hold(account);
+        let (git, key, references) = (self.git.clone(), key.clone(), Reference::meanings(name));
         let fetched = tokio::task::spawn_blocking(move || first(&git, &key, fetch, references));
         let fetched = fetched.await.map_err(|it| it.to_string())?.map_err(|it| it.message)?;
         Ok(fetched.map(|Fetched { artifact, verified, .. }| {
@@ -58,18 +61,4 @@ fn first(
         }
     }
     Ok(None)
-}
-
-/// The possible meanings of a name. A branch comes before a tag.
-fn references(name: &str) -> Vec<Reference> {
-    let (given, none) = (Some(name.to_owned()), Reference::default());
-    if name.is_empty() {
-        Vec::new()
-    } else if name.starts_with("refs/") {
-        vec![Reference { name: given, ..none }]
-    } else if name.len() == 40 && name.bytes().all(|it| it.is_ascii_hexdigit()) {
-        vec![Reference { commit: given, ..none }]
-    } else {
-        vec![Reference::branch(name), Reference { tag: given, ..none }]
-    }
 }

@@ -143,7 +143,7 @@ fn a_plan_stays_within_the_rights_of_its_caller() {
         let base = format!("resources: ['http://{address}/a.yaml']");
         fs::write(files.join("kustomization.yaml"), base).expect("written");
         run_git(&files, "checkout -b next; add .; commit -m next; checkout main");
-        jane.kogge("plan --from next").fails("an address of the hub's own machine");
+        jane.kogge("plan --from next").fails("closed to tenants");
     });
 }
 

@@ -1,11 +1,13 @@
 //! Sources beyond a plain commit: includes, submodules, signatures and OCI artifacts.
 
 mod git;
+#[cfg(target_os = "linux")]
+mod memory;
 mod oci;
 mod services;
 mod tenants;
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Command};
 
 use kogge_fetch::archive;
 use kogge_testkit::{Process, process::Leash, registry::Server};
@@ -35,7 +37,10 @@ fn artifact(registry: &Server, name: &str, files: &[(&str, &str)]) -> String {
 }
 
 fn start(data: &Path, flags: &[&str]) -> Process {
-    let mut command = kogge();
+    start_as(kogge(), data, flags)
+}
+
+fn start_as(mut command: Command, data: &Path, flags: &[&str]) -> Process {
     command.args(["hub", "--port", "0", "--data-dir"]).arg(data).args(flags);
     let log = data.with_extension("log");
     drop(fs::remove_file(&log));
@@ -51,10 +56,14 @@ impl Hub {
     }
 
     fn start_with(flags: &[&str]) -> Option<Self> {
+        Self::start_as(kogge(), flags)
+    }
+
+    fn start_as(command: Command, flags: &[&str]) -> Option<Self> {
         let dir = tempfile::tempdir().expect("temp dir");
         let data = dir.path().join("data");
         let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let process = start(&data, flags);
+        let process = start_as(command, &data, flags);
         let namespace = "apiVersion: v1\nkind: Namespace\nmetadata: {name: kogge-system}";
         kubectl.send("apply", namespace);
         Some(Self { kubectl, process, dir })

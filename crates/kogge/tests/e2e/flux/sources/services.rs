@@ -1,7 +1,9 @@
 //! Sources spare their servers: registries count pulls, and Git hosts count refused logins.
 
+use std::fs;
+
 use kogge_fetch::archive;
-use kogge_testkit::{registry::Server, wait_until};
+use kogge_testkit::{git, registry::Server, wait_until};
 
 use super::{Hub, artifact};
 use crate::common::SOON;
@@ -48,4 +50,22 @@ fn sources_repeat_no_download_and_wait_as_their_servers_ask() {
     artifact(&server, "tag", &[("a", "b")]);
     let has_moved = || hub.get("ocirepo/tag", ".status.artifact.revision") != before;
     wait_until(SOON, "the moved tag is pulled", || has_moved().then_some(()));
+}
+
+/// The server refuses each request, but a request shows that the hub has accepted its certificate.
+#[test]
+fn self_signed_certificate_is_trusted_for_an_issuer_and_a_bucket() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, pem) = git::Server::start_self_signed(dir.path().to_owned(), Some("nobody"));
+    fs::write(dir.path().join("ca.crt"), pem).unwrap();
+    fs::write(dir.path().join("aws"), kogge_testkit::s3::CREDENTIALS).unwrap();
+    let (url, dir) = (&server.url, dir.path().display());
+    let flags = format!("--oidc-issuer-url={url} --oidc-client-id=a --oidc-ca-file={dir}/ca.crt");
+    let Some(hub) = Hub::start_with(&flags.split(' ').collect::<Vec<_>>()) else { return };
+    let flags = format!("--s3-url={url} --cacert={dir}/ca.crt --credentials-file={dir}/aws");
+    hub.kubectl.kogge(&format!("backup location add a s3://bucket {flags}")).fails("401");
+    let is_discovery = |it: &String| it == "GET /.well-known/openid-configuration";
+    wait_until(SOON, "the hub asks the issuer", || {
+        server.requests().into_iter().find(is_discovery)
+    });
 }

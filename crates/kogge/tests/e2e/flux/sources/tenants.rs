@@ -71,7 +71,9 @@ fn tenants_reach_no_closed_address_through_git_or_kustomize() {
         hub.verdict("GitRepository", "ssh", &ssh),
     ];
     assert_eq!(closed.requests(), []);
-    assert!(verdicts.iter().all(|it| it.contains("closed to tenants")), "{verdicts:#?}");
+    let (generators, others) = verdicts.split_at(2);
+    assert!(generators.iter().all(|it| it.contains("cannot use in a generator")), "{verdicts:#?}");
+    assert!(others.iter().all(|it| it.contains("closed to tenants")), "{verdicts:#?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Limits the number of concurrent builds. The others wait, and their namespaces take turns.
+//! Limits the number of concurrent steps that need much memory. The others wait, and their namespaces take turns.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -10,7 +10,19 @@ use kogge_model::locks;
 /// these. kustomize uses several processors, so more concurrent builds would hardly be faster.
 const CONCURRENCY: usize = 2;
 
-static QUEUE: Mutex<Queue> = Mutex::new(Queue { running: 0, waiting: VecDeque::new() });
+/// Runs of kustomize.
+pub(crate) static BUILDS: Turns = Turns::new();
+
+/// Steps in this process that unpack or parse a large download. None of them may wait for a server.
+pub static UNPACKING: Turns = Turns::new();
+
+/// Fetches of a tenant's packs with large objects.
+pub(crate) static LARGE_PACKS: Turns = Turns::new();
+
+/// The largest text that is parsed without a turn, so that usual builds never wait.
+pub(crate) const SMALL: usize = 256 << 10;
+
+pub struct Turns(Mutex<Queue>);
 
 #[derive(Default)]
 struct Queue {
@@ -19,20 +31,26 @@ struct Queue {
     waiting: VecDeque<(String, VecDeque<Sender<()>>)>,
 }
 
-/// The permission to run a build until this is dropped.
-pub(super) struct Permit(());
+/// The permission to run a step until this is dropped.
+pub struct Permit(&'static Turns);
 
-/// Waits until a build of the namespace `owner` can run.
-pub(super) fn acquire(owner: &str) -> Permit {
-    let turn = locks::lock(&QUEUE).join(owner);
-    // The queue drops a sender only after it has sent.
-    let _ = turn.recv();
-    Permit(())
+impl Turns {
+    const fn new() -> Self {
+        Self(Mutex::new(Queue { running: 0, waiting: VecDeque::new() }))
+    }
+
+    /// Waits until a step of the namespace `owner` can run.
+    pub fn acquire(&'static self, owner: &str) -> Permit {
+        let turn = locks::lock(&self.0).join(owner);
+        // The queue drops a sender only after it has sent.
+        let _ = turn.recv();
+        Permit(self)
+    }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        locks::lock(&QUEUE).leave();
+        locks::lock(&self.0.0).leave();
     }
 }
 

@@ -5,6 +5,9 @@
 //! directories of the repository into the directory that refers to them. Neither a plugin nor a
 //! remote base can then read a file of this machine.
 
+mod contents;
+mod fetched;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use gix::ObjectId;
@@ -12,18 +15,16 @@ use kogge_model::yaml;
 use kogge_sops::Format;
 use serde_json::Value;
 
+use super::bases::Bases;
 use super::error::OUTSIDE;
 use super::mentions::{self, Kind, Mention, PLUGINS, is_same};
-use super::plain::{invalid, refuse_pointer, text};
+use super::plain::{invalid, text};
 use super::remote::{Place, is_url, may_be_remote, place_of};
-use super::{BuildError, Decryption, KUSTOMIZATIONS, scalars};
-use crate::error::TreeError;
+use super::{BuildError, KUSTOMIZATIONS, Options, scalars};
 use crate::path::{join, lies_in, resolve, split};
 use crate::remote::Access;
 use crate::source::{ChildKind, Node, Source};
 
-/// The total size of the files that a build can read.
-const MAX_SIZE: usize = 64 << 20;
 /// The largest size of a file for plugins. No object can contain more.
 const MAX_PLUGIN_FILE: u64 = 1 << 20;
 /// The directory for copies of files from other directories. It is in the directory of the
@@ -41,9 +42,6 @@ pub(super) struct Top {
     pub keeps_origins: bool,
     /// The places that were read to generate it.
     pub reach: Reach,
-    /// The parts of this machine that remote bases may use.
-    pub access: Access,
-    pub remote_bases: bool,
 }
 
 /// The files of one build.
@@ -77,48 +75,56 @@ enum Content {
     /// A file of the repository and its use; `None` if only a plugin might use it.
     Stored(ObjectId, Option<Kind>),
     Written(String),
-}
-
-/// The files to write for kustomize.
-#[derive(Default)]
-pub(super) struct Contents<'a> {
-    pub files: Vec<(&'a str, Vec<u8>)>,
-    /// The uses of the files that were decrypted.
-    pub decrypted: Vec<Kind>,
+    /// A remote file, or a file of a remote base.
+    Fetched(Vec<u8>),
 }
 
 impl BuildFiles {
-    pub(super) fn of(source: Source, top: Top) -> Result<Self, BuildError> {
-        let directory = split(&top.file).0.to_owned();
-        let mut build = Self {
+    /// Fetches the remote bases of a tenant.
+    pub(super) fn of(source: Source, top: Top, options: &Options) -> Result<Self, BuildError> {
+        let Top { file, shown, kustomization, keeps_origins, reach } = top;
+        let directory = split(&file).0;
+        let empty = Self::empty(source, directory, options.access, options.remote_bases);
+        let mut build = Self { shown, keeps_origins, reach, ..empty };
+        let mut bases = Bases::new(options);
+        build.add_kustomizations(directory)?;
+        build.follow(&file, &kustomization, None, &mut bases)?;
+        build.visit(Some(directory), &mut bases)?;
+        Ok(build)
+    }
+
+    fn empty(source: Source, directory: &str, access: Access, remote_bases: bool) -> Self {
+        Self {
             source,
-            directory: directory.clone(),
-            shown: top.shown,
-            keeps_origins: top.keeps_origins,
+            directory: directory.to_owned(),
+            shown: String::new(),
+            keeps_origins: false,
             files: BTreeMap::new(),
             formats: BTreeMap::new(),
             to_visit: Vec::new(),
-            reach: top.reach,
-            access: top.access,
-            remote_bases: top.remote_bases,
+            reach: Reach::Directory,
+            access,
+            remote_bases,
             has_plugins: false,
-        };
-        build.add_kustomizations(&directory)?;
-        build.follow(&top.file, &top.kustomization, None)?;
-        let mut seen = BTreeSet::from([directory]);
-        while let Some((directory, mentioned_in)) = build.to_visit.pop() {
+        }
+    }
+
+    /// Follows the kustomizations that have yet to be read, except that of the directory `done`.
+    fn visit(&mut self, done: Option<&str>, bases: &mut Bases) -> Result<(), BuildError> {
+        let mut seen = BTreeSet::from_iter(done.map(str::to_owned));
+        while let Some((directory, mentioned_in)) = self.to_visit.pop() {
             if !seen.insert(directory.clone()) {
                 continue;
             }
-            let Some((file, id)) = build.add_kustomizations(&directory)? else {
+            let Some((file, id)) = self.add_kustomizations(&directory)? else {
                 let reason = format!("{directory} has no {}", KUSTOMIZATIONS[0]);
                 return Err(BuildError::invalid(&mentioned_in, 0, reason));
             };
-            let (kustomization, has_repeats) = read(&build.source, &file, id)?;
+            let (kustomization, has_repeats) = read(&self.source, &file, id)?;
             // kustomize must see only the fields that were checked.
-            build.follow(&file, &kustomization, Some(id).filter(|_| !has_repeats))?;
+            self.follow(&file, &kustomization, Some(id).filter(|_| !has_repeats), bases)?;
         }
-        Ok(build)
+        Ok(())
     }
 
     /// Adds all kustomizations of a directory, so that kustomize refuses a second one. Returns the
@@ -146,11 +152,13 @@ impl BuildFiles {
         file: &str,
         kustomization: &Value,
         stored: Option<ObjectId>,
+        bases: &mut Bases,
     ) -> Result<(), BuildError> {
         let mut changed = kustomization.clone();
-        mentions::visit(&mut changed, &mut |it| self.add(file, it))?;
+        mentions::visit(&mut changed, &mut |it| self.add(file, it, bases))?;
         for field in PLUGINS {
-            mentions::items(&mut changed, field).try_for_each(|it| self.follow_plugin(file, it))?;
+            mentions::items(&mut changed, field)
+                .try_for_each(|it| self.follow_plugin(file, it, bases))?;
         }
         if stored.is_none() || changed != *kustomization {
             let content = Content::Written(yaml::to_string(&changed));
@@ -166,12 +174,18 @@ impl BuildFiles {
 
     /// Adds the files of other directories that the configuration of a plugin refers to. `item` of
     /// the kustomization `file` is the configuration or its path, and changes to a rewritten copy.
-    fn follow_plugin(&mut self, file: &str, item: &mut Value) -> Result<(), BuildError> {
+    fn follow_plugin(
+        &mut self,
+        file: &str,
+        item: &mut Value,
+        bases: &mut Bases,
+    ) -> Result<(), BuildError> {
         let (directory, given) = (split(file).0, item.as_str().unwrap_or_default());
         let path = resolve(directory, given).unwrap_or_default();
         let original = original_path(&path);
         let content = match self.files.get(&path) {
             Some(Content::Stored(id, _)) => text(original, &self.source.read(original, *id)?)?,
+            Some(Content::Fetched(content)) => text(original, content)?,
             _ => given.to_owned(),
         };
         // kustomize reports a configuration that is not valid.
@@ -180,7 +194,7 @@ impl BuildFiles {
         for plugin in &mut plugins {
             mentions::visit_plugin(&mut plugin.value, &mut |it| {
                 let leaves = it.path.contains("../") || is_url(it.path);
-                let copy = if leaves { self.add(file, it)? } else { None };
+                let copy = if leaves { self.add(file, it, bases)? } else { None };
                 has_changed |= copy.is_some();
                 Ok(copy)
             })?;
@@ -202,14 +216,19 @@ impl BuildFiles {
 
     /// Adds a file or directory that the kustomization `file` mentions. Returns the new path if the
     /// file was copied from another directory.
-    fn add(&mut self, file: &str, mention: Mention<'_>) -> Result<Option<String>, BuildError> {
+    fn add(
+        &mut self,
+        file: &str,
+        mention: Mention<'_>,
+        bases: &mut Bases,
+    ) -> Result<Option<String>, BuildError> {
         let Mention { path, kind, .. } = mention;
         let refuse = |reason: &str| {
             Err(BuildError::invalid(file, 0, format!("{} {reason}", mention.shown())))
         };
         match place_of(path, self.access) {
             Place::Repository => {}
-            Place::Network => return self.add_remote(kind).map_or(Ok(None), refuse),
+            Place::Network => return self.add_remote(file, mention, bases),
             Place::Refused(reason) => return refuse(reason),
         }
         let directory = split(file).0;
@@ -239,23 +258,12 @@ impl BuildFiles {
             Node::Directory { .. } => refuse("is a directory, but a file is needed"),
             Node::Excluded(list) => refuse(&format!("is excluded by {list}")),
             Node::Submodule => refuse("is in a submodule, and spec.recurseSubmodules is not set"),
-            Node::Missing if may_be_remote(path) && self.remote_bases => {
+            Node::Missing if may_be_remote(path) && self.lets_kustomize_fetch() => {
                 self.reach = Reach::Network;
                 Ok(None)
             }
             Node::Missing => refuse("is not in the repository"),
         }
-    }
-
-    /// Records that kustomize fetches a URL. Returns the reason if it must not.
-    fn add_remote(&mut self, kind: Kind) -> Option<&'static str> {
-        self.reach = Reach::Network;
-        if !self.remote_bases {
-            return Some("is remote, and the hub runs with --no-remote-bases");
-        }
-        // A generator would copy any response of the hub's network into an object.
-        let is_copied = self.access == Access::Network && matches!(kind, Kind::Data | Kind::Env);
-        is_copied.then_some("is a URL, which tenants cannot use in a generator; commit the file")
     }
 
     fn extend_reach(&mut self, path: &str) {
@@ -289,48 +297,19 @@ impl BuildFiles {
         let files = self.files.iter().map(|(path, content)| match content {
             Content::Stored(id, _) => format!("{path}={id}\n"),
             Content::Written(text) => format!("{path}:{text}\n"),
+            // Such a build is never cached.
+            Content::Fetched(_) => String::new(),
         });
         files.collect()
     }
 
-    /// Reads and decrypts the files.
-    pub(super) fn contents(&self, decryption: &Decryption) -> Result<Contents<'_>, BuildError> {
-        let (mut contents, mut size) = (Contents::default(), 0);
-        for (path, content) in &self.files {
-            let (file, is_needed) =
-                (original_path(path), !matches!(content, Content::Stored(_, None)));
-            let (mut content, kind) = match content {
-                Content::Stored(id, kind) => (self.source.read(file, *id)?, *kind),
-                Content::Written(text) => (text.clone().into_bytes(), None),
-            };
-            if let Some(format) = self.formats.get(file)
-                && let Some(decrypted) = decryption.file(file, &content, *format)?
-            {
-                content = decrypted;
-                contents.decrypted.push(kind.unwrap_or(Kind::Yaml));
-            }
-            if kind == Some(Kind::Env) {
-                content = without_environment(&content);
-            }
-            if size + content.len() > MAX_SIZE {
-                if !is_needed {
-                    continue;
-                }
-                let limit = format!("{} MiB", MAX_SIZE >> 20);
-                return Err(TreeError::TooLarge { path: self.directory.clone(), limit }.into());
-            }
-            if is_needed {
-                refuse_pointer(file, &content)?;
-            }
-            size += content.len();
-            contents.files.push((path.as_str(), content));
-        }
-        Ok(contents)
+    fn lets_kustomize_fetch(&self) -> bool {
+        self.remote_bases && self.access == Access::Machine
     }
 
-    /// Whether kustomize may need connections. The configuration of a plugin may have URLs too.
+    /// Whether kustomize gets connections. The configuration of a plugin may have URLs too.
     pub(super) fn needs_network(&self) -> bool {
-        self.reach == Reach::Network || self.has_plugins
+        self.lets_kustomize_fetch() && (self.reach == Reach::Network || self.has_plugins)
     }
 
     /// The error of the first file with invalid YAML. It replaces kustomize's error, which has
@@ -370,34 +349,4 @@ pub(super) fn original_from(directory: &str, path: &str) -> String {
     let to: Vec<&str> = original_path(path).split('/').collect();
     let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
     "../".repeat(from.len() - shared) + &to[shared..].join("/")
-}
-
-/// Adds `=` to lines of an env file without one. kustomize would otherwise read their values from
-/// its environment.
-fn without_environment(content: &[u8]) -> Vec<u8> {
-    let mut changed = Vec::with_capacity(content.len());
-    for line in content.split_inclusive(|it| *it == b'\n') {
-        let text = line.trim_ascii();
-        changed.extend_from_slice(line.trim_ascii_end());
-        if !text.is_empty() && !text.starts_with(b"#") && !text.contains(&b'=') {
-            changed.push(b'=');
-        }
-        changed.extend_from_slice(&line[line.trim_ascii_end().len()..]);
-    }
-    changed
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lines_of_env_files_without_a_value_become_empty() {
-        let check = |content: &str, expected: &str| {
-            assert_eq!(without_environment(content.as_bytes()), expected.as_bytes());
-        };
-        check("A=1\nPATH\n", "A=1\nPATH=\n");
-        check("# a comment\r\n  HOME\r\n\r\nB=2 ", "# a comment\r\n  HOME=\r\n\r\nB=2 ");
-        check("", "");
-    }
 }

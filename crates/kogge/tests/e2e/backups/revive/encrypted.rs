@@ -193,19 +193,15 @@ fn check_guards(fleet: &Fleet, restore: &str) {
     assert!(!fleet.path("hub-data").exists());
 }
 
-/// Kills a restore that has written the identity and an empty store. A pipe in the place of the
-/// tarball holds it there.
+/// Kills a restore that has begun to write. A pipe in the place of the store's keys holds it there.
 fn kill_restore(fleet: &Fleet, restore: &str) {
-    let (tarball, aside) =
-        (fleet.path("vault/backups/nightly/nightly.tar.gz.age"), fleet.path("aside"));
-    fs::rename(&tarball, &aside).unwrap();
-    assert!(Command::new("mkfifo").arg(&tarball).status().unwrap().success());
-    let (command, log) = (fleet.command(restore), fleet.path("restore.log"));
+    assert!(Command::new("mkfifo").arg(fleet.path("pipe")).status().unwrap().success());
+    let command = fleet.command(&format!("{restore} --encryption-provider-config pipe"));
+    let log = fleet.path("restore.log");
     let mut process = Process::spawn("restore", command, &log, Leash::Watchdog).unwrap();
-    let store = fleet.path("hub-data/restore.part/hub/store/store.redb");
-    wait_until(SOON, "the restore has begun its store", || store.exists().then_some(()));
-    process.kill().unwrap();
-    fs::rename(&aside, &tarball).unwrap();
+    let staged = fleet.path("hub-data/restore.part/hub");
+    wait_until(SOON, "the restore has begun to write", || staged.exists().then_some(()));
+    assert!(!process.kill().unwrap().success());
     fleet.refuses("hub --port 0 --data-dir hub-data", "run kogge restore again");
     assert!(!fleet.path("hub-data/hub").exists());
 }

@@ -34,6 +34,26 @@ fn policy(namespace: &str, name: &str, spec: &Value) -> Policy {
     }
 }
 
+#[test]
+fn star_waits_before_it_places_data_that_kubectl_has_just_created() {
+    let wait = |selected: &str, kind: &str, manager: &str, second| {
+        let version = if selected == "*" { "*" } else { "v1" };
+        let selectors = json!({"resourceSelectors": [{"apiVersion": version, "kind": selected}]});
+        let mut life = Life::new(1, [policy("shop", "all", &selectors)]);
+        life.template = json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "a",
+            "namespace": "shop", "creationTimestamp": "1970-01-01T00:00:10Z",
+            "managedFields": [{"manager": manager}]}});
+        let now = jiff::Timestamp::from_second(second).unwrap();
+        super::wait_for_policy(&life.observe(), now).map(|it| it.as_secs())
+    };
+    let claim = "PersistentVolumeClaim";
+    assert_eq!(wait("*", claim, "kubectl-create", 11), Some(1));
+    assert_eq!(wait("*", claim, "kubectl-create", 13), None);
+    assert_eq!(wait("*", claim, "kogge-apply", 11), None);
+    assert_eq!(wait("*", "ConfigMap", "kubectl-create", 11), None);
+    assert_eq!(wait(claim, claim, "kubectl-create", 11), None);
+}
+
 fn on(clusters: &[&str]) -> Value {
     json!({"placement": {"clusterAffinity": {"clusterNames": clusters}}})
 }

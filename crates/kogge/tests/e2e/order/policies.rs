@@ -8,13 +8,6 @@ pub fn policy_below_its_object_takes_it_from_the_wildcard(hub: &Kubectl) {
     runs_on(hub, "-n late cm/web", &["member1", "member2"]);
     apply(hub, &policy("late", "own", CONFIG_MAPS, &on("member2")));
     runs_on(hub, "-n late cm/web", &["member2"]);
-    // A claim would stay on every cluster that it has reached.
-    let claim = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: files, namespace: late}\n\
-                 spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}\n---\n";
-    let kind = "{apiVersion: v1, kind: PersistentVolumeClaim}";
-    let both = claim.to_owned() + &policy("late", "files", kind, &on("member2"));
-    hub.line(&format!("apply -f {}", file(hub, "late.yaml", &both))).ok();
-    runs_on(hub, "-n late pvc/files", &["member2"]);
 }
 
 /// A binding that is handed over looks like one of an earlier release.

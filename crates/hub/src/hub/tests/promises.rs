@@ -107,10 +107,12 @@ impl Promises {
         let (hub, key) = (rig.hub()?, key(name));
         let life = objects::life(&hub.get(&key).await.filter(|it| !object::is_deleting(it))?);
         let mut copies = Vec::new();
-        for cluster in CLUSTERS.into_iter().filter(|it| rig.is_desired(it, &key)) {
+        for cluster in CLUSTERS {
             let live = rig.cluster(cluster).get(&key).await.filter(|it| objects::life(it) == life);
             copies.extend(live.filter(is_managed).map(|it| (cluster, it)));
         }
+        // The hub may have moved the object during these requests.
+        copies.retain(|it| rig.is_desired(it.0, &key));
         hub.delete(&key, propagation).await?;
         self.requested.insert(name, last_life);
         for (cluster, live) in copies {
@@ -175,7 +177,7 @@ impl Promises {
 
     /// Call it after a quiet time in which everything runs.
     pub async fn check_placement(&mut self, rig: &Rig) {
-        let (hub, mut allowed, mut has_room) = (rig.hub().unwrap(), Vec::new(), false);
+        let (hub, mut allowed, mut open) = (rig.hub().unwrap(), Vec::new(), Vec::new());
         let Some(policy) = hub.get(&ObjectKey::of(&objects::policy(&[], false, None))).await else {
             return;
         };
@@ -183,13 +185,11 @@ impl Promises {
         for name in named {
             let cluster = hub.get(&cluster_key(name.as_str().unwrap())).await.unwrap();
             if object::label(&cluster, "tier") == Some("gold") {
-                has_room |= object::items(&cluster, "/spec/taints").is_empty();
+                open.extend(object::items(&cluster, "/spec/taints").is_empty().then_some(name));
                 allowed.push(object::name(&cluster).to_owned());
             }
         }
-        // If no cluster fits, the copies stay where they are.
-        let forbidden =
-            CLUSTERS.into_iter().filter(|it| has_room && !allowed.iter().any(|name| name == it));
+        let forbidden = CLUSTERS.into_iter().filter(|it| !allowed.iter().any(|name| name == it));
         for (cluster, key) in
             forbidden.flat_map(|it| ["web", "set", "key"].map(|name| (it, key(name))))
         {
@@ -198,6 +198,10 @@ impl Promises {
             // After a failover the old copy runs until the new one is healthy.
             let binding = hub.get(&bindings::key_for(&key)).await.unwrap_or_default();
             let tasks = object::items(&binding, "/spec/gracefulEvictionTasks");
+            // If no cluster fits, the copies stay. One that has just failed does not fit yet.
+            if open.iter().all(|name| tasks.iter().any(|it| it["fromCluster"] == **name)) {
+                continue;
+            }
             let is_leaving = tasks.iter().any(|it| it["fromCluster"] == cluster);
             // As in Karmada, a cluster with other labels keeps its share until the next division.
             let keeps_share = key.name != "key"

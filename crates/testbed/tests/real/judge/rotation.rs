@@ -48,8 +48,9 @@ fn the_ca_is_rotated_while_one_agent_is_away() {
         fleet.step("the rotation begins, and waits for us-1", |it| {
             it.hub("cp fleet.yaml old.yaml && kogge identity ca rotate")?;
             wait_for("still need the old CA: us-1", || it.hub(STATUS))?;
-            contains(&it.hub("! kogge identity ca finish 2>&1")?, "the agents of us-1")?;
-            wait("the hub has a new kubeconfig", || it.on("eu-1", COPY_KUBECONFIG))
+            contains(&it.hub("! kogge identity ca finish 2>&1")?, "your own credential")?;
+            wait("the hub has a new kubeconfig", || it.on("eu-1", COPY_KUBECONFIG))?;
+            contains(&it.hub("! kogge identity ca finish 2>&1")?, "the agents of us-1")
         });
         fleet.step("the agent of us-1 returns, and the rotation is finished", |it| {
             start_agents(it, "us-1")?;

@@ -27,6 +27,8 @@ pub struct Composition {
     /// Submodules are fetched if this is set. It is the remote of the commit, and gives them its
     /// limits, its proxy, and on its own host its credentials.
     pub submodules: Option<Remote>,
+    /// Leaves out the submodules with `update = none`, as git does and Flux does not.
+    pub skips_inactive: bool,
     /// The paths to keep. Empty keeps all.
     pub sparse: Vec<String>,
     pub includes: Vec<Include>,
@@ -57,7 +59,8 @@ impl Repository {
         let mut draft = Draft { store, commit, root: fetched.id() };
         let sparse = sparse_paths(&composition.sparse)?;
         if let Some(remote) = &composition.submodules {
-            let entries = submodules::fetch(self, &fetched, remote, &sparse)?;
+            let entries =
+                submodules::fetch(self, &fetched, remote, &sparse, composition.skips_inactive)?;
             draft.write(Some(draft.root), entries)?;
         } else {
             self.retain_submodules(&[]);

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use kogge_fetch::Retry;
 
+/// The end of the reason for a server that asks for credentials.
+pub(crate) const SECRET_ADVICE: &str = "; name a Secret in secretRef";
+
 /// An error of gix or the operating system.
 pub(crate) type Source = Box<dyn Error + Send + Sync>;
 

@@ -34,11 +34,13 @@ pub(crate) fn fetch(
     tree: &Tree,
     remote: &Remote,
     sparse: &[String],
+    skips_inactive: bool,
 ) -> Result<Vec<Entry>, ComposeError> {
     let is_needed = |path: &str| {
         sparse.is_empty() || sparse.iter().any(|it| lies_in(path, it) || lies_in(it, path))
     };
-    let (mut entries, mut to_fetch) = (Vec::new(), listed(tree, "", &remote.url)?);
+    let (mut entries, mut to_fetch) =
+        (Vec::new(), listed(tree, ("", &remote.url), skips_inactive)?);
     let mut urls = Vec::new();
     while let Some(it) = to_fetch.pop() {
         if !is_needed(&it.path) {
@@ -51,7 +53,7 @@ pub(crate) fn fetch(
         let module = fetch_one(repository, &it, remote).map_err(failed)?;
         let (from, to) = (module.objects().map_err(failed)?, tree.objects().map_err(failed)?);
         copy(&from, &to, module.id(), remote.quota.as_deref()).map_err(failed)?;
-        to_fetch.extend(listed(&module, &it.path, &it.url)?);
+        to_fetch.extend(listed(&module, (&it.path, &it.url), skips_inactive)?);
         entries.push((it.path, EntryKind::Tree, module.id()));
         urls.push(it.url);
     }
@@ -69,7 +71,11 @@ fn fetch_one(repository: &Repository, it: &Submodule, home: &Remote) -> Result<T
 }
 
 /// The submodules of the repository at `url`, which is at the path `at`.
-fn listed(tree: &Tree, at: &str, url: &str) -> Result<Vec<Submodule>, ComposeError> {
+fn listed(
+    tree: &Tree,
+    (at, url): (&str, &str),
+    skips_inactive: bool,
+) -> Result<Vec<Submodule>, ComposeError> {
     let read = || -> Result<Vec<Submodule>, Source> {
         let store = tree.objects()?;
         let root = store.find_tree(tree.id())?;
@@ -86,6 +92,9 @@ fn listed(tree: &Tree, at: &str, url: &str) -> Result<Vec<Submodule>, ComposeErr
             let link = root.lookup_entry(path.split('/'))?.filter(|it| it.mode().is_commit());
             // git also skips a section whose submodule was removed.
             let Some(link) = link else { continue };
+            if value("update").is_some_and(|it| it == "none") && skips_inactive {
+                continue;
+            }
             let resolved = value("url").and_then(|it| resolve(url, &it));
             found.push(Submodule {
                 url: resolved

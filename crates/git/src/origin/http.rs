@@ -17,7 +17,7 @@ use kogge_model::locks;
 use super::Fault;
 use super::meter::Meter;
 use super::wire::Connect;
-use crate::error::FetchError;
+use crate::error::{FetchError, SECRET_ADVICE};
 use crate::remote::Remote;
 
 pub(super) struct Connector {
@@ -114,7 +114,7 @@ impl Client {
             401 | 403 if self.authorization.is_none() => FetchError::AuthRefused {
                 url,
                 reason: format!(
-                    "it requires credentials, but none are given ({status}); name a Secret in secretRef"
+                    "it requires credentials, but none are given ({status}){SECRET_ADVICE}"
                 ),
             },
             401 | 403 if !is_home => FetchError::AuthRefused {

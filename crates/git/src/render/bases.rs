@@ -8,13 +8,13 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use kogge_fetch::Client;
+use kogge_fetch::{Client, Retry};
 use tempfile::TempDir;
 
 use super::Options;
-use super::remote::{Checkout, after, base_of};
+use super::remote::{Base, Checkout, after, base_of};
 use crate::compose::Composition;
-use crate::error::{FetchError, Source};
+use crate::error::{FetchError, SECRET_ADVICE, Source};
 use crate::reference::{Reference, Revision, Wanted};
 use crate::remote::{Access, Remote};
 use crate::repository::Repository;
@@ -40,6 +40,9 @@ pub(super) struct Bases {
     clones: BTreeMap<Checkout, (Tree, TempDir)>,
 }
 
+/// A reason, and the earliest time for the next attempt.
+type Failed = (String, Retry);
+
 pub(super) enum Fetched {
     File(Vec<u8>),
     /// The root of a repository, and the path of the base in it.
@@ -52,21 +55,22 @@ impl Bases {
         Self { time, quota, depth: 0, count: 0, bytes: 0, clones: BTreeMap::new() }
     }
 
-    /// Fetches a URL. The error is a reason without its credentials.
-    pub fn fetch(&mut self, url: &str, may_be_directory: bool) -> Result<Fetched, String> {
+    /// Fetches a URL. The error has a reason without its credentials.
+    pub fn fetch(&mut self, url: &str, may_be_directory: bool) -> Result<Fetched, Failed> {
         self.count += 1;
+        let late = |reason: String| Err((reason, Retry::Late));
         if self.count > MAX_BASES {
-            return Err(format!("a build can have {MAX_BASES} remote bases and files"));
+            return late(format!("a build can have {MAX_BASES} remote bases and files"));
         } else if self.depth >= MAX_DEPTH {
-            return Err(format!("remote bases can be nested {MAX_DEPTH} times"));
+            return late(format!("remote bases can be nested {MAX_DEPTH} times"));
         } else if self.time.is_zero() {
-            return Err("the other remote bases have taken all the time".to_owned());
+            return late("the other remote bases have taken all the time".to_owned());
         }
         #[expect(clippy::disallowed_methods, reason = "a timeout decides nothing else")]
         let start = Instant::now();
         let fetched = self.file_or_directory(url, may_be_directory);
         self.time = self.time.saturating_sub(start.elapsed());
-        fetched.map_err(|it| causes(&*it))
+        fetched
     }
 
     /// Counts a file that the build holds in memory.
@@ -78,27 +82,43 @@ impl Bases {
         Ok(())
     }
 
-    /// A URL is a file if its server has one there, as in kustomize. A Git host has a web page.
-    fn file_or_directory(&mut self, url: &str, may_be_directory: bool) -> Result<Fetched, Source> {
-        let base = base_of(url).filter(|_| may_be_directory);
-        let is_cloned = base.as_ref().is_some_and(|it| self.clones.contains_key(&it.repository));
-        if !is_cloned && ["http://", "https://"].iter().any(|it| after(url, it).is_some()) {
-            let options = kogge_fetch::Options::new(Access::Network);
-            let client = Client::new(&kogge_fetch::Options { timeout: self.time, ..options })?;
-            let response = client.get(url, &[], None)?;
-            if response.status / 100 == 2 || base.is_none() {
-                let content = response.success()?.bytes(MAX_BYTES)?;
-                if base.is_none() || !content.trim_ascii_start().starts_with(b"<") {
-                    return Ok(Fetched::File(content));
-                }
+    /// A URL is a file if its server has one there, as in kustomize.
+    fn file_or_directory(&mut self, url: &str, may_be_directory: bool) -> Result<Fetched, Failed> {
+        let Some(base) = base_of(url).filter(|_| may_be_directory) else {
+            return self.file(url).map(Fetched::File).map_err(|it| failed(&it));
+        };
+        let is_web = ["http://", "https://"].iter().any(|it| after(url, it).is_some());
+        let mut no_file = String::new();
+        if is_web && !base.is_certain && !self.clones.contains_key(&base.repository) {
+            match self.file(url) {
+                Ok(content) if has_objects(&content) => return Ok(Fetched::File(content)),
+                // A Git host has a web page there.
+                Ok(_) => {}
+                Err(error @ kogge_fetch::Error::Busy { .. }) => return Err(failed(&error)),
+                Err(error) => no_file = format!("as a file: {}; as a base: ", error.reason()),
             }
         }
-        let base = base.ok_or("it names neither a file nor a repository")?;
-        if let Some((tree, _)) = self.clones.get(&base.repository) {
-            return Ok(Fetched::Directory(tree.clone().into(), base.path));
-        }
-        let (tree, place) = self.check_out(&base.repository)?;
-        self.clones.insert(base.repository, (tree.clone(), place));
+        self.directory(base).map_err(|error| {
+            let (reason, retry) = failed(&*error);
+            (no_file + &reason, retry)
+        })
+    }
+
+    fn file(&self, url: &str) -> kogge_fetch::Result<Vec<u8>> {
+        let options = kogge_fetch::Options::new(Access::Network);
+        let client = Client::new(&kogge_fetch::Options { timeout: self.time, ..options })?;
+        client.get(url, &[], None)?.success()?.bytes(MAX_BYTES)
+    }
+
+    fn directory(&mut self, base: Base) -> Result<Fetched, Source> {
+        let tree = if let Some((tree, _)) = self.clones.get(&base.repository) {
+            tree.clone()
+        } else {
+            let (tree, place) = self.check_out(&base.repository)?;
+            self.clones.insert(base.repository, (tree.clone(), place));
+            tree
+        };
+        tree.at(&base.path)?;
         Ok(Fetched::Directory(tree.into(), base.path))
     }
 
@@ -109,7 +129,8 @@ impl Bases {
         let remote = Remote { access: Access::Network, timeout, quota, ..Remote::new(&it.url) };
         let commit = first(&repository, &remote, &it.reference)?.commit;
         let submodules = it.has_submodules.then_some(remote);
-        let composition = Composition { submodules, ..Composition::default() };
+        let composition =
+            Composition { submodules, skips_inactive: true, ..Composition::default() };
         Ok((repository.compose(&commit, &composition)?, place))
     }
 }
@@ -117,6 +138,10 @@ impl Bases {
 /// Fetches a name as git does: a tag comes before a branch.
 fn first(repository: &Repository, remote: &Remote, name: &str) -> Result<Revision, FetchError> {
     let mut meanings = if name == "HEAD" { Vec::new() } else { Reference::meanings(name) };
+    if name.contains('/') && !name.starts_with("refs/") {
+        // Such as `tags/v1` or `pull/7/head`.
+        meanings.splice(..0, Reference::meanings(&format!("refs/{name}")));
+    }
     while let Some(reference) = meanings.pop() {
         match repository.fetch(remote, &reference) {
             Err(FetchError::ReferenceMissing { .. }) if !meanings.is_empty() => {}
@@ -124,6 +149,23 @@ fn first(repository: &Repository, remote: &Remote, name: &str) -> Result<Revisio
         }
     }
     repository.fetch_wanted(remote, &Wanted::Named { name: "HEAD".into(), label: "HEAD".into() })
+}
+
+/// Whether a response may be a file of manifests. An empty one may.
+fn has_objects(content: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(content);
+    let is_empty = text.lines().all(|it| it.trim().is_empty() || it.starts_with(['#', '-']));
+    is_empty || !text.trim_start().starts_with('<') && text.contains("kind")
+}
+
+fn failed(error: &(dyn Error + 'static)) -> Failed {
+    let retry = |it: &(dyn Error + 'static)| {
+        let of_git = it.downcast_ref().map(FetchError::retry);
+        of_git.or_else(|| it.downcast_ref().map(kogge_fetch::Error::retry))
+    };
+    let retry = std::iter::successors(Some(error), |it| (*it).source()).find_map(retry);
+    // A base has its credentials in its URL.
+    (causes(error).replace(SECRET_ADVICE, ""), retry.unwrap_or_default())
 }
 
 fn causes(error: &dyn Error) -> String {

@@ -1,6 +1,7 @@
 //! The errors of rendering. They are the messages of a Kustomization's Ready condition.
 
 use kogge_api::flux::InvalidField;
+use kogge_fetch::Retry;
 
 use super::{decryption, place};
 use crate::error::TreeError;
@@ -16,6 +17,9 @@ pub enum BuildError {
     /// A file is invalid. Line 0 stands for the whole file.
     #[error("{}: {reason}", place(.file, *.line))]
     Invalid { file: String, line: usize, reason: String },
+    /// A remote base or file that `file` mentions could not be fetched.
+    #[error("{file}: {reason}")]
+    Remote { file: String, reason: String, retry: Retry },
     /// kustomize failed.
     #[error("{file}: kustomize: {reason}")]
     Kustomize { file: String, reason: String },
@@ -45,6 +49,11 @@ impl BuildError {
             Self::Tree(TreeError::Symlink { reason, .. }) => *reason == tree::OUTSIDE,
             _ => false,
         }
+    }
+
+    /// The earliest time for the next build, if a server has caused the error.
+    pub fn retry(&self) -> Option<Retry> {
+        if let Self::Remote { retry, .. } = self { Some(*retry) } else { None }
     }
 
     pub(crate) fn invalid(file: &str, line: usize, reason: impl Into<String>) -> Self {

@@ -50,6 +50,8 @@ pub(super) fn place_of(path: &str, access: Access) -> Place {
 pub(super) struct Base {
     pub repository: Checkout,
     pub path: String,
+    /// The URL has a form that no file has, such as `repository//path`.
+    pub is_certain: bool,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,10 +74,10 @@ pub(super) fn base_of(given: &str) -> Option<Base> {
     };
     let rest = rest.trim_start_matches('/');
     let segment_end = |from: usize| rest[from..].find('/').map_or(rest.len(), |it| from + it);
-    let end = (rest.find("_git/").map(|it| segment_end(it + "_git/".len())))
+    let marked = (rest.find("_git/").map(|it| segment_end(it + "_git/".len())))
         .or_else(|| rest.find("//"))
-        .or_else(|| format!("{rest}/").find(".git/").map(|it| it + ".git".len()))
-        .or_else(|| Some(segment_end(rest.find('/')? + 1)))?;
+        .or_else(|| format!("{rest}/").find(".git/").map(|it| it + ".git".len()));
+    let end = marked.or_else(|| Some(segment_end(rest.find('/')? + 1)))?;
     let parameter = |name: &str| {
         let mut pairs = query.split('&').filter_map(|it| it.split_once('='));
         let (_, value) = pairs.find(|it| it.0 == name && !it.1.is_empty())?;
@@ -87,7 +89,9 @@ pub(super) fn base_of(given: &str) -> Option<Base> {
         reference: parameter("ref").or_else(|| parameter("version")).unwrap_or_default(),
         has_submodules: !parameter("submodules").is_some_and(is_false),
     };
-    Some(Base { repository, path: crate::path::normal(&rest[end..])? })
+    let path = crate::path::normal(&rest[end..])?;
+    let is_file = [".yaml", ".yml", ".json"].iter().any(|it| path.ends_with(it));
+    Some(Base { repository, path, is_certain: marked.is_some() && !is_file })
 }
 
 /// The rest of `text` after a prefix in any case.
@@ -161,7 +165,7 @@ mod tests {
             ("GitHub.com/a/b/c", "https://github.com/a/b c "),
             ("github.com:a/b//c", "https://github.com/a/b c "),
         ] {
-            let Base { repository: it, path } = base_of(given).unwrap();
+            let Base { repository: it, path, .. } = base_of(given).unwrap();
             assert_eq!(format!("{} {path} {}", it.url, it.reference), expected);
             assert!(it.has_submodules);
         }

@@ -1,8 +1,10 @@
 //! The remote bases and files of tenants, which the hub fetches instead of kustomize.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use kogge_git::{Access, Options, init_with};
+use kogge_fetch::Retry;
+use kogge_git::{Access, Options, init_with, render};
 use kogge_testkit::registry;
 
 use crate::repo::http::{Server, open};
@@ -53,14 +55,23 @@ fn tenant_gets_the_objects_that_kustomize_would_fetch() {
             ("component/kustomization.yaml", component),
         ],
     );
+    let module = "[submodule \"n\"]\npath = n\nurl = ../gone\nupdate = none\n";
+    std::fs::write(path.join(".gitmodules"), module).unwrap();
+    std::fs::create_dir(path.join("n")).unwrap();
+    git(&path, &["add", ".gitmodules"]);
+    git(&path, &["update-index", "--add", "--cacheinfo", &format!("160000,{},n", "1".repeat(40))]);
+    git(&path, &["commit", "-qm", "inactive"]);
     git(&path, &["tag", "-am", "v1", "v1"]);
     let first = git(&path, &["rev-parse", "HEAD"]);
     std::fs::write(path.join("base/a.txt"), "second").unwrap();
     git(&path, &["commit", "-qam", "second"]);
     let by_commit = format!("//overlay?ref={first}");
-    for (end, text) in
-        [("/overlay", "second"), ("//overlay?ref=v1", "first"), (&by_commit, "first")]
-    {
+    for (end, text) in [
+        ("/overlay", "second"),
+        ("//overlay?ref=v1", "first"),
+        (&by_commit, "first"),
+        ("//overlay?ref=tags/v1", "first"),
+    ] {
         let kustomization = format!(
             "resources: ['{url}{end}']\ncomponents: ['{url}//component?ref=main']\n\
              patches: [{{path: '{}/patch.yaml'}}]\n",
@@ -71,6 +82,29 @@ fn tenant_gets_the_objects_that_kustomize_would_fetch() {
             [tenant(), Options::default()].map(|it| rendered(&fixture, "app", &it));
         assert!(ours.iter().map(|it| &it.value).eq(theirs.iter().map(|it| &it.value)), "{ours:?}");
         assert!(ours.len() == 2 && ours[0].value["data"]["a.txt"] == text, "{}", names(&ours));
+    }
+}
+
+#[test]
+fn failed_base_has_the_reason_and_the_wait_of_its_server() {
+    let files = open_files();
+    files.respond("/a/busy", 429, &["retry-after: 600"], "");
+    files.respond("/a/private/info/refs?service=git-upload-pack", 401, &[], "");
+    files.respond("/a/private/info/refs", 401, &[], "");
+    files.put("/a/page", "a page");
+    for (path, retry, expected, requests) in [
+        ("a/busy", Retry::After(Duration::from_mins(10)), "429", 1),
+        ("a/private//b", Retry::Late, "none are given (401 Unauthorized)", 1),
+        ("a/b/releases/c.yaml", Retry::Soon, "as a file: it answered 404", 2),
+        ("a/page", Retry::Soon, "/a/page", 2),
+    ] {
+        let before = files.requests().len();
+        let kustomization = format!("resources: ['{}/{path}']\n", files.url());
+        let fixture = single("kustomization.yaml", &kustomization);
+        let error = render(&fixture.tree(""), &tenant()).unwrap_err();
+        let text = error.to_string();
+        assert!(text.contains(expected) && !text.contains("secretRef"), "{text}");
+        assert_eq!((error.retry(), files.requests().len() - before), (Some(retry), requests));
     }
 }
 

@@ -38,8 +38,8 @@ pub(crate) trait Controller: Send + Sync + 'static {
     /// The number of keys that are reconciled at a time.
     const CONCURRENCY: usize = 16;
 
-    /// Whether the namespace with the fewest running keys goes first. This is for controllers whose
-    /// keys a tenant can make slow.
+    /// Whether the namespace with the fewest running keys goes first. Other namespaces then have a
+    /// quarter more places than one can take. This is for controllers whose keys a tenant can make slow.
     const TAKES_TURNS: bool = false;
 
     /// The time in which the events about a key are gathered before it is reconciled.
@@ -213,16 +213,26 @@ fn log_failure(controller: &str, key: &ObjectKey, request: Option<&str>, error: 
     tracing::warn!(controller, object = %key, %key, request, error, "reconcile failed");
 }
 
+impl Erased {
+    fn places(&self) -> usize {
+        self.concurrency + usize::from(self.takes_turns) * self.concurrency / 4
+    }
+}
+
 impl Queue {
     async fn run(mut self) {
         let mut running: JoinSet<Finished> = JoinSet::new();
         loop {
             let is_paused =
                 self.controller.paused_in_recovery && self.recovering.borrow_and_update().is_some();
+            let now = Instant::now();
             if !is_paused {
-                self.start_due(&mut running);
+                self.start_due(&mut running, now);
             }
-            let next = self.order.first().map_or_else(|| Instant::now() + IDLE, |(at, _)| *at);
+            let has_room = running.len() < self.controller.places() && !is_paused;
+            // A key that is still due waits for the end of a running one.
+            let mut times = self.order.iter().take_while(|_| has_room).map(|it| it.0);
+            let next = times.find(|at| now < *at).unwrap_or(now + IDLE);
             tokio::select! {
                 message = self.receive.recv() => match message {
                     Some(Message::Enqueue(key)) => self.enqueue(key),
@@ -242,20 +252,20 @@ impl Queue {
                     }
                 }
                 Ok(()) = self.recovering.changed() => {}
-                () = tokio::time::sleep_until(next), if running.len() < self.controller.concurrency && !is_paused => {}
+                () = tokio::time::sleep_until(next), if has_room => {}
             }
         }
     }
 
-    fn start_due(&mut self, running: &mut JoinSet<Finished>) {
-        let now = Instant::now();
-        while running.len() < self.controller.concurrency {
+    fn start_due(&mut self, running: &mut JoinSet<Finished>, now: Instant) {
+        while running.len() < self.controller.places() {
             let mut due = self.order.iter().take_while(|(at, _)| *at <= now);
             let load = |key: &ObjectKey| {
                 self.busy.keys().filter(|it| it.namespace == key.namespace).count()
             };
             let next = if self.controller.takes_turns {
                 due.min_by_key(|it| load(&it.1))
+                    .filter(|it| load(&it.1) < self.controller.concurrency)
             } else {
                 due.next()
             };
@@ -441,13 +451,13 @@ mod tests {
         assert_eq!(locks::lock(&controller.0)[&key], 2);
     }
 
-    /// Records the namespace of each key that starts. The first one is slow.
+    /// Records the namespace of each key that starts. Those of `a` are slow.
     #[derive(Default)]
     struct Turns(Mutex<String>);
 
     impl Controller for Turns {
         const NAME: &'static str = "turns";
-        const CONCURRENCY: usize = 2;
+        const CONCURRENCY: usize = 4;
         const TAKES_TURNS: bool = true;
 
         fn affected_keys(&self, _: &Changed) -> Vec<ObjectKey> {
@@ -456,20 +466,21 @@ mod tests {
 
         async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
             locks::lock(&self.0).push_str(&key.namespace);
-            tokio::time::sleep(Duration::from_secs(if key.name == "1" { 1000 } else { 1 })).await;
+            tokio::time::sleep(Duration::from_secs(if key.namespace == "a" { 1000 } else { 1 }))
+                .await;
             Ok(None)
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn namespace_without_a_running_key_goes_first() {
+    async fn slow_namespace_leaves_a_place_to_others() {
         let (mut tasks, turns) = (JoinSet::new(), Arc::new(Turns::default()));
         let handle = start(turns.clone(), watch::channel(None).1, &Registry::default(), &mut tasks);
-        for (namespace, name) in [("a", "1"), ("a", "2"), ("a", "3"), ("a", "4"), ("b", "5")] {
-            handle.enqueue(ObjectKey::new("", "ConfigMap", namespace, name));
+        for (name, namespace) in "aaaaaabb".chars().enumerate() {
+            handle.enqueue(ObjectKey::new("", "", &namespace.to_string(), &name.to_string()));
         }
         handle.caught_up().await;
-        assert_eq!(*locks::lock(&turns.0), "aabaa");
+        assert_eq!(*locks::lock(&turns.0), "aaaabbaa");
     }
 
     /// The API server forbids its writes, as in a namespace that is being deleted.

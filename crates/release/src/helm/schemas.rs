@@ -12,8 +12,10 @@ use serde_json::value::RawValue;
 const LARGEST: u64 = 100 << 20;
 const DEEPEST: usize = 8;
 
-/// The keywords whose URLs Helm loads, or uses as the base of others.
-const KEYWORDS: [&str; 6] = ["$ref", "$dynamicRef", "$recursiveRef", "$schema", "$id", "id"];
+/// The keywords whose URLs Helm loads.
+const REFERENCES: [&str; 4] = ["$ref", "$dynamicRef", "$recursiveRef", "$schema"];
+/// The keywords whose URLs are the base of relative references.
+const BASES: [&str; 2] = ["$id", "id"];
 
 pub(super) fn check(chart: &[u8]) -> Result<(), String> {
     let (mut charts, mut room) = (vec![(chart.to_vec(), 0)], LARGEST);
@@ -21,7 +23,8 @@ pub(super) fn check(chart: &[u8]) -> Result<(), String> {
         let files = archive::read(chart.as_slice(), room);
         for (path, content) in files.map_err(|it| format!("could not unpack the chart: {it}"))? {
             room = room.saturating_sub(content.len() as u64);
-            let is_subchart = path.contains("charts") && path.rsplit('.').next() == Some("tgz");
+            let is_subchart = path.rsplit(['/', '\\']).nth(1) == Some("charts")
+                && path.rsplit('.').next() == Some("tgz");
             if is_subchart && depth == DEEPEST {
                 return Err(format!("the chart has more than {DEEPEST} levels of subcharts"));
             } else if is_subchart {
@@ -41,7 +44,7 @@ pub(super) fn check(chart: &[u8]) -> Result<(), String> {
 
 /// Reads the texts of JSON in their order, so it needs no memory and has no limit of levels.
 fn refers_to_loopback(mut json: &str) -> bool {
-    let mut is_url = false;
+    let (mut key, mut has_local_base, mut has_relative) = (String::new(), false, false);
     while let Some(start) = json.find('"') {
         let is_value = json[..start].trim() == ":";
         let mut texts = serde_json::Deserializer::from_str(&json[start..]).into_iter::<&RawValue>();
@@ -49,13 +52,19 @@ fn refers_to_loopback(mut json: &str) -> bool {
         let Some(Ok(raw)) = texts.next() else { return false };
         // Go accepts half of a surrogate pair, and this reader does not.
         let text = serde_json::from_str::<String>(raw.get()).ok();
-        if is_url && is_value && text.as_deref().is_none_or(is_loopback) {
-            return true;
+        let is_local = || text.as_deref().is_none_or(is_loopback);
+        if is_value && REFERENCES.contains(&key.as_str()) {
+            if is_local() {
+                return true;
+            }
+            let is_complete =
+                |it: &String| ["#", "http://", "https://"].iter().any(|x| it.starts_with(x));
+            has_relative |= !text.as_ref().is_some_and(is_complete);
         }
-        is_url = text.is_some_and(|it| KEYWORDS.contains(&it.as_str()));
-        json = &json[start + raw.get().len()..];
+        has_local_base |= is_value && BASES.contains(&key.as_str()) && is_local();
+        (key, json) = (text.unwrap_or_default(), &json[start + raw.get().len()..]);
     }
-    false
+    has_local_base && has_relative
 }
 
 fn is_loopback(url: &str) -> bool {
@@ -88,12 +97,14 @@ mod tests {
     /// Opens no connection.
     #[test]
     fn only_references_to_loopback_are_refused() {
+        assert_eq!(check(&chart("charts/db/files/seed.tgz", b"data")), Ok(()));
         for (schema, is_refused) in [
             (r#"{"$ref": "http://127.0.0.1:1/a"}"#, true),
             (r#"{"a": ["\"", {"\u0024ref" : "\/\/user@LocalHost/a"}]}"#, true),
             (r#"{"$id": "https://[::ffff:127.0.0.2]:1/", "$ref": "a"}"#, true),
             (r#"{"$schema": "http://json-schema.org/draft-07/schema#"}"#, false),
             (r##"{"$ref": "#/$defs//localhost", "id": {"default": "http://localhost"}}"##, false),
+            (r##"{"$id": "http://localhost/values.schema.json", "$ref": "#/a"}"##, false),
             (r#"{"enum": ["id", "http://localhost"]}"#, false),
         ] {
             let own = chart("values.schema.json", schema.as_bytes());

@@ -35,12 +35,22 @@ impl BuildFiles {
             return Err(refuse(reason));
         }
         let failed = |reason: String| refuse(&format!("could not be fetched: {reason}"));
-        let fetched = bases.fetch(mention.path, mention.kind == Kind::Base).map_err(failed)?;
+        let remote = |reason: String, retry| BuildError::Remote {
+            file: file.to_owned(),
+            reason: format!("{shown} {reason}"),
+            retry,
+        };
+        let fetched = bases.fetch(mention.path, mention.kind == Kind::Base);
+        let fetched =
+            fetched.map_err(|it| remote(format!("could not be fetched: {}", it.0), it.1))?;
         let (files, path) = match fetched {
             Fetched::File(content) => (vec![(String::new(), content)], String::new()),
             Fetched::Directory(tree, path) => {
                 let files = self.files_of_base(&tree, &path, bases);
-                (files.map_err(|it| refuse(&format!("is not valid: {it}")))?, path)
+                let invalid = |it: BuildError| {
+                    remote(format!("is not valid: {it}"), it.retry().unwrap_or_default())
+                };
+                (files.map_err(invalid)?, path)
             }
         };
         let copy = join(ELSEWHERE, &name_of(mention.path));
@@ -58,7 +68,6 @@ impl BuildFiles {
         path: &str,
         bases: &mut Bases,
     ) -> Result<Files, BuildError> {
-        tree.at(path)?;
         let mut base = Self::empty(Source::whole(tree), path, self.access, self.remote_bases);
         base.to_visit.push((path.to_owned(), format!("./{path}")));
         bases.depth += 1;

@@ -9,6 +9,7 @@ use kogge_api::{
     flux::{InventoryEntry, Kustomization},
 };
 use kogge_client::{ObjectKey, chain};
+use kogge_fetch::Retry;
 use kogge_git::{Access, BuildError, Commit, Options, RenderedObject};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
@@ -24,7 +25,10 @@ use super::{
     spec::{inputs, render_options, unsupported},
 };
 use crate::{
-    controllers::rules::{ownership::inventory_of, released},
+    controllers::{
+        rules::{ownership::inventory_of, released},
+        source::time_until_fetch,
+    },
     engine::sources::{SourceFiles, Unavailable},
 };
 
@@ -34,8 +38,8 @@ const BROKEN_GRACE: SignedDuration = SignedDuration::from_hours(1);
 
 pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 
-/// Reason and message.
-pub(super) type Failure = (&'static str, String);
+/// Reason and message, and the earliest retry if a server has failed.
+pub(super) type Failure = (&'static str, String, Option<Retry>);
 
 impl KustomizationController {
     /// Returns the source's revision and the rendered objects, or the reason why there are none.
@@ -52,10 +56,18 @@ impl KustomizationController {
         self.await_dependencies(it, &revision).await?;
         match self.build(it, source).await {
             Ok(rendered) => Ok((revision, rendered)),
-            Err((ARTIFACT_FAILED, message)) => {
+            Err((ARTIFACT_FAILED, message, _)) => {
                 Err(Attempt::blocked(&revision, ARTIFACT_FAILED, message))
             }
-            Err((reason, message)) => Err(Attempt::failed(&revision, reason, message)),
+            Err((reason, message, retry)) => {
+                let source = (&it.metadata, it.status.conditions.as_slice());
+                let wait =
+                    |_| time_until_fetch(Some(&it.spec.interval), retry, source, (self.hub.now)());
+                Err(Attempt {
+                    recheck: retry.map(wait),
+                    ..Attempt::failed(&revision, reason, message)
+                })
+            }
         }
     }
 
@@ -103,12 +115,12 @@ impl KustomizationController {
         let (git, path) = (self.git.clone(), it.spec.path.clone());
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {
-                Unavailable::Unreadable(message) => ("BuildFailed", message),
-                other => (ARTIFACT_FAILED, other.to_string()),
+                Unavailable::Unreadable(message) => ("BuildFailed", message, None),
+                other => (ARTIFACT_FAILED, other.to_string(), None),
             })?;
             git.renderer.render(&tree, &options).map_err(|it| failure(&it))
         });
-        rendered.await.unwrap_or_else(|error| Err(("BuildFailed", error.to_string())))
+        rendered.await.unwrap_or_else(|error| Err(("BuildFailed", error.to_string(), None)))
     }
 
     /// Finds other Kustomizations that have the objects that left `it`. Kustomizations of the same
@@ -224,7 +236,7 @@ fn broke_recently(it: &Kustomization, now: Timestamp) -> bool {
 }
 
 pub(super) fn failure(error: &BuildError) -> Failure {
-    ("BuildFailed", chain(error))
+    ("BuildFailed", chain(error), error.retry())
 }
 
 #[cfg(test)]

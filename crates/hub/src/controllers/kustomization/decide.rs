@@ -47,6 +47,7 @@ pub(super) struct Attempt {
     pub origin_revision: String,
     pub outcome: Outcome,
     /// The time until the next attempt, if a change of the awaited objects starts one earlier.
+    /// After a failure, the shortest wait for the server of a remote base.
     pub recheck: Option<Duration>,
     /// The objects that the Kustomization owns after the attempt. `None` if they did not change.
     pub inventory: Option<Vec<InventoryEntry>>,
@@ -258,7 +259,8 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
             attempt.recheck.unwrap_or(BLOCKED_RETRY).min(interval)
         }
         Outcome::Failed { .. } => {
-            retry.unwrap_or(interval.min(MAX_RETRY_INTERVAL)).max(MIN_INTERVAL)
+            let usual = retry.unwrap_or(interval.min(MAX_RETRY_INTERVAL)).max(MIN_INTERVAL);
+            attempt.recheck.map_or(usual, |it| it.max(usual))
         }
     }
 }
@@ -345,6 +347,9 @@ mod tests {
         let spec = KustomizationSpec { interval: "10m".into(), ..KustomizationSpec::default() };
         let blocked = Attempt::blocked("1", DEPENDENCY_NOT_READY, String::new());
         assert_eq!(requeue_after(&spec, &blocked), Duration::from_mins(10));
+        let failed = Attempt::failed("1", "BuildFailed", String::new());
+        let busy = Attempt { recheck: Some(Duration::from_hours(1)), ..failed };
+        assert_eq!(requeue_after(&spec, &busy), Duration::from_hours(1));
         assert_eq!(timeout(&spec), Duration::from_secs(570));
     }
 

@@ -124,6 +124,7 @@ impl GitFetch {
     ) -> Result<String, Failure> {
         let composition = Composition {
             submodules: self.submodules.clone(),
+            skips_inactive: false,
             sparse: self.settings.sparse_checkout.clone(),
             includes: self.includes.iter().map(|it| it.open(git)).collect::<Result<_, _>>()?,
             quota: self.remote.quota.clone(),

@@ -451,7 +451,7 @@ mod tests {
         assert_eq!(locks::lock(&controller.0)[&key], 2);
     }
 
-    /// Records the namespace of each key that starts. Those of `a` are slow.
+    /// Records the namespace of each key that starts. The keys of `a` are slow.
     #[derive(Default)]
     struct Turns(Mutex<String>);
 

@@ -27,7 +27,9 @@ fn end_of_a_recovery_is_listed_by_cluster() {
     hub.line("-n shop delete cm c1").ok();
     hub.line("-n shop set env deploy/web MODE=new").ok();
     for it in [&member, &hub.member("member2")] {
-        it.shows("-n shop get deploy/web deploy/newer pvc/data -o yaml", "MODE");
+        it.shows("-n shop get deploy/web -o yaml", "MODE");
+        it.shows("-n shop get deploy -o name", "newer");
+        it.shows("-n shop get pvc -o name", "data");
     }
     running.kill().unwrap();
     fs::remove_dir_all(&own).unwrap();

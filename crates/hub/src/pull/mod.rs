@@ -106,6 +106,18 @@ pub struct Introduction {
     pub labels: BTreeMap<String, String>,
 }
 
+/// Writes the given parts of a location into a new Cluster.
+pub fn set_location(cluster: &mut Value, [region, zone, provider]: [Option<&str>; 3]) {
+    for (field, value) in [("region", region), ("provider", provider)] {
+        if let Some(value) = value {
+            cluster["spec"][field] = value.into();
+        }
+    }
+    if let Some(zone) = zone {
+        cluster["spec"]["zones"] = json!([zone]);
+    }
+}
+
 const USER: &str = "system:cluster:";
 
 /// The user name of a cluster's agent.

@@ -1,7 +1,7 @@
 //! Renders the objects of a Kustomization from its source, and finds objects that moved from one
 //! Kustomization to another.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
@@ -12,7 +12,6 @@ use kogge_client::{ObjectKey, chain};
 use kogge_fetch::Retry;
 use kogge_git::{Access, BuildError, Commit, Options, RenderedObject};
 use kogge_sync::inventory::Id;
-use serde_json::Value;
 
 use super::{
     GROUP, KustomizationController,
@@ -25,10 +24,7 @@ use super::{
     spec::{inputs, render_options, unsupported},
 };
 use crate::{
-    controllers::{
-        rules::{ownership::inventory_of, released},
-        source::time_until_fetch,
-    },
+    controllers::{rules::released, source::time_until_fetch},
     engine::sources::{SourceFiles, Unavailable},
 };
 
@@ -137,12 +133,9 @@ impl KustomizationController {
             return elsewhere;
         }
         let leaves = |key: &ObjectKey| departed.iter().any(|it| is_entry_of(it, key));
-        let releases = self.hub.cache.all(kogge_release::GROUP, "HelmRelease").into_iter();
-        // The inventory is cheap to read, but lags behind an upgrade.
-        let ids: BTreeSet<_> = departed.iter().map(|it| &it.id).collect();
-        let lists_any = |it: &Value| inventory_of(it).iter().any(|id| ids.contains(id));
-        let releases = releases.filter(|it| !leaves(&it.0) && lists_any(&it.1.value()));
-        elsewhere.released.extend(releases.flat_map(|it| released::ids(&self.hub, &it.0)));
+        let ids = departed.iter().map(|it| it.id.clone()).collect();
+        let releases = released::listing_any(&self.hub, &ids).into_iter().filter(|it| !leaves(it));
+        elsewhere.released.extend(releases.flat_map(|it| released::ids(&self.hub, &it)));
         for (key, other) in self.hub.cache.all(GROUP, "Kustomization") {
             let Ok(other) = serde_json::from_slice::<Kustomization>(&other.bytes) else { continue };
             // A Kustomization that also left Git takes over nothing, and no object waits until it

@@ -23,6 +23,14 @@ pub(crate) fn ids(hub: &Context, key: &ObjectKey) -> BTreeSet<String> {
     ids
 }
 
+/// The HelmReleases with one of these ids in their inventory. It is cheap to read, but lags behind
+/// an upgrade.
+pub(crate) fn listing_any(hub: &Context, ids: &BTreeSet<String>) -> Vec<ObjectKey> {
+    let all = hub.cache.all(kogge_release::GROUP, "HelmRelease").into_iter();
+    let lists_any = |it: &Object| inventory_of(&it.value()).iter().any(|id| ids.contains(id));
+    all.filter(|it| lists_any(&it.1)).map(|it| it.0).collect()
+}
+
 /// The manifests in the latest revision. `None` if the HelmRelease is deleted.
 pub(crate) fn released_by(hub: &Context, key: &ObjectKey) -> Option<BTreeMap<ObjectKey, Value>> {
     latest(hub, key).map(|it| manifests(hub, &it))

@@ -14,7 +14,7 @@ use super::{
         changes_applied, conflict, contradicts, fingerprint, inventory_of, kustomization_of,
         release_of,
     },
-    released::released_by,
+    released::{listing_any, released_by},
 };
 use crate::{engine::context::Context, state::policies::Policies};
 
@@ -67,10 +67,8 @@ fn releases_with(
     // The labels name only the last writer, and an inventory lags behind an upgrade.
     let mut all: BTreeSet<_> = changes.iter().filter_map(|it| release_of(&it.live)).collect();
     if !all.is_empty() {
-        let ids: BTreeSet<_> = changes.iter().map(|it| Id::of(&it.live).to_string()).collect();
-        let lists_any = |it: &Value| inventory_of(it).iter().any(|id| ids.contains(id));
-        let releases = hub.cache.all(kogge_release::GROUP, "HelmRelease").into_iter();
-        all.extend(releases.filter(|it| lists_any(&it.1.value())).map(|it| it.0));
+        let ids = changes.iter().map(|it| Id::of(&it.live).to_string()).collect();
+        all.extend(listing_any(hub, &ids));
     }
     all.remove(me);
     all.into_iter().filter_map(|it| released_by(hub, &it).map(|found| (it, found))).collect()

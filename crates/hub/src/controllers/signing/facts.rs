@@ -7,7 +7,7 @@ use kogge_api::fleet::Cluster;
 use serde_json::{Value, json};
 
 use crate::{
-    pull::{Bootstrap, Introduction, adopt::facts_of},
+    pull::{Bootstrap, Introduction, adopt::facts_of, set_location},
     state::kinds::CLUSTER_API_VERSION,
 };
 
@@ -18,14 +18,7 @@ pub(super) fn new_cluster(token: &Bootstrap, agent: &Introduction) -> Value {
         "metadata": {"name": agent.name, "labels": facts.labels},
         "spec": {"id": agent.id, "syncMode": "Pull"},
     });
-    for (field, value) in [("region", &facts.region), ("provider", &facts.provider)] {
-        if let Some(value) = value {
-            cluster["spec"][field] = value.clone().into();
-        }
-    }
-    if let Some(zone) = &facts.zone {
-        cluster["spec"]["zones"] = json!([zone]);
-    }
+    set_location(&mut cluster, [&facts.region, &facts.zone, &facts.provider].map(Option::as_deref));
     cluster
 }
 

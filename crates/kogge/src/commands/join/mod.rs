@@ -20,7 +20,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::user::CLUSTER_ADMINS;
 use kogge_client::{Apply, Client, Credentials, Resource, object::text};
-use kogge_hub::{ENDPOINT, EndpointRecord, pull::IDENTITY_PATH};
+use kogge_hub::{
+    ENDPOINT, EndpointRecord,
+    pull::{IDENTITY_PATH, set_location},
+};
 use kogge_model::command;
 use serde_json::{Value, json};
 
@@ -384,14 +387,7 @@ fn cluster_object(name: &str, facts: &Facts, address: &Credentials, uid: &str) -
     if address.insecure_skip_tls_verification {
         cluster["spec"]["insecureSkipTLSVerification"] = true.into();
     }
-    for (field, value) in [("region", &facts.region), ("provider", &facts.provider)] {
-        if let Some(value) = value {
-            cluster["spec"][field] = value.clone().into();
-        }
-    }
-    if let Some(zone) = &facts.zone {
-        cluster["spec"]["zones"] = json!([zone]);
-    }
+    set_location(&mut cluster, [&facts.region, &facts.zone, &facts.provider].map(Option::as_deref));
     cluster
 }
 

@@ -196,7 +196,7 @@ groups:
     annotations:
       summary: A ClusterAutoscaler cannot add the nodes that clusters need.
       description: '{{ $labels.autoscaler }} reports {{ $labels.reason }}. Affected clusters: {{ $value }}. Its `status.clusters` has the details.'
-      runbook: docs/guide/nodes.md#if-ready-is-false
+      runbook: docs/guide/autoscale-nodes.md#if-ready-is-false
 
   - alert: KoggeGossipPortsClosed
     expr: |
@@ -318,7 +318,7 @@ groups:
     annotations:
       summary: A Provider does not deliver its notifications.
       description: '`kubectl get provider {{ $labels.name }} -n {{ $labels.namespace }}` shows the reason.'
-      runbook: docs/guide/alerts.md#if-it-fails
+      runbook: docs/guide/notifications.md#if-it-fails
 
 - name: kogge-backups
   rules:
@@ -329,7 +329,7 @@ groups:
     annotations:
       summary: The hub cannot use a location of backups.
       description: '`kubectl get bsl {{ $labels.location }} -n kogge-system -o wide` shows the cause.'
-      runbook: docs/guide/velero.md#faults
+      runbook: docs/guide/from-velero.md#faults
 
   # A backup without a Schedule has a user who sees its result.
   - alert: KoggeBackupFailed
@@ -339,7 +339,7 @@ groups:
     annotations:
       summary: The last backup of a Schedule has failed.
       description: '`kogge backup list` shows the backups of the Schedule {{ $labels.schedule }}.'
-      runbook: docs/guide/velero.md#faults
+      runbook: docs/guide/from-velero.md#faults
 
   - alert: KoggeBackupOverdue
     expr: |
@@ -350,7 +350,7 @@ groups:
     annotations:
       summary: A Schedule creates no backups.
       description: The next backup of the Schedule {{ $labels.schedule }} is more than an hour late, since the last one has not ended.
-      runbook: docs/guide/velero.md#faults
+      runbook: docs/guide/from-velero.md#faults
 
 # This group also works in a Prometheus that scrapes only an agent.
 - name: kogge-agents

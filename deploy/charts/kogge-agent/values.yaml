@@ -1,4 +1,4 @@
-# docs/guide/kubernetes.md explains these values. `kogge token create NAME` prints the first three.
+# docs/guide/run-on-kubernetes.md explains these values. `kogge token create NAME` prints the first three.
 
 # The hub's URL, such as https://hub.example.com:6443.
 hub: ""

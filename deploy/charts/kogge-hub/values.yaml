@@ -1,4 +1,4 @@
-# docs/guide/kubernetes.md explains these values.
+# docs/guide/run-on-kubernetes.md explains these values.
 
 # Host names and IP addresses at which agents and users reach the hub. The hub's certificate contains
 # all of them, its kubeconfig the first. The name of the Service is always added.

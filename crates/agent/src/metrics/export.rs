@@ -1,4 +1,4 @@
-//! The names and labels of the agents' metrics. docs/operations/metrics.md lists them.
+//! The names and labels of the agents' metrics. docs/reference/metrics.md lists them.
 //!
 //! Names of kube-state-metrics stand for the sum of its series over a whole cluster.
 

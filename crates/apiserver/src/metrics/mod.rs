@@ -1,5 +1,5 @@
 //! The metrics of a server, in kube-apiserver's names where it has one. See
-//! docs/operations/metrics.md.
+//! docs/reference/metrics.md.
 //!
 //! Reading order: this file, `requests`, `listener` (limits and certificates), `store`.
 

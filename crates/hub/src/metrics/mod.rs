@@ -1,5 +1,5 @@
 //! The hub's own metrics. The API server and `engine/runner` record theirs. See
-//! docs/operations/metrics.md.
+//! docs/reference/metrics.md.
 //!
 //! Each collector reads the hub's state at a scrape, on a thread that may block.
 

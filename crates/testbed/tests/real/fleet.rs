@@ -1,4 +1,4 @@
-//! A fleet on the testbed, installed as docs/guide/kubernetes.md describes, and driven by the
+//! A fleet on the testbed, installed as docs/guide/run-on-kubernetes.md describes, and driven by the
 //! command lines that a user would type.
 
 use std::io::{self, Write as _};

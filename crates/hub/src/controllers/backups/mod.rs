@@ -4,7 +4,7 @@
 //! creates a Backup, `backup` validates it and creates the parts of a fleet backup, and `run`
 //! writes its files. `files` serves them, and `restore` reads them. `expiry` gives a Backup the
 //! phase `Deleting`, and `erase` then deletes its files. `objects`, `effects`, `faults` and
-//! `storage` are shared. See docs/guide/velero.md.
+//! `storage` are shared. See docs/guide/from-velero.md.
 
 mod backup;
 mod effects;

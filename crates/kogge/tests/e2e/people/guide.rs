@@ -8,7 +8,7 @@ use serde_json::json;
 use super::openssl;
 use crate::common::{Kubectl, kogge, up_with};
 
-const PAGE: &str = include_str!("../../../../../docs/guide/team.md");
+const PAGE: &str = include_str!("../../../../../docs/guide/team-access.md");
 
 /// The code blocks of one language, joined.
 fn blocks(language: &str) -> String {

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::common::{Kubectl, SOON, up};
 
-const GUIDE: &str = include_str!("../../../../../docs/operations/discovery.md");
+const GUIDE: &str = include_str!("../../../../../docs/operations/scrape-exporters.md");
 const SCRAPER: &str = "--as=system:serviceaccount:scraping:prometheus";
 
 /// `web` runs on two clusters, and an override changes its replicas on one. No policy selects `idle`.

@@ -5,7 +5,7 @@ use kogge_testkit::manifests::policy;
 use crate::common::Kubectl;
 
 fn manifest(index: usize) -> &'static str {
-    let blocks = include_str!("../../../../../docs/guide/scale.md").split("```");
+    let blocks = include_str!("../../../../../docs/guide/autoscale-pods.md").split("```");
     blocks.filter_map(|it| it.strip_prefix("yaml\n")).nth(index).expect("a block")
 }
 

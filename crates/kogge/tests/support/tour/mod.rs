@@ -1,4 +1,4 @@
-//! The commands of docs/guide/see.md, for any fleet that runs the Deployment and Service `web` with
+//! The commands of docs/guide/pods-and-logs.md, for any fleet that runs the Deployment and Service `web` with
 //! the label `app=web` in the namespace of its current context.
 #![expect(clippy::unwrap_used, reason = "test helpers")]
 

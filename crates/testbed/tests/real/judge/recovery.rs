@@ -1,4 +1,4 @@
-//! The recovery of a hub whose volume is lost, as docs/guide/kubernetes.md describes it. A
+//! The recovery of a hub whose volume is lost, as docs/guide/run-on-kubernetes.md describes it. A
 //! directory stands in for the bucket.
 
 use kogge_testbed::tools;
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::fleet::{self, TAG, contains, wait};
 
-const GUIDE: &str = include_str!("../../../../../docs/guide/kubernetes.md");
+const GUIDE: &str = include_str!("../../../../../docs/guide/run-on-kubernetes.md");
 
 /// A key for tests only.
 const KEY: &str = "AGE-SECRET-KEY-1N0U9Q3ZP62YADR2HF3FV0MQS29CLQWJU2D06KHZLTXK2KQXWHKSSYNKSE6";

@@ -1,4 +1,4 @@
-//! Scales templates by the metrics of their pods on all clusters. See docs/guide/scale.md.
+//! Scales templates by the metrics of their pods on all clusters. See docs/guide/autoscale-pods.md.
 //!
 //! Reading order: `observe` finds the clusters, and `read` gets `pods` and each `metric` from them.
 //! `decide` combines the `proposal` of each metric with the `history`. This file writes the result.

@@ -65,7 +65,7 @@ fn rights(missing: &[String]) -> Outcome {
     if missing.is_empty() {
         return ok("the user may list clusters and pods, and create workloads and policies");
     }
-    let cure = "ask an admin for a role, or set the context's namespace: docs/guide/team.md";
+    let cure = "ask an admin for a role, or set the context's namespace: docs/guide/team-access.md";
     warning(format!("the user may not: {}", missing.join(", ")), cure)
 }
 

@@ -123,7 +123,7 @@ impl Fleet {
     pub fn watch(&self) -> Prometheus {
         let (dir, member) = (self.dir.path(), self.hub.member("member1"));
         member.send("apply", EXPORTER);
-        let guide = files::read("docs/operations/discovery.md");
+        let guide = files::read("docs/operations/scrape-exporters.md");
         let account = guide.split("```").find_map(|it| it.strip_prefix("yaml"));
         self.hub.send("apply", account.expect("the guide has the account"));
         member.shows("auth can-i list pods --as=system:serviceaccount:scraping:prometheus", "yes");

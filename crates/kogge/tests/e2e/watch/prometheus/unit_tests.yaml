@@ -193,4 +193,4 @@ tests:
       exp_annotations:
         summary: A Schedule creates no backups.
         description: The next backup of the Schedule stuck is more than an hour late, since the last one has not ended.
-        runbook: docs/guide/velero.md#faults
+        runbook: docs/guide/from-velero.md#faults

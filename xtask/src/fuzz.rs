@@ -1,4 +1,4 @@
-//! `cargo xtask fuzz`: runs the targets of `crates/fuzz` with `cargo fuzz`.
+//! `cargo xtask fuzz`: runs the targets of `crates/testing/fuzz` with `cargo fuzz`.
 
 use std::{fs, process::ExitCode};
 
@@ -19,7 +19,7 @@ pub struct Args {
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     ensure!(run::exists("cargo-fuzz", "--version"), "first run: cargo install cargo-fuzz");
-    let fuzz = |command| run::cargo(&["fuzz", command, "--fuzz-dir", "crates/fuzz"]);
+    let fuzz = |command| run::cargo(&["fuzz", command, "--fuzz-dir", "crates/testing/fuzz"]);
     let (all, folder) = (run::output(&mut fuzz("list"))?, cache::root().join("fuzz"));
     let mut targets: Vec<&str> = args.targets.iter().map(String::as_str).collect();
     targets.extend(all.lines().filter(|_| args.targets.is_empty()));

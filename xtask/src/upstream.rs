@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::run;
 
-const FIELDS: &str = "crates/api/src/upstream/fields.txt";
+const FIELDS: &str = "crates/base/api/src/upstream/fields.txt";
 
 const HEAD: &str = "\
 # Fields of upstream kinds, from their CustomResourceDefinitions. `cargo xtask upstream` writes this

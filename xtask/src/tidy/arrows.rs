@@ -87,10 +87,8 @@ const OUTSIDE: [&str; 11] = [
 ];
 
 pub fn check(path: &str, manifest: &str, findings: &mut Vec<Finding>) {
-    let Some(name) = path.strip_prefix("crates/").and_then(|it| it.strip_suffix("/Cargo.toml"))
-    else {
-        return;
-    };
+    let folder = path.strip_prefix("crates/").and_then(|it| it.strip_suffix("/Cargo.toml"));
+    let Some(name) = folder.and_then(|it| it.rsplit('/').next()) else { return };
     let Some(rule) = rule(name) else {
         findings.push(Finding::Fault(format!("{path}: crate {name} has no place in the rings")));
         return;

@@ -54,7 +54,7 @@ mod tests {
 | it begins | hub |
 ";
         let code = "#[test]\nfn it_ends() {}\n";
-        let files = [(INDEX, index), ("crates/hub/src/a.rs", code)];
+        let files = [(INDEX, index), ("crates/fleet/hub/src/a.rs", code)];
         let files = files.map(|(path, text)| (path.to_owned(), text.to_owned())).into();
         let mut findings = Vec::new();
         check(&files, &mut findings);

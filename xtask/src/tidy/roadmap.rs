@@ -2,7 +2,7 @@
 
 use super::{Files, Finding};
 
-const FIELDS: &str = "crates/api/src/upstream/fields.txt";
+const FIELDS: &str = "crates/base/api/src/upstream/fields.txt";
 const LIST: &str = "ROADMAP.md";
 
 pub fn check(files: &Files, findings: &mut Vec<Finding>) {

@@ -140,7 +140,7 @@ fn names_place(line: &str, place: &str) -> bool {
 
 /// Reports code that reads a clock. Only the binary may; all other crates get the time as an input.
 fn clocks(path: &str, own: &str, findings: &mut Vec<Finding>) {
-    let free = ["crates/kogge/", "crates/testkit/", "xtask/"];
+    let free = ["crates/kogge/", "crates/testing/testkit/", "xtask/"];
     if free.iter().any(|it| path.starts_with(it)) {
         return;
     }
@@ -174,17 +174,17 @@ mod tests {
         assert_eq!(found, expected);
     }
 
-    const FILE: &str = "crates/hub/src/a.rs";
+    const FILE: &str = "crates/fleet/hub/src/a.rs";
 
     #[test]
     fn long_files_are_reported_and_tests_do_not_count() {
         let lines = |count| "//! a\n".repeat(count);
         expect(FILE, &lines(400), &[]);
-        expect(FILE, &lines(401), &["warning crates/hub/src/a.rs: 401 lines without tests"]);
+        expect(FILE, &lines(401), &["warning crates/fleet/hub/src/a.rs: 401 lines without tests"]);
         expect(
             FILE,
             &lines(601),
-            &["crates/hub/src/a.rs: 601 lines without tests, 600 is the end"],
+            &["crates/fleet/hub/src/a.rs: 601 lines without tests, 600 is the end"],
         );
         let tested = lines(300) + "\n#[cfg(test)]\nmod tests {\n" + &"x\n".repeat(500);
         expect(FILE, &tested, &[]);
@@ -195,7 +195,7 @@ mod tests {
         expect(
             FILE,
             "use a::b;\n",
-            &["crates/hub/src/a.rs: a module starts with //! and its purpose"],
+            &["crates/fleet/hub/src/a.rs: a module starts with //! and its purpose"],
         );
     }
 
@@ -203,9 +203,10 @@ mod tests {
     fn definitions_with_empty_names_are_found() {
         let word = EMPTY_NAMES[0];
         let text = format!("//! a\npub struct Cluster{word} {{\nlet x: {word};\n");
-        let expected = format!("crates/hub/src/a.rs:2: Cluster{word} says nothing: no {word}");
+        let expected =
+            format!("crates/fleet/hub/src/a.rs:2: Cluster{word} says nothing: no {word}");
         expect(FILE, &text, &[&expected]);
-        let path = format!("crates/hub/src/{}s.rs", EMPTY_NAMES[2].to_lowercase());
+        let path = format!("crates/fleet/hub/src/{}s.rs", EMPTY_NAMES[2].to_lowercase());
         expect(&path, "//! a\n", &[&format!("{path}: says nothing: no {}", EMPTY_NAMES[2])]);
     }
 
@@ -213,11 +214,11 @@ mod tests {
     fn sleeping_and_ignored_tests_are_found() {
         let text = concat!("//! a\n#[ign", "ore]\nthread::sl", "eep(x);\n");
         expect(
-            "crates/hub/tests/a.rs",
+            "crates/fleet/hub/tests/a.rs",
             text,
             &[
-                "crates/hub/tests/a.rs:2: a test is never ignored",
-                "crates/hub/tests/a.rs:3: wait on a condition, with a deadline",
+                "crates/fleet/hub/tests/a.rs:2: a test is never ignored",
+                "crates/fleet/hub/tests/a.rs:3: wait on a condition, with a deadline",
             ],
         );
     }
@@ -232,7 +233,7 @@ mod tests {
     #[test]
     fn only_the_binary_reads_clocks() {
         let text = format!("//! a\nlet now = {});\n// {});\n", CLOCKS[1], CLOCKS[1]);
-        expect(FILE, &text, &["crates/hub/src/a.rs:2: time is an input"]);
+        expect(FILE, &text, &["crates/fleet/hub/src/a.rs:2: time is an input"]);
         expect("crates/kogge/src/main.rs", &text, &[]);
     }
 }

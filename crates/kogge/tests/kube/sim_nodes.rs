@@ -1,6 +1,6 @@
 //! Simulated nodes on a real control plane, with its own controllers and scheduler.
 
-#[path = "../../../sim/tests/sim/common/mod.rs"]
+#[path = "../../../server/sim/tests/sim/common/mod.rs"]
 mod common;
 
 use std::{collections::BTreeMap, time::Duration};

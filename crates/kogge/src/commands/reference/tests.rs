@@ -46,11 +46,10 @@ fn every_flag_for_a_listener_has_a_port() {
 #[test]
 fn table_has_exactly_the_variables_that_the_code_reads() {
     let mut read = BTreeSet::from(READ_BY_LIBRARIES.map(str::to_owned));
-    for entry in fs::read_dir(root().join("crates")).unwrap() {
-        let path = entry.unwrap().path();
-        if !path.ends_with("testkit") {
-            collect(&path.join("src"), &mut read);
-        }
+    for file in kogge_testkit::sources::shipped() {
+        let source = fs::read_to_string(file).unwrap();
+        let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        read.extend(reads(code).into_iter().map(str::to_owned));
     }
     let listed = variables::VARIABLES.iter().flat_map(|it| it[0].split(' ')).map(str::to_owned);
     let listed: BTreeSet<String> = listed.collect();
@@ -62,19 +61,6 @@ fn table_has_exactly_the_variables_that_the_code_reads() {
 fn scan_finds_direct_and_indirect_reads() {
     assert_eq!(reads(r#"env::var_os("A_B"); f("C_D"); #[arg(env = "E_F")]"#), ["A_B", "E_F"]);
     assert_eq!(reads(r#"["A_B", "text"].map(env::var); env!("C_D")"#), ["A_B"]);
-}
-
-fn collect(path: &Path, read: &mut BTreeSet<String>) {
-    if path.file_stem().is_some_and(|it| it == "tests") {
-        return;
-    }
-    if let Ok(entries) = fs::read_dir(path) {
-        entries.for_each(|it| collect(&it.unwrap().path(), read));
-    } else if path.extension().is_some_and(|it| it == "rs") {
-        let source = fs::read_to_string(path).unwrap();
-        let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        read.extend(reads(code).into_iter().map(str::to_owned));
-    }
 }
 
 /// Returns the variables that a file reads. If it reads one by a name that is computed, every string

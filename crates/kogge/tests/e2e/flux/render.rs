@@ -230,7 +230,7 @@ fn objects_patches_and_files_of_generators_are_decrypted() {
                 spec: {decryption: {provider: sops, secretRef: {name: keys}}}";
     let error = Project::with(&[("a.yaml", file)]).render("", "-f a.yaml").unwrap_err();
     assert!(error.contains("has decryption; add --decryption-keys"), "{error}");
-    let other = "app --decryption-keys ../../../../../sops/tests/files/a.agekey";
+    let other = "app --decryption-keys ../../../../../gitops/sops/tests/files/a.agekey";
     assert!(render(from, other).unwrap_err().contains("no key fits: it is encrypted for age1"));
 }
 

@@ -1,17 +1,11 @@
 //! Users' text stays text: in advice, in the terminal and in plans.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use serde_json::json;
 
 use super::{account, hub_or_skip, with_token};
-use crate::{
-    flux::followed::{Followed, file, kustomization},
-    watch::logs::sources,
-};
+use crate::flux::followed::{Followed, file, kustomization};
 
 #[test]
 fn advice_has_no_command_of_a_tenant_and_grants_no_fleet() {
@@ -195,16 +189,10 @@ fn has_formatted_command(literal: &str) -> bool {
 #[test]
 fn commands_with_arguments_are_built_by_the_macro() {
     assert!(has_formatted_command("run: kubectl --context {it} get pods"));
-    let crates = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("..")).unwrap();
-    let is_shipped =
-        |it: &PathBuf| !["fuzz", "testbed", "testkit"].iter().any(|name| it.ends_with(name));
-    let crates = crates.map(|it| it.unwrap().path()).filter(is_shipped);
     let mut found = Vec::new();
-    for file in crates.flat_map(|it| sources(&it.join("src"))) {
+    for file in kogge_testkit::sources::shipped() {
         // The examples of `--help` are constant.
-        if file.ends_with("examples.rs")
-            || file.iter().skip_while(|it| *it != "..").any(|it| it == "tests")
-        {
+        if file.ends_with("examples.rs") {
             continue;
         }
         let text = fs::read_to_string(&file).unwrap();

@@ -196,13 +196,6 @@ fn check_failure(hub: &Hub, cluster: &Cluster) {
     assert!(logged(&cluster.log, &failed)["error"].as_str().unwrap().contains("exists already"));
 }
 
-pub fn sources(dir: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(dir).unwrap().map(|it| it.unwrap().path());
-    let all = paths.flat_map(|it| if it.is_dir() { sources(&it) } else { vec![it] });
-    all.filter(|it| it.extension().is_some_and(|it| it == "rs") && !it.ends_with("tests.rs"))
-        .collect()
-}
-
 /// The names of the fields in the arguments of a macro. They end at its message.
 fn fields(arguments: &str) -> Vec<String> {
     let (mut names, mut argument, mut depth) = (Vec::new(), String::new(), 0);
@@ -229,9 +222,7 @@ fn fields(arguments: &str) -> Vec<String> {
 fn guide_lists_the_fields_of_all_lines_above_debug() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let mut used = BTreeSet::from(["message".to_owned()]);
-    let crates =
-        fs::read_dir(root.join("crates")).unwrap().map(|it| it.unwrap().path().join("src"));
-    for file in crates.flat_map(|it| sources(&it)) {
+    for file in kogge_testkit::sources::shipped() {
         let text = fs::read_to_string(file).unwrap();
         for level in ["error", "warn", "info", "$level"] {
             used.extend(text.split(&format!("tracing::{level}!(")).skip(1).flat_map(fields));

@@ -22,9 +22,10 @@ use std::{
 use anyhow::Context as _;
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use kogge_client::{
-    Client, DeleteOptions, Resource, object,
+    Client, DeleteOptions,
     watch::{Scope, WatchEvent, watch},
 };
+use kogge_model::{Resource, object};
 use kogge_testkit::{Process, process::Leash};
 use serde_json::{Value, json};
 

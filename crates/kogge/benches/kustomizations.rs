@@ -20,11 +20,14 @@ use std::{
 use anyhow::Context as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream, stream::BoxStream};
 use kogge_client::{
-    Client, Resource,
-    object::{name, text},
+    Client,
     watch::{Scope, WatchEvent, watch},
 };
 use kogge_git::{Author, commit_all, init_with};
+use kogge_model::{
+    Resource,
+    object::{name, text},
+};
 use kogge_testkit::{Process, manifests, process::Leash, usage};
 use serde_json::{Value, json};
 

@@ -14,8 +14,9 @@ use std::{
 use anyhow::Context as _;
 use futures::StreamExt as _;
 use kogge_apiserver::{Change, User};
-use kogge_client::{Client, object::text};
+use kogge_client::Client;
 use kogge_hub::{Hub, Options};
+use kogge_model::object::text;
 use kogge_store::{Embedded, Store as _};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -17,9 +17,10 @@ use std::{
 use anyhow::Context as _;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use kogge_client::{
-    Client, Resource, object,
+    Client,
     watch::{Scope, WatchEvent, watch},
 };
+use kogge_model::{Resource, object};
 use kogge_testkit::{
     Process,
     kube::{self, Cluster, Options},

@@ -1,6 +1,7 @@
 //! Kinds as users name them.
 
-use kogge_client::{Client, Error, Resource};
+use kogge_client::{Client, Error};
+use kogge_model::Resource;
 
 /// Finds a kind by the names that kubectl accepts: `deploy`, `deploy.apps`, and with a served
 /// version `deploy.v1.apps` or, in the core group, `cm.v1.`.

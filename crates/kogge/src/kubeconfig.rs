@@ -151,7 +151,7 @@ pub fn of_member(dir: &Path, name: &str) -> PathBuf {
 /// Records the direct kubeconfigs in the contexts of simulated clusters. `dir` must be absolute.
 pub fn record_direct(config: &mut Value, dir: &Path) {
     for entry in config["contexts"].as_array_mut().into_iter().flatten() {
-        let file = of_member(dir, kogge_client::object::text(entry, "/name"));
+        let file = of_member(dir, kogge_model::object::text(entry, "/name"));
         if file.exists()
             && let Some(extensions) = entry["context"]["extensions"].as_array_mut()
         {

@@ -14,8 +14,8 @@ use kogge_apiserver::{
     serve::{self, Extensions, Serving, TlsConfig},
     user::{ADMIN, CLUSTER_ADMINS},
 };
-use kogge_client::Resource;
 use kogge_hub::{Hub, pull::CLUSTERS};
+use kogge_model::Resource;
 use serde_json::json;
 use tokio::{net::TcpListener, task::JoinSet};
 

@@ -5,13 +5,13 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures::{FutureExt as _, future::BoxFuture};
 use http::{Method, Request, Response, header};
+use kogge_model::Resource;
 use serde_json::{Value, json};
 
 use crate::{
     error::{Error, Fault},
     forward::{self, Forwarder, ResponseBody},
     kinds::Kinds,
-    resource::Resource,
 };
 
 /// The default time limit of an API server for a request.
@@ -187,7 +187,7 @@ impl Client {
     }
 
     pub async fn create(&self, resource: &Resource, object: &Value) -> Result<Value, Error> {
-        let path = resource.path(crate::object::namespace(object), None);
+        let path = resource.path(kogge_model::object::namespace(object), None);
         self.send("create", &path, request(Method::POST, &path, JSON, Some(object))).await
     }
 
@@ -326,7 +326,7 @@ impl Client {
 }
 
 fn object_path(resource: &Resource, object: &Value) -> String {
-    resource.path(crate::object::namespace(object), Some(crate::object::name(object)))
+    resource.path(kogge_model::object::namespace(object), Some(kogge_model::object::name(object)))
 }
 
 pub(crate) fn request(

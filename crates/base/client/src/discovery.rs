@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use http::{Method, header};
+use kogge_model::Resource;
 use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::{
     client::{Client, JSON, request},
     error::{Error, Fault},
-    resource::Resource,
 };
 
 /// The formats of discovery that have all resources in one response. Kubernetes 1.29 has only the
@@ -105,7 +105,7 @@ fn read_groups(list: &Value, found: &mut Vec<Row>) {
         value.get(key).and_then(Value::as_array).cloned().unwrap_or_default()
     };
     for group in each(list, "items") {
-        let group_name = crate::object::name(&group).to_owned();
+        let group_name = kogge_model::object::name(&group).to_owned();
         for version in each(&group, "versions") {
             let version_name = version["version"].as_str().unwrap_or_default();
             for resource in each(&version, "resources") {
@@ -119,7 +119,7 @@ fn read_groups(list: &Value, found: &mut Vec<Row>) {
 }
 
 fn row(group: &str, version: &str, resource: &Value) -> Option<Row> {
-    let text = |pointer| crate::object::text(resource, pointer);
+    let text = |pointer| kogge_model::object::text(resource, pointer);
     let kind = Some(text("/responseKind/kind")).filter(|it| !it.is_empty())?;
     let namespaced = text("/scope") == "Namespaced";
     let short_names = resource["shortNames"].as_array().into_iter().flatten();

@@ -2,9 +2,8 @@
 
 use std::{collections::BTreeMap, sync::RwLock};
 
+use kogge_model::Resource;
 use tokio::{sync::Mutex, time::Instant};
-
-use crate::resource::Resource;
 
 #[derive(Default)]
 pub(crate) struct Kinds {

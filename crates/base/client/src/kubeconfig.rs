@@ -1,17 +1,17 @@
 //! Finds the entries of a kubeconfig, and reads one context as kubectl does.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_model::yaml::{Reading, documents};
+use kogge_model::{
+    object::text,
+    yaml::{Reading, documents},
+};
 use kube::{
     Config,
     config::{KubeConfigOptions, Kubeconfig},
 };
 use serde_json::{Value, json};
 
-use crate::{
-    error::{ConnectError, chain},
-    object::text,
-};
+use crate::error::{ConnectError, chain};
 
 /// A field for an entry in `users`, with the `file` and the `name` that it was loaded from. Without
 /// it, the tokens of an `auth-provider` are not refreshed.

@@ -1,7 +1,7 @@
 //! A client for the Kubernetes API on plain JSON objects: requests, discovery and watches.
 //!
 //! The same client is used for a cluster over TLS and for an API server in this process. It has no
-//! rules of kogge. Reading order: [`Resource`] (kinds and paths), [`Client`] (the verbs),
+//! rules of kogge. Reading order: [`Client`] (the verbs),
 //! [`discovery`], [`watch`] (lists that stay up to date), [`forward`] (requests of others),
 //! [`tunnel`] (a cluster that cannot be dialled). `connect` creates a client from a `kubeconfig`,
 //! with a `transport` that has `tls` and a `login`.
@@ -16,12 +16,10 @@ pub mod forward;
 mod kinds;
 pub mod kubeconfig;
 mod login;
-pub mod object;
 mod oidc;
 mod polite;
 mod proxy;
 mod raw;
-mod resource;
 mod tls;
 mod transport;
 pub mod tunnel;
@@ -36,5 +34,4 @@ pub use connect::{
 pub use dial::{Dial, Stream};
 pub use error::{ConnectError, Error, Fault, chain};
 pub use proxy::Proxy;
-pub use resource::{ObjectKey, Resource};
 pub use tls::tls_config;

@@ -12,13 +12,16 @@ use std::{
 
 use http::HeaderValue;
 use jiff::Timestamp;
-use kogge_model::yaml::{Reading, documents};
+use kogge_model::{
+    object::text,
+    yaml::{Reading, documents},
+};
 use kube::config::{ExecConfig, ExecInteractiveMode};
 use rustls::{pki_types::UnixTime, sign::CertifiedKey};
 use serde_json::{Value, json};
 use tokio::{process::Command, sync::Mutex, time::Instant};
 
-use crate::{error::NoLogin, kubeconfig::file_or_data, object::text, oidc, tls};
+use crate::{error::NoLogin, kubeconfig::file_or_data, oidc, tls};
 
 /// The interval at which a token file is read. The kubelet replaces that of a pod.
 const FILE_INTERVAL: Duration = Duration::from_mins(1);

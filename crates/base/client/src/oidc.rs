@@ -11,14 +11,16 @@ use std::{
 };
 
 use kogge_fetch::{Access, Client, Login, Options, Response};
-use kogge_model::yaml::{Reading, documents, to_string};
+use kogge_model::{
+    object::{claims, text},
+    yaml::{Reading, documents, to_string},
+};
 use rustls::pki_types::UnixTime;
 use serde_json::Value;
 
 use crate::{
     error::chain,
     kubeconfig::{ORIGIN, USERS, file_or_data},
-    object::{claims, text},
 };
 
 /// A token that expires sooner is refreshed. kubectl has the same margin.

@@ -8,6 +8,7 @@ use std::{mem, time::Duration};
 
 use futures::{Stream, StreamExt as _, TryStreamExt as _, future::BoxFuture, stream::BoxStream};
 use http::{Method, Request, header};
+use kogge_model::{Resource, object::resource_version};
 use kube::api::WatchEvent as RawEvent;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -16,8 +17,6 @@ use tokio::{sync::mpsc, task::JoinHandle, time::Instant};
 use crate::{
     client::{Client, JSON, encode, request},
     error::{Error, Fault},
-    object::resource_version,
-    resource::Resource,
 };
 
 /// Selects the objects of a resource to watch, and their parts.

@@ -8,9 +8,10 @@ use std::{
 
 use futures::StreamExt as _;
 use kogge_client::{
-    Client, Fault, ObjectKey, Resource, object,
+    Client, Fault,
     watch::{Scope, WatchEvent, watch},
 };
+use kogge_model::{ObjectKey, Resource, object};
 use serde_json::Value;
 use tokio::sync::watch as channel;
 

@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use kogge_client::{Client, Error, Fault, Resource};
+use kogge_client::{Client, Error, Fault};
+use kogge_model::Resource;
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
@@ -130,7 +131,7 @@ impl Capacity {
             state.kubernetes_version = self.version().await?;
             let namespaces = Resource::namespaces();
             let system = self.client.get_metadata(&namespaces, "", "kube-system").await?;
-            kogge_client::object::uid(&system).clone_into(&mut state.uid);
+            kogge_model::object::uid(&system).clone_into(&mut state.uid);
             state.api_enablements = self.served().await?;
         }
         Ok(())

@@ -114,7 +114,7 @@ mod tests {
     ) -> TrackedObject {
         let work = |(hash, mode): (&str, Mode)| {
             Arc::new(Work {
-                key: kogge_client::ObjectKey::new("", "ConfigMap", "n", "c"),
+                key: kogge_model::ObjectKey::new("", "ConfigMap", "n", "c"),
                 api_version: "v1".into(),
                 manifest: bytes::Bytes::new(),
                 hash: hash.into(),

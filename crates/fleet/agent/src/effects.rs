@@ -7,9 +7,8 @@ mod users;
 
 use std::{borrow::Cow, sync::Arc};
 
-use kogge_client::{
-    Apply, Client, DeleteOptions, Error, Fault, ObjectKey, Resource, object::resource_version,
-};
+use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
+use kogge_model::{ObjectKey, Resource, object::resource_version};
 use kogge_sync::{
     admission,
     cluster_fields::{self, Ownership, Scaler},

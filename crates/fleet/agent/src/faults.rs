@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use kogge_client::{ObjectKey, object, watch::WatchEvent};
+use kogge_client::watch::WatchEvent;
+use kogge_model::{ObjectKey, object};
 use kogge_sync::fault::{self, Sign};
 use serde_json::Value;
 

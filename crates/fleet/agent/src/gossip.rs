@@ -9,12 +9,11 @@ use std::{
 };
 
 use futures::stream::BoxStream;
-use kogge_client::ObjectKey;
 use kogge_gossip::{
     Amount, Capacity, Health, MemberInfo, Services,
     info::{MAX_EXTENDED, MAX_RESOURCE},
 };
-use kogge_model::{ResourceName, Resources, locks};
+use kogge_model::{ObjectKey, ResourceName, Resources, locks};
 use kogge_sync::canonical;
 use serde_json::json;
 use tokio::sync::watch;

@@ -6,7 +6,8 @@
 
 use std::collections::BTreeSet;
 
-use kogge_client::{Apply, Client, Error, Resource};
+use kogge_client::{Apply, Client, Error};
+use kogge_model::Resource;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
@@ -108,7 +109,7 @@ async fn find(client: &Client) -> Result<Option<Value>, Error> {
 }
 
 fn kinds_in(inventory: &Value) -> BTreeSet<Kind> {
-    let lines = kogge_client::object::text(inventory, "/data/kinds").lines();
+    let lines = kogge_model::object::text(inventory, "/data/kinds").lines();
     let kinds = lines.filter_map(|line| line.split_once(' '));
     kinds.map(|(api_version, kind)| (api_version.to_owned(), kind.to_owned())).collect()
 }

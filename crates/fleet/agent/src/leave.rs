@@ -3,7 +3,8 @@
 //!
 //! Field ownership stays. It identifies kogge's objects if the cluster joins again.
 
-use kogge_client::{Apply, Client, Error, Resource, object};
+use kogge_client::{Apply, Client, Error};
+use kogge_model::{Resource, object};
 use kogge_sync::fields::paths;
 use serde_json::{Value, json};
 

@@ -7,9 +7,10 @@ use futures::{
     stream::{self, BoxStream, SelectAll},
 };
 use kogge_client::{
-    Client, ObjectKey, Resource,
+    Client,
     watch::{Scope, WatchEvent, watch},
 };
+use kogge_model::{ObjectKey, Resource};
 use tokio::time::{Instant, sleep_until};
 
 /// The shortest time between two lists of a kind in all namespaces.

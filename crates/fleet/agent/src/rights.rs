@@ -4,7 +4,8 @@
 
 use std::fmt;
 
-use kogge_client::{Client, Error, Resource};
+use kogge_client::{Client, Error};
+use kogge_model::Resource;
 use serde_json::json;
 
 use crate::{SYSTEM_NAMESPACE, inventory};

@@ -275,7 +275,7 @@ fn on_kind_event(state: &mut State, kind: &GroupKind, event: KindEvent) {
     }
 }
 
-type Running = JoinSet<(kogge_client::ObjectKey, EffectResult)>;
+type Running = JoinSet<(kogge_model::ObjectKey, EffectResult)>;
 
 fn start_effects(
     state: &mut State,

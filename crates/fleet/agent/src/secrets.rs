@@ -4,7 +4,7 @@
 //! conditions and Events on the hub, which more people may read than Secrets.
 
 use kogge_api::flux::has_secrets;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 /// The end of a shortened message.

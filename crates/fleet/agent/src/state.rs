@@ -22,7 +22,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::cluster_fields::Scaler;
 use tokio::{sync::watch, time::Instant};
 

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::{
     cluster_fields::{Scaler, is_scaled_by_program},
     fields::entries,

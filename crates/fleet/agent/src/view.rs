@@ -12,10 +12,12 @@ use std::{
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use kogge_client::{
-    Client, Resource, object,
+    Client,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::{Effect, Node, Phase, Pod, PodSpec, Quantity, ResourceName, Resources, locks};
+use kogge_model::{
+    Effect, Node, Phase, Pod, PodSpec, Quantity, Resource, ResourceName, Resources, locks, object,
+};
 use serde_json::Value;
 use tokio::sync::watch as channel;
 

@@ -4,9 +4,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
 use kogge_client::{
-    Client, Fault, Resource,
+    Client, Fault,
     watch::{Scope, WatchEvent},
 };
+use kogge_model::Resource;
 use tokio::{sync::mpsc, task::AbortHandle};
 
 use crate::{MANAGED_LABEL, Namespaces, inventory::Inventory};

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use http::{Request, header};
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
-use kogge_client::{Client, Error, Resource, chain};
+use kogge_client::{Client, Error, chain};
+use kogge_model::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -69,7 +70,7 @@ pub struct Validity {
 impl Validity {
     /// Reads the claims of a JSON Web Token, unverified. `None` if they contain no expiry.
     pub fn of_token(token: &str) -> Option<Self> {
-        let claims = kogge_client::object::claims(token)?;
+        let claims = kogge_model::object::claims(token)?;
         let time = |claim: &str| Timestamp::from_second(claims[claim].as_i64()?).ok();
         Some(Self { from: time("iat"), until: time("exp")? })
     }

@@ -45,17 +45,17 @@ pub use state::snapshot::{Host, SavedHub};
 pub use tenancy::Tenancy;
 
 /// Whether an object may run on clusters. Objects that configure the hub never do.
-pub fn may_run(object: &kogge_client::ObjectKey) -> bool {
+pub fn may_run(object: &kogge_model::ObjectKey) -> bool {
     state::bindings::may_be_template(object)
 }
 
 /// The objects that a template's pods refer to. With `propagateDeps` they are placed with the
 /// template.
-pub fn dependencies_of(template: &serde_json::Value) -> Vec<kogge_client::ObjectKey> {
+pub fn dependencies_of(template: &serde_json::Value) -> Vec<kogge_model::ObjectKey> {
     state::bindings::dependencies(template)
 }
 
 /// The key of a template's binding.
-pub fn binding_of(template: &kogge_client::ObjectKey) -> kogge_client::ObjectKey {
+pub fn binding_of(template: &kogge_model::ObjectKey) -> kogge_model::ObjectKey {
     state::bindings::key_for(template)
 }

@@ -1,7 +1,7 @@
 //! Changes that wait for a person's approval, as the conditions of objects show them.
 
 use kogge_api::rollout::RolloutRequest;
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{items, text},
 };

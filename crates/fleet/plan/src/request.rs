@@ -1,6 +1,6 @@
 //! The request for a plan.
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! The text and the Markdown of plans.
 
 use insta::assert_snapshot;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_plan::{Action, Change, Move, Plan, Remark, compare, markdown, text};
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! The state of an object on one cluster, from the item in the status of its binding.
 
-use kogge_client::object::{self, text};
+use kogge_model::object::{self, text};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! Derives the explanation from the observed objects. Pure.
 
 use jiff::Timestamp;
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{self, condition, items, number, text},
 };

@@ -1,6 +1,6 @@
 //! The state of a cluster of the fleet, from the conditions of its Cluster object.
 
-use kogge_client::{ObjectKey, object::text};
+use kogge_model::{ObjectKey, object::text};
 use serde_json::Value;
 
 use crate::cluster::State;

@@ -1,5 +1,5 @@
 use jiff::Timestamp;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use crate::{

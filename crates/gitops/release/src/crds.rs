@@ -5,9 +5,11 @@
 use std::collections::BTreeMap;
 
 use kogge_api::flux::Action;
-use kogge_client::object::{items, text};
 use kogge_fetch::archive;
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    object::{items, text},
+    yaml::{self, Reading},
+};
 use serde_json::{Map, Value, json};
 
 use crate::values::{self, merge};
@@ -189,7 +191,7 @@ mod tests {
             ("charts/ui/crds/a.json", crd("ui")),
         ]);
         let found = of(&chart, values.as_object().unwrap(), &BTreeMap::new()).unwrap();
-        assert_eq!(found.iter().map(kogge_client::object::name).collect::<Vec<_>>(), want);
+        assert_eq!(found.iter().map(kogge_model::object::name).collect::<Vec<_>>(), want);
     }
 
     #[test]

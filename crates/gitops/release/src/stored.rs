@@ -8,9 +8,11 @@ use kogge_api::{
     flux::{ReleaseSnapshot, Test, TestHook},
     whole_seconds,
 };
-use kogge_client::object::{self, items, text};
 use kogge_fetch::archive;
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    object::{self, items, text},
+    yaml::{self, Reading},
+};
 use serde_json::{Map, Value, json};
 
 use crate::{target::origin, values};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kogge_api::flux::HelmRelease;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 pub const GROUP: &str = "helm.toolkit.fluxcd.io";

@@ -17,8 +17,9 @@ use std::{
 };
 
 use futures::{StreamExt as _, TryStreamExt as _};
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
 use kogge_git::{Author, commit_all, init_with};
+use kogge_model::Resource;
 use kogge_testkit::{
     Process,
     kube::{self, Cluster, Options},
@@ -142,7 +143,7 @@ impl Bench {
     }
 
     async fn apply(&self, object: &Value) -> anyhow::Result<()> {
-        let text = |path: &str| kogge_client::object::text(object, path).to_owned();
+        let text = |path: &str| kogge_model::object::text(object, path).to_owned();
         let resource = self.hub.resource(&text("/apiVersion"), &text("/kind")).await?;
         let options = kogge_client::Apply { manager: "bench", force: true, dry_run: false };
         self.hub.apply(&resource, object, options).await?;
@@ -202,7 +203,7 @@ impl Bench {
             let started = Instant::now();
             member.client.delete(&self.deployments, "shop", &name, &options).await?;
             let is_back = |it: &BTreeMap<String, Value>| {
-                it.get(&name).is_some_and(|object| kogge_client::object::uid(object) != before)
+                it.get(&name).is_some_and(|object| kogge_model::object::uid(object) != before)
             };
             member.deployments.wait(&name, is_back).await?;
             times.push(started.elapsed());

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use anyhow::Context as _;
 use futures::StreamExt as _;
 use kogge_client::{
-    Client, Resource,
+    Client,
     watch::{Scope, WatchEvent},
 };
+use kogge_model::Resource;
 use serde_json::Value;
 use tokio::sync::watch;
 
@@ -39,7 +40,7 @@ impl Watched {
         let task = tokio::spawn(async move {
             let scope = Scope { namespace: "shop".to_owned(), ..Scope::default() };
             let mut stream = std::pin::pin!(kogge_client::watch::watch(client, resource, scope));
-            let named = |it: Value| (kogge_client::object::name(&it).to_owned(), it);
+            let named = |it: Value| (kogge_model::object::name(&it).to_owned(), it);
             while let Some(seen) = stream.next().await {
                 send.send_modify(|objects| match seen {
                     WatchEvent::Reset { items, .. } => {
@@ -47,7 +48,7 @@ impl Watched {
                     }
                     WatchEvent::Applied(object) => objects.extend([named(object)]),
                     WatchEvent::Deleted(object) => {
-                        objects.remove(kogge_client::object::name(&object));
+                        objects.remove(kogge_model::object::name(&object));
                     }
                     WatchEvent::Broken(_) => {}
                 });
@@ -71,7 +72,7 @@ impl Watched {
         self.seen
             .borrow()
             .get(name)
-            .map(|it| kogge_client::object::uid(it).to_owned())
+            .map(|it| kogge_model::object::uid(it).to_owned())
             .unwrap_or_default()
     }
 }

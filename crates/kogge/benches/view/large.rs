@@ -14,7 +14,8 @@ use kogge_apiserver::{
     pki::Authority,
     serve::{Serving, TlsConfig, listen},
 };
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
+use kogge_model::Resource;
 use kogge_store::Embedded;
 use kogge_testkit::usage::memory_mib;
 use serde_json::{Value, json};

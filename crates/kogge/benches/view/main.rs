@@ -23,7 +23,8 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream::BoxStream};
-use kogge_client::{Client, Error, Resource, object};
+use kogge_client::{Client, Error};
+use kogge_model::{Resource, object};
 use kogge_testkit::{kube, kubectl};
 use serde_json::json;
 

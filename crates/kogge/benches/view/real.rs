@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::Context as _;
-use kogge_client::Resource;
+use kogge_model::Resource;
 use kogge_testkit::kube::{Cluster, Options};
 use serde_json::Value;
 

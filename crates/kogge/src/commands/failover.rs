@@ -5,8 +5,9 @@
 use std::io::Write;
 
 use anyhow::{Context as _, bail};
-use kogge_client::{
-    Client, ObjectKey,
+use kogge_client::Client;
+use kogge_model::{
+    ObjectKey,
     object::{self, condition, text},
 };
 use kogge_plan::{Approval, Request};

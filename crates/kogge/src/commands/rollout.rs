@@ -7,8 +7,8 @@ use kogge_api::{
     find_condition,
     rollout::{API_VERSION, CLUSTER_KIND, GROUP, KIND, Phase, RolloutRequest, RolloutStatus},
 };
-use kogge_client::{Client, ObjectKey, Resource};
-use kogge_model::{command, shell};
+use kogge_client::Client;
+use kogge_model::{ObjectKey, Resource, command, shell};
 use kogge_plan::{Approval, Request};
 use serde_json::json;
 

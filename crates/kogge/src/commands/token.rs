@@ -14,9 +14,9 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::pki;
-use kogge_client::{Apply, Client, DeleteOptions, Resource, object};
+use kogge_client::{Apply, Client, DeleteOptions};
 use kogge_hub::pull::{AUTHORITY_PATH, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
-use kogge_model::{command, names, shell::Command as Line};
+use kogge_model::{Resource, command, names, object, shell::Command as Line};
 use serde_json::{Value, json};
 use uuid::Uuid;
 

@@ -4,7 +4,8 @@ use std::io::Write;
 
 use anyhow::{Context as _, anyhow, bail};
 use kogge_agent::{Namespaces, SYSTEM_NAMESPACE};
-use kogge_client::{Client, DeleteOptions, Error, Resource};
+use kogge_client::{Client, DeleteOptions, Error};
+use kogge_model::Resource;
 use serde_json::Value;
 
 use super::join;
@@ -72,7 +73,7 @@ async fn refuse_listed(hub: &Client, name: &str) -> anyhow::Result<()> {
     for federation in hub.list(&federations, "", "").await? {
         let members = federation["members"].as_array();
         if members.into_iter().flatten().any(|it| it["name"] == name) {
-            let federation = kogge_client::object::name(&federation);
+            let federation = kogge_model::object::name(&federation);
             bail!("Federation {federation} lists {name}; remove it from that list first");
         }
     }

@@ -7,10 +7,10 @@ use std::{fs, path::Path, time::Duration};
 use anyhow::{Context as _, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::{
-    Client, Resource,
+    Client,
     kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
-    object,
 };
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 use super::{Loaded, document};

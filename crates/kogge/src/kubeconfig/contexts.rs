@@ -5,7 +5,7 @@
 
 use anyhow::ensure;
 use kogge_client::kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, Section, USERS};
-use kogge_client::object::text;
+use kogge_model::object::text;
 use serde_json::{Value, json};
 
 use super::{access::Access, document};

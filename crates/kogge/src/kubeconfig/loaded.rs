@@ -9,8 +9,8 @@ use anyhow::{Context as _, ensure};
 use kogge_client::{
     Client,
     kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
-    object::text,
 };
+use kogge_model::object::text;
 use serde_json::{Value, json};
 
 use super::{DIRECT, document};

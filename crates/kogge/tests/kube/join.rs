@@ -3,7 +3,8 @@
 use std::{fs, path::Path, process::Command};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
+use kogge_model::Resource;
 use kogge_testkit::{
     kube::{self, Cluster, Options},
     wait_until_async,

@@ -6,7 +6,8 @@ mod common;
 use std::{collections::BTreeMap, time::Duration};
 
 use common::{all_run, condition, is_ready, kind, now, spec};
-use kogge_client::{Client, DeleteOptions, object};
+use kogge_client::{Client, DeleteOptions};
+use kogge_model::object;
 use kogge_sim::{Faults, KubeletListener, NodesConfig, default_group, run_nodes};
 use kogge_testkit::{
     kube::{self, Cluster, Options},

@@ -5,8 +5,9 @@ use std::{fs, sync::Arc};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::{SignedDuration, Timestamp};
 use kogge_apiserver::User;
-use kogge_client::{Apply, Client, Resource};
+use kogge_client::{Apply, Client};
 use kogge_hub::{Hub, Options};
+use kogge_model::Resource;
 use kogge_store::Embedded;
 use kogge_testkit::{
     kube::{self, Cluster},
@@ -23,7 +24,7 @@ fn later() -> Timestamp {
 }
 
 async fn apply(client: &Client, object: &Value) {
-    let text = |path: &str| kogge_client::object::text(object, path).to_owned();
+    let text = |path: &str| kogge_model::object::text(object, path).to_owned();
     let resource = client.resource(&text("/apiVersion"), &text("/kind")).await.unwrap();
     let options = Apply { manager: "test", force: true, dry_run: false };
     client.apply(&resource, object, options).await.unwrap();

@@ -5,8 +5,9 @@ use std::time::Duration;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::Timestamp;
 use kogge_checks::{Kind, Snapshot, Unread, kinds, text};
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
 use kogge_cost::{Cluster, Fleet, Gap, Sheet};
+use kogge_model::Resource;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 

@@ -5,7 +5,8 @@
 use std::time::Duration;
 
 use kogge_checks::{Kind, Packed, Unread, kinds, prose, text, trim};
-use kogge_client::{Client, Resource, encode};
+use kogge_client::{Client, encode};
+use kogge_model::Resource;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

@@ -1,6 +1,6 @@
 //! The kinds that pages use by name.
 
-use kogge_client::{ObjectKey, Resource};
+use kogge_model::{ObjectKey, Resource};
 
 pub const POLICY_GROUP: &str = "policy.karmada.io";
 

@@ -1,6 +1,7 @@
 //! The console's URLs. The whole state of a page is in its URL.
 
-use kogge_client::{ObjectKey, encode};
+use kogge_client::encode;
+use kogge_model::ObjectKey;
 
 use crate::problem::{Problem, Result};
 

@@ -73,7 +73,7 @@ pub fn without_credentials(url: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use kogge_client::ObjectKey;
+    use kogge_model::ObjectKey;
 
     use super::*;
 

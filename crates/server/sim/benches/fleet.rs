@@ -12,7 +12,8 @@ use std::{
 
 use futures::future::try_join_all;
 use kogge_apiserver::Authorization;
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
+use kogge_model::Resource;
 use kogge_sim::{Faults, SimMember, SimOptions, default_group};
 use kogge_store::Embedded;
 use kogge_testkit::usage::{cpu_ms, memory_mib};

@@ -1,7 +1,7 @@
 //! Kubernetes events, as `kubectl describe` shows them.
 
 use jiff::Timestamp;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use crate::time::seconds;

@@ -1,6 +1,6 @@
 //! The resources, labels and annotations that the simulator reads and writes.
 
-use kogge_client::Resource;
+use kogge_model::Resource;
 
 pub(crate) fn pods() -> Resource {
     Resource::pods()

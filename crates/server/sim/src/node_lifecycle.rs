@@ -5,8 +5,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::{Client, DeleteOptions, Error, object};
-use kogge_model::{Taint, Toleration};
+use kogge_client::{Client, DeleteOptions, Error};
+use kogge_model::{Taint, Toleration, object};
 use serde_json::{Value, json};
 
 use crate::{

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use kogge_client::{
-    Client, DeleteOptions, Error, object,
+    Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch},
 };
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use crate::{

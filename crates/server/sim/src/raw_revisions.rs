@@ -12,8 +12,7 @@ use kogge_apiserver::{
     Admission, AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
-use kogge_client::object;
-use kogge_model::{go_json, locks};
+use kogge_model::{go_json, locks, object};
 use serde_json::{Value, value::RawValue};
 
 /// The uids of the revisions with other bytes. A restart of the simulator forgets them.

@@ -1,7 +1,8 @@
 //! The simulated storage class and its volumes. `controllers::volumes` provisions them on a
 //! simulated cluster, `provisioner` on a real one.
 
-use kogge_client::{Client, Error, object};
+use kogge_client::{Client, Error};
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use crate::kinds::{self, SIMULATED_LABEL};

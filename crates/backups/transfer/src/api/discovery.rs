@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use http::Method;
 use kogge_backup::ApiResource;
-use kogge_client::{
+use kogge_model::{
     Resource,
     object::{items, name, text},
 };

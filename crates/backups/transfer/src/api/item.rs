@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use kogge_client::Resource;
+use kogge_model::Resource;
 use serde_json::{Value, value::RawValue};
 
 pub struct Item<'a> {

@@ -13,7 +13,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Method, Request, header};
 use http_body_util::BodyExt as _;
-use kogge_client::{Client, Resource, encode};
+use kogge_client::{Client, encode};
+use kogge_model::Resource;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 

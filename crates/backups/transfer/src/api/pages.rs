@@ -1,7 +1,8 @@
 //! A list in pages. The next page is fetched while the caller handles the last one.
 
 use bytes::Bytes;
-use kogge_client::{Resource, encode};
+use kogge_client::encode;
+use kogge_model::Resource;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::task::JoinSet;

@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_backup::Problem;
-use kogge_client::{Resource, object::is_deleting};
-use kogge_model::locks;
+use kogge_model::{Resource, locks, object::is_deleting};
 use serde_json::Value;
 use tokio::{
     sync::Mutex,

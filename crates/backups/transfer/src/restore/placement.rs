@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_backup::{EarlierPlacement, Prepared, Problem, RestoreRules};
 use kogge_bucket::Objects;
-use kogge_client::{ObjectKey, Resource, object::text};
+use kogge_model::{ObjectKey, Resource, object::text};
 use serde_json::Value;
 
 use super::{checkpoint::Retry, failure::Failure, plan::read};

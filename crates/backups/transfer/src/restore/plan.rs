@@ -11,7 +11,7 @@ use kogge_backup::{
     StorageClasses, waves,
 };
 use kogge_bucket::{Entry, Objects};
-use kogge_client::{Resource, object::text};
+use kogge_model::{Resource, object::text};
 use serde_json::Value;
 
 use super::options::{Contents, Restoring};

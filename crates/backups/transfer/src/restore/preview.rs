@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_backup::{
     Action, EarlierPlacement, ObjectRef, Outcome, Prepared, Problem, Report, RestoreRules,
 };
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
+use kogge_model::Resource;
 use serde_json::Value;
 
 use super::{

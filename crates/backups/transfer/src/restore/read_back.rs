@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt as _, stream};
-use kogge_client::{
+use kogge_model::{
     Resource,
     object::{is_deleting, name, namespace},
 };

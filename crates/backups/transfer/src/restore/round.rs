@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, sync::Mutex};
 
 use kogge_backup::{ObjectRef, Outcome, Prepared, Problem};
-use kogge_client::Resource;
-use kogge_model::locks::lock;
+use kogge_model::{Resource, locks::lock};
 use serde_json::json;
 use tokio::time::Instant;
 

@@ -1,7 +1,7 @@
 //! Writes one object to the target.
 
 use kogge_backup::{Action, Outcome, Prepared, Problem, RestoreRules};
-use kogge_client::{
+use kogge_model::{
     Resource,
     object::{condition, is_deleting, items, text},
 };

@@ -2,7 +2,7 @@
 
 use kogge_backup::{ApiResource, BackupSelection, ObjectRef, Outcome, Problem, Report};
 use kogge_bucket::Writer;
-use kogge_client::{
+use kogge_model::{
     Resource,
     object::{name, namespace},
 };

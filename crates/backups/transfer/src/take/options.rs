@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use kogge_backup::Backup;
 use kogge_bucket::File;
-use kogge_client::Resource;
+use kogge_model::Resource;
 use serde_json::Value;
 
 use crate::limits::{Limits, Progress};

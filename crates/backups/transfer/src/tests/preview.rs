@@ -3,7 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use kogge_backup::Mode;
-use kogge_client::{Client, DeleteOptions, Resource};
+use kogge_client::{Client, DeleteOptions};
+use kogge_model::Resource;
 use serde_json::json;
 
 use super::fixture::{

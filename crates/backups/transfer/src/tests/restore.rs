@@ -14,7 +14,8 @@ use flate2::{Compression, write::GzEncoder};
 use kogge_apiserver::intent::strip_defaults;
 use kogge_backup::{RestorePhase, names};
 use kogge_bucket::{File, read_restore_file};
-use kogge_client::{DeleteOptions, Resource, object};
+use kogge_client::DeleteOptions;
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 use super::fixture::{

@@ -7,7 +7,8 @@ use std::sync::{
 
 use futures::FutureExt as _;
 use kogge_bucket::{File, read_restore_file};
-use kogge_client::{Client, Resource, object};
+use kogge_client::Client;
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 

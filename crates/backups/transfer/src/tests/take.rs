@@ -10,7 +10,8 @@ use std::{
 
 use kogge_backup::{BackupPhase, names};
 use kogge_bucket::File;
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
+use kogge_model::Resource;
 use serde_json::{Value, json};
 
 use super::fixture::{Bucket, Cluster, Play, config_map, in_shop, refuse, shop_backup};

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, os::unix::fs::PermissionsExt as _};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::json;
 
 use super::*;

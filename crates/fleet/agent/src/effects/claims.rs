@@ -3,7 +3,8 @@
 //! They get kogge's label and field manager, so the agent reports them as left until somebody
 //! deletes them or the set uses them again. `kogge_sync::retention` has the rule.
 
-use kogge_client::{Apply, Client, Error, ObjectKey, Resource, object};
+use kogge_client::{Apply, Client, Error};
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_sync::retention;
 use serde_json::{Value, json};
 

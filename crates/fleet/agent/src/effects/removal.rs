@@ -1,6 +1,7 @@
 //! Deletes, releases or leaves one object.
 
-use kogge_client::{Apply, Client, DeleteOptions, Error, ObjectKey, Resource};
+use kogge_client::{Apply, Client, DeleteOptions, Error};
+use kogge_model::{ObjectKey, Resource};
 use serde_json::{Value, json};
 
 use super::{EffectResult, FailureKind, claims, users};
@@ -55,7 +56,7 @@ async fn try_remove(
 async fn try_release(client: &Client, key: &ObjectKey, meta: &Meta) -> Result<EffectResult, Error> {
     let resource = client.resource_of_kind(&key.group, &key.kind).await?;
     let found = client.get_metadata(&resource, &key.namespace, &key.name).await?;
-    if kogge_client::object::uid(&found) == meta.uid {
+    if kogge_model::object::uid(&found) == meta.uid {
         let operations = release_patch(&found);
         client.json_patch(&resource, &key.namespace, &key.name, &operations).await?;
     }

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use kogge_client::{Client, Error, Fault, ObjectKey, Resource, object};
+use kogge_client::{Client, Error, Fault};
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_sync::{
     ownership::{is_applied, may_hold_data},
     pod::has_finished,

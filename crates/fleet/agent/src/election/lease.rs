@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -15,7 +15,8 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use kogge_client::{Client, Error, Resource, chain};
+use kogge_client::{Client, Error, chain};
+use kogge_model::Resource;
 use serde_json::{Value, json};
 use tokio::{
     sync::watch,

@@ -11,7 +11,8 @@ use std::{
 use bytes::Bytes;
 use http::{Method, Request, Response};
 use http_body_util::{BodyExt as _, Full};
-use kogge_client::{forward::ResponseBody, object};
+use kogge_client::forward::ResponseBody;
+use kogge_model::object;
 
 use super::*;
 

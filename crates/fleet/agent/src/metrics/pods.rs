@@ -5,8 +5,8 @@ use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
 };
 
-use kogge_client::{object, watch::WatchEvent};
-use kogge_model::{Node, Pod, Resources};
+use kogge_client::watch::WatchEvent;
+use kogge_model::{Node, Pod, Resources, object};
 use serde_json::Value;
 
 use super::sample::ClusterSums;

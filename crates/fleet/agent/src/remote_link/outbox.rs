@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use crate::link::{AgentEvent, Report};
 

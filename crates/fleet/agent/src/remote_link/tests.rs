@@ -1,6 +1,5 @@
 use jiff::Timestamp;
-use kogge_client::ObjectKey;
-use kogge_model::Resources;
+use kogge_model::{ObjectKey, Resources};
 use proptest::prelude::*;
 use serde::Serialize;
 use serde_json::json;

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
 use kogge_autoscale::{DELETE_ANNOTATION, DRAINING_ANNOTATION, Effect, has_to_move};
-use kogge_client::{Client, Error, Fault, Resource, object};
-use kogge_model::Pod;
+use kogge_client::{Client, Error, Fault};
+use kogge_model::{Pod, Resource, object};
 use serde_json::{Value, json};
 
 use super::groups::{Groups, resource};

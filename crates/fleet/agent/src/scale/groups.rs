@@ -8,8 +8,8 @@ use std::{
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::nodes::NodeGroup;
 use kogge_autoscale::{GROUP_LABEL, Group, Observed, Plan, selects};
-use kogge_client::{Fault, Resource, object, watch::WatchEvent};
-use kogge_model::{Labels, Node, Pod, ResourceName};
+use kogge_client::{Fault, watch::WatchEvent};
+use kogge_model::{Labels, Node, Pod, Resource, ResourceName, object};
 use serde_json::{Value, json};
 
 use crate::{link::FreeCapacity, view::takes_any_pod};

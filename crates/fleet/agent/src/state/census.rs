@@ -45,7 +45,7 @@ fn count(objects: &mut Objects, tracked: &TrackedObject, is_complete: bool, now:
 mod tests {
     use std::sync::Arc;
 
-    use kogge_client::ObjectKey;
+    use kogge_model::ObjectKey;
     use kogge_sync::cluster_fields::Scaler;
     use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use super::{State, is_autoscaled};
 use crate::{

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::drift::fields_taken;
 use serde_json::Value;
 use tokio::time::Instant;

@@ -5,7 +5,7 @@ use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
 };
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 use tokio::time::Instant;
 

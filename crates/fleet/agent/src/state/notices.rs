@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use tokio::time::Instant;
 
 use super::State;

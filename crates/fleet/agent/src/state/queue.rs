@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use tokio::time::Instant;
 
 use super::{State, Step, StepLog};

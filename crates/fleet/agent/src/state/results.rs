@@ -1,6 +1,6 @@
 //! Results of steps.
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::cluster_fields::Scaler;
 use tokio::time::Instant;
 

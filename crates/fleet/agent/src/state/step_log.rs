@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use crate::{
     effects::{EffectResult, FailureKind},

@@ -7,7 +7,8 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, stream::BoxStream};
 use jiff::Timestamp;
-use kogge_client::{Client, ObjectKey};
+use kogge_client::Client;
+use kogge_model::ObjectKey;
 use kogge_sync::cluster_fields::Scaler;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};

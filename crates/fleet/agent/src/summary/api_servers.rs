@@ -4,7 +4,8 @@
 //! own addresses.
 
 use kogge_api::fleet::{AgentSummary, ApiServerAddress};
-use kogge_client::{Address, Client, Error, Resource, object};
+use kogge_client::{Address, Client, Error};
+use kogge_model::{Resource, object};
 use serde_json::Value;
 
 /// Every API server has this name in its certificate.

@@ -1,6 +1,7 @@
 //! The pods of a cluster's agents: finds a standby on another node, and labels the leader's pod.
 
-use kogge_client::{Client, Error, Resource, object};
+use kogge_client::{Client, Error};
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 /// The label of the leader's pod. The gossip Service selects it.

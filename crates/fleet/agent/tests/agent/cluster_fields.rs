@@ -4,7 +4,8 @@ use kogge_agent::{
     MANAGED_LABEL,
     link::{Data, Desired, Handling, Mode, Outcome, Propagation, Report},
 };
-use kogge_client::{Apply, Client, DeleteOptions, Error, ObjectKey, Resource, object};
+use kogge_client::{Apply, Client, DeleteOptions, Error};
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
 

@@ -4,7 +4,8 @@ use kogge_agent::{
     MANAGED_LABEL, PRESERVED_ANNOTATION,
     link::{Data, Desired, Handling, Mode, Outcome, Propagation, Report},
 };
-use kogge_client::{Client, ObjectKey, Resource, object};
+use kogge_client::Client;
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
 

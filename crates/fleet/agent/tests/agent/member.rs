@@ -1,7 +1,8 @@
 //! One agent with one cluster: it applies, repairs, holds and deletes objects.
 
 use kogge_agent::link::{Data, Desired, Mode, Outcome, Propagation, Report};
-use kogge_client::{Apply, Client, DeleteOptions, ObjectKey, Resource};
+use kogge_client::{Apply, Client, DeleteOptions};
+use kogge_model::{ObjectKey, Resource};
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
 

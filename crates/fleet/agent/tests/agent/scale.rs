@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use kogge_agent::link::{Desired, Report};
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
+use kogge_model::Resource;
 use kogge_sim::GroupSpec;
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
@@ -24,7 +25,7 @@ fn deployment(name: &str, replicas: u32, cpu: &str) -> Value {
 }
 
 async fn create(client: &Client, object: &Value) {
-    let text = |path: &str| kogge_client::object::text(object, path).to_owned();
+    let text = |path: &str| kogge_model::object::text(object, path).to_owned();
     let resource = client.resource(&text("/apiVersion"), &text("/kind")).await.unwrap();
     client.create(&resource, object).await.unwrap();
 }

@@ -8,8 +8,7 @@ use std::{collections::BTreeMap, sync::Mutex};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, User, status::Failure};
-use kogge_client::{ObjectKey, object};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks, object};
 
 use crate::{
     engine::context::Context,

@@ -7,7 +7,7 @@ use kogge_apiserver::{
     status::{Cause, Failure},
 };
 use kogge_bucket::{Error, FILESYSTEM, Location, Secrets};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::{HUB_USER, invalid};

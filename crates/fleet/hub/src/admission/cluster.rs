@@ -5,8 +5,7 @@ use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
-use kogge_client::object::text;
-use kogge_model::command;
+use kogge_model::{command, object::text};
 use serde_json::Value;
 
 use super::{invalid, invalid_value};
@@ -61,7 +60,7 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
 /// With an invalid name the cluster's agent could never gossip, and the hub could never remove it
 /// for good.
 fn misnamed(cluster: &Value) -> Option<Cause> {
-    let name = kogge_client::object::name(cluster);
+    let name = kogge_model::object::name(cluster);
     kogge_model::names::cluster_name(name)
         .err()
         .map(|why| invalid_value("metadata.name".to_owned(), name, &why))

@@ -2,7 +2,7 @@
 //! call it. Clusters get each object in the storage version, so its fields must fit that one.
 
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::{invalid, invalid_value};

@@ -1,7 +1,7 @@
 //! Keeps objects of Flux's kinds from changing their meaning by accident. See [`flux`].
 
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::PolicySpec;
 use serde_json::Value;
 

@@ -4,7 +4,7 @@ use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
-use kogge_client::object;
+use kogge_model::object;
 
 use super::invalid;
 use crate::state::health::{FleetRules, config_map};

@@ -6,8 +6,7 @@ use kogge_apiserver::{
     schema::{builtin_defaults, validate},
     status::Cause,
 };
-use kogge_client::object;
-use kogge_model::names::dns_label;
+use kogge_model::{names::dns_label, object};
 use serde_json::Value;
 
 use crate::state::{policies, services::derived_service};

@@ -3,7 +3,7 @@
 //! Kubernetes selects by the Job's uid, but that differs on each cluster. Clusters never get this
 //! selector: they generate their own.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 /// Each cluster puts this label on the pods of a Job.

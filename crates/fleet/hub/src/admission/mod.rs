@@ -35,7 +35,7 @@ use kogge_apiserver::{
     Admission, AdmissionRequest, ApiServer, Operation, RequestInfo, User,
     status::{Cause, Failure},
 };
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use self::agents::Pace;
@@ -247,7 +247,7 @@ fn invalid_value(field: String, value: &str, why: &str) -> Cause {
 
 fn invalid(request: &AdmissionRequest, causes: Vec<Cause>) -> Failure {
     // A new object has its name only in its metadata.
-    let name = kogge_client::object::name(&request.object);
+    let name = kogge_model::object::name(&request.object);
     Failure::invalid(&request.resource.group, &request.resource.kind, name, causes)
 }
 

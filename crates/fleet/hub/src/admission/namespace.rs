@@ -5,7 +5,7 @@
 //! itself. So these changes need the right in the whole fleet.
 
 use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, status::Failure};
-use kogge_client::object;
+use kogge_model::object;
 
 use crate::{
     engine::context::Context,

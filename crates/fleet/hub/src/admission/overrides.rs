@@ -4,7 +4,7 @@
 //! to write any such object on the hub.
 
 use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::policy::ResourceSelector;
 use serde::Deserialize as _;
 

@@ -6,7 +6,7 @@ use kogge_apiserver::{
     AdmissionRequest, Operation, RequestInfo,
     status::{Cause, Failure},
 };
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use crate::state::{

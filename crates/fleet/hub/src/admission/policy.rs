@@ -7,8 +7,7 @@ use kogge_apiserver::{
     AdmissionRequest,
     status::{Cause, Failure},
 };
-use kogge_client::{ObjectKey, object};
-use kogge_model::command;
+use kogge_model::{ObjectKey, command, object};
 use kogge_placement::{
     Cluster, Policy, PolicyIndex, PolicySpec,
     audit::{self, Finding},

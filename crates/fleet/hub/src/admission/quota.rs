@@ -7,8 +7,10 @@ use kogge_apiserver::{
     schema::validate,
     status::{Cause, Failure},
 };
-use kogge_client::object::{items, text};
-use kogge_model::{Quantity, names};
+use kogge_model::{
+    Quantity, names,
+    object::{items, text},
+};
 use serde_json::Value;
 
 use super::{invalid, invalid_value};

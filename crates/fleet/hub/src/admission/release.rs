@@ -1,7 +1,7 @@
 //! Checks the rules of a HelmRelease that its schema cannot express.
 
 use kogge_apiserver::{AdmissionRequest, status::Failure};
-use kogge_client::object::text;
+use kogge_model::object::text;
 
 use super::{invalid, invalid_value};
 use crate::controllers::source::Unsupported;

@@ -5,7 +5,7 @@ use kogge_api::{
     rollout::{Phase, RolloutRequest, RolloutStatus},
 };
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::{audit::Finding, stages::RolloutSpec};
 use serde::Deserialize as _;
 use serde_json::Value;

@@ -11,8 +11,10 @@ use kogge_apiserver::{
     schema::validate,
     status::{Cause, Failure},
 };
-use kogge_client::object::{annotation, items};
-use kogge_model::Selector;
+use kogge_model::{
+    Selector,
+    object::{annotation, items},
+};
 use serde::Deserialize as _;
 use serde_json::Value;
 

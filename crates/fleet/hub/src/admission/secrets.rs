@@ -8,7 +8,7 @@ use kogge_api::{
     fleet::{Cluster, ClusterSpec, Federation},
 };
 use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, User, status::Failure};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use crate::{controllers::cluster, engine::context::Context, state::kinds::CLUSTER_GROUP};

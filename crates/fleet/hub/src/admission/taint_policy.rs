@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
-use kogge_client::object::{annotation, items, text};
-use kogge_model::names;
+use kogge_model::{
+    names,
+    object::{annotation, items, text},
+};
 
 use super::{invalid, invalid_value};
 use crate::state::overrides::INACTIVE;

@@ -7,7 +7,7 @@ use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::steered;
 use serde_json::Value;
 

@@ -41,7 +41,7 @@ pub(super) type Faults = Arc<Mutex<BTreeMap<String, Option<String>>>>;
 pub(super) async fn hub(client: &Client, archive: &Archive) {
     let source = archive.source(HUB);
     loop {
-        let (client, events) = (client.clone(), kogge_client::Resource::events());
+        let (client, events) = (client.clone(), kogge_model::Resource::events());
         let changes = watch_as(client, events, Scope::default(), |it| Event::of(&it));
         let mut changes = pin!(changes.take_until(needs_list(&source)));
         while let Some(change) = changes.next().await {

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_archive::Key;
-use kogge_client::{Client, Resource, object};
+use kogge_client::Client;
+use kogge_model::{Resource, object};
 use serde_json::json;
 use tokio::time::sleep;
 

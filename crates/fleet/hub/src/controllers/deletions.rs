@@ -7,8 +7,8 @@
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_agent::link::Propagation;
-use kogge_client::{Apply, DeleteOptions, Error, ObjectKey, Resource, object};
-use kogge_model::locks;
+use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_model::{ObjectKey, Resource, locks, object};
 use kogge_sync::{ownership::may_hold_data, strip::INTERNAL_MANAGER};
 use serde_json::{Value, json};
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use kogge_client::{Client, Error, ObjectKey, Resource};
+use kogge_client::{Client, Error};
+use kogge_model::{ObjectKey, Resource};
 use serde_json::{Value, json};
 
 use crate::{

@@ -14,9 +14,8 @@ use std::{
     },
 };
 
-use kogge_client::ObjectKey;
 use kogge_git::{Quota, Repository, space_of};
-use kogge_model::{Quantity, locks};
+use kogge_model::{ObjectKey, Quantity, locks};
 
 /// One namespace can have this part of the total.
 const SHARE: u64 = 4;

@@ -13,7 +13,8 @@ use std::{
 
 use futures::future::join_all;
 use jiff::Timestamp;
-use kogge_client::{Client, ObjectKey, Resource, object};
+use kogge_client::Client;
+use kogge_model::{ObjectKey, Resource, object};
 use prometheus_client::metrics::counter::Counter;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;

@@ -7,9 +7,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_client::ObjectKey;
 use kogge_git::{FetchError, Renderer, Repository};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use tempfile::TempDir;
 
 use super::disk::{Account, Disk};

@@ -11,9 +11,9 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use kogge_client::{Fault, ObjectKey};
+use kogge_client::Fault;
 use kogge_metrics::{ControllerMetrics, Outcome, Reconcile, Registry};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{Id, JoinError, JoinSet},

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use tokio::task::JoinSet;
 
 use crate::{

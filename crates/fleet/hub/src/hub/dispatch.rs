@@ -13,7 +13,7 @@ use std::{
 use futures::StreamExt as _;
 use kogge_agent::link::{AgentEvent, Drift};
 use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
 
 use super::controllers::Controllers;

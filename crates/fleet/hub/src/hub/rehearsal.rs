@@ -10,7 +10,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use kogge_agent::link::Work;
 use kogge_apiserver::User;
-use kogge_client::{Client, ObjectKey};
+use kogge_client::Client;
+use kogge_model::ObjectKey;
 use kogge_store::{Embedded, Store as _};
 use serde_json::{Value, json};
 

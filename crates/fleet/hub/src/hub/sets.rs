@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kogge_client::object;
+use kogge_model::object;
 use kogge_placement::{
     Cluster,
     cluster::Taint,

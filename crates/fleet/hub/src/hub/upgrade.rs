@@ -13,7 +13,8 @@ use kogge_api::{
     fleet::{Cluster, SyncMode},
     scaling,
 };
-use kogge_client::{Client, Error, Resource, object};
+use kogge_client::{Client, Error};
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 use crate::{

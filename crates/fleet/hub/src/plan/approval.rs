@@ -2,8 +2,9 @@
 //! only its annotation, since `git` runs it after each change.
 
 use kogge_api::{fleet::Taint, rollout::API_VERSION};
-use kogge_client::{
-    Error, ObjectKey,
+use kogge_client::Error;
+use kogge_model::{
+    ObjectKey,
     object::{items, text},
 };
 use kogge_plan::{Action, Approval, Change, Plan, Remark};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::{flux::has_secrets, work::TargetCluster};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_plan::{Action, Change, Field, Move, Plan, Remark};
 use kogge_sync::ownership::may_hold_data;
 use kogge_sync::retention;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_plan::{Plan, Remark, Revision};
 
 use super::{

@@ -13,7 +13,8 @@ use kogge_agent::{
     link::{Mode, Work},
 };
 use kogge_apiserver::User;
-use kogge_client::{Client, ObjectKey, object};
+use kogge_client::Client;
+use kogge_model::{ObjectKey, object};
 use kogge_plan::{Action, Change, Field, Plan, Remark};
 use kogge_sync::ownership::{is_applied, may_hold_data, own_entry};
 use serde_json::Value;

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use kogge_api::fleet::{ApiEnablement, ApiResource};
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 
 use kogge_api::flux::NOTIFICATION_GROUP;
 use kogge_apiserver::{RequestInfo, User};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use super::{sandbox::HubState, scope::namespace};
 use crate::{

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_plan::{Action, Change, Plan, Remark, list};
 use kogge_sync::prune::too_many;
 use serde_json::Value;

@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::{Error, ObjectKey};
+use kogge_client::Error;
+use kogge_model::ObjectKey;
 
 use super::{
     place::affected,

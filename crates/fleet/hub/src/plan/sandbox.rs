@@ -10,7 +10,7 @@ use std::{
 
 use futures::{FutureExt as _, StreamExt as _};
 use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange, User};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_store::{HistoryError, Revision};
 
 use super::scope::Scope;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use crate::state::bindings;
 

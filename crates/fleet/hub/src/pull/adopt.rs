@@ -6,8 +6,8 @@
 use jiff::Timestamp;
 use kogge_agent::remote_link::{Dismissal, Facts};
 use kogge_api::fleet::{Cluster, ClusterSpec, SyncMode};
-use kogge_client::{Error, object};
-use kogge_model::command;
+use kogge_client::Error;
+use kogge_model::{command, object};
 use kogge_placement::failover::{NOT_READY, UNREACHABLE};
 use serde_json::{Value, json};
 

@@ -6,7 +6,8 @@ use kogge_apiserver::{
     authn::revocation::Revoked,
     pki::{self, CurrentAuthority, PkiError},
 };
-use kogge_client::{Apply, Error, Resource, object};
+use kogge_client::{Apply, Error};
+use kogge_model::{Resource, object};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

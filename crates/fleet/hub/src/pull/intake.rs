@@ -17,8 +17,7 @@ use kogge_agent::{
     without_values,
 };
 use kogge_api::fleet::AgentSummary;
-use kogge_client::ObjectKey;
-use kogge_model::{locks, terminal::printable};
+use kogge_model::{ObjectKey, locks, terminal::printable};
 use serde::{
     Deserializer as _,
     de::{SeqAccess, Visitor},

@@ -17,7 +17,8 @@ pub(crate) mod token;
 use std::{collections::BTreeMap, time::Duration};
 
 use kogge_apiserver::{User, pki::CurrentAuthority};
-use kogge_client::{Apply, Client, Error, Resource};
+use kogge_client::{Apply, Client, Error};
+use kogge_model::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use kogge_apiserver::{
     User,
     authn::{TokenAuthenticator, constant_time_eq},
 };
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use super::{BOOTSTRAPPERS, Introduction, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};

@@ -8,8 +8,7 @@ use std::{
 };
 
 use kogge_agent::link::{AgentEvent, Drift};
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use tokio::sync::mpsc;
 
 /// The most waiting events that only become Kubernetes Events. Further ones are dropped.

@@ -7,8 +7,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 
 /// The content of the binding's condition `Failover`.
 #[derive(Clone, Debug, PartialEq, Eq)]

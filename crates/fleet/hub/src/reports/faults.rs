@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use kogge_agent::link::ClusterState;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::fault::Fault;
 
 #[derive(Default)]

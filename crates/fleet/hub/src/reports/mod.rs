@@ -22,8 +22,7 @@ use kogge_agent::{
     link::{ClusterState, FreeCapacity, Outcome, Report, Unready},
     metrics::Sample,
 };
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_sync::fault::Fault;
 use serde_json::Value;
 use tokio::time::Instant;

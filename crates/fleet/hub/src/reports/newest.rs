@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use kogge_agent::link::{ClusterState, Report};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::status::{compact, is_aggregated};
 use serde_json::Value;
 use tokio::time::Instant;

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use kogge_agent::link::{Notice, NoticeKind, Notices};
 use kogge_api::{Condition, set_condition};
-use kogge_client::ObjectKey;
-use kogge_model::shell::Command;
+use kogge_model::{ObjectKey, shell::Command};
 use kogge_sync::steered::ANNOTATION;
 
 use super::{ReportEvent, Reports};

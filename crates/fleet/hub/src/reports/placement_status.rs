@@ -7,8 +7,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PlacementStatus {

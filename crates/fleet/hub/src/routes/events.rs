@@ -3,7 +3,7 @@
 use http::Response;
 use kogge_apiserver::{Body, User};
 use kogge_archive::{Found, HUB, Query};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use super::{
     Routes,

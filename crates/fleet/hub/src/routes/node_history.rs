@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use http::Response;
 use kogge_apiserver::{Body, User};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 
 use super::{
     Routes,

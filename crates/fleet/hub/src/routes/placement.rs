@@ -22,7 +22,7 @@ use kogge_apiserver::{
     serve::Incoming,
     status::Cause,
 };
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::Policy;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;

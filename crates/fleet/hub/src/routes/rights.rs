@@ -1,8 +1,7 @@
 //! Checks a user's rights on objects, for routes that show data about these objects.
 
 use kogge_apiserver::{RequestInfo, User};
-use kogge_client::ObjectKey;
-use kogge_model::rbac::Attributes;
+use kogge_model::{ObjectKey, rbac::Attributes};
 
 use super::{
     Routes,

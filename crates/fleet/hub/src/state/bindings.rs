@@ -2,7 +2,7 @@
 
 use kogge_api::work::BindingSpec;
 use kogge_apiserver::user::CLUSTER_ADMINS;
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::{Claim, Placement};
 use serde_json::Value;
 

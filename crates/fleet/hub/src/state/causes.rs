@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 /// The most changed objects that one waiting key remembers.
 const MAX_CHANGES: usize = 8;

@@ -3,8 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use serde_json::Value;
 
 type ByOwner<T> = Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, T>>>;

@@ -1,6 +1,6 @@
 //! The stored form of deletions that clusters have not carried out: one ConfigMap for each object.
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

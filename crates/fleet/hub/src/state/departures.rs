@@ -13,8 +13,7 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 
 use super::{
     cache::{Cache, Object},

@@ -5,8 +5,8 @@
 //! meaning: it replaces the built-in kind. Every other definition of a built-in kind has no effect
 //! on the hub, since most repositories contain Flux's own installation.
 
-use kogge_client::{Client, ObjectKey, object};
-use kogge_model::command;
+use kogge_client::Client;
+use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
 use super::{bindings, cache::Cache};

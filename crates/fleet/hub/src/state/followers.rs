@@ -5,8 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_placement::Policy;
 
 /// The namespace and the name of a policy.

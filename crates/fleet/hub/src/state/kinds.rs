@@ -1,7 +1,8 @@
 //! Groups, keys and fields of stored kinds that several modules read.
 
-use kogge_client::ObjectKey;
-pub(crate) use kogge_client::object::secret_data;
+pub(crate) use kogge_model::object::secret_data;
+
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 pub(crate) const CLUSTER_GROUP: &str = "cluster.karmada.io";

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 #[derive(Default)]
 pub(crate) struct Links {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ptr, sync::Arc};
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::{
     Cluster, Policy,
     overrides::{OverridePolicy, OverrideSpec},

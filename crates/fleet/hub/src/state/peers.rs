@@ -6,8 +6,7 @@ use std::{
 };
 
 use kogge_api::{find_condition, work::ResourceBinding};
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_placement::{Reason, workload_affinity::Peer};
 use kogge_sync::health::SCHEDULED;
 use serde::Deserialize as _;

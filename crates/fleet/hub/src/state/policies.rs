@@ -6,8 +6,7 @@ use std::{
 };
 
 use kogge_api::{ConditionStatus, find_condition, fleet};
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_placement::{Claim, Cluster, Policy, PolicyIndex, PolicySpec, Template, cluster::Taint};
 use serde_json::Value;
 
@@ -243,7 +242,7 @@ pub(crate) fn names_kind_of(policy: &Policy, object: &Value) -> bool {
 }
 
 pub(crate) fn takes_over(policy: &Value) -> bool {
-    kogge_client::object::annotation(policy, TAKE_OVER) == Some("true")
+    kogge_model::object::annotation(policy, TAKE_OVER) == Some("true")
 }
 
 pub(crate) fn labels(object: &Value) -> BTreeMap<String, String> {
@@ -256,7 +255,8 @@ pub(crate) fn template<'a>(
     object: &'a Value,
     labels: &'a BTreeMap<String, String>,
 ) -> Template<'a> {
-    use kogge_client::object::{name, namespace, text, uid};
+    use kogge_model::object::{name, namespace, text, uid};
+
     Template {
         api_version: text(object, "/apiVersion"),
         kind: text(object, "/kind"),
@@ -280,12 +280,12 @@ pub(crate) fn ignored(kind: &str, object: &Value) -> Vec<String> {
 
 pub(crate) fn policy(object: &Value) -> Option<Policy> {
     let mut spec: PolicySpec = serde_json::from_value(object.get("spec")?.clone()).ok()?;
-    spec.ignored = ignored(kogge_client::object::text(object, "/kind"), object);
+    spec.ignored = ignored(kogge_model::object::text(object, "/kind"), object);
     spec.takes_over = takes_over(object);
-    let namespace = kogge_client::object::namespace(object);
+    let namespace = kogge_model::object::namespace(object);
     Some(Policy {
         namespace: Some(namespace.to_owned()).filter(|it| !it.is_empty()),
-        name: kogge_client::object::name(object).to_owned(),
+        name: kogge_model::object::name(object).to_owned(),
         spec,
     })
 }

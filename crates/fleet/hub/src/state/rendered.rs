@@ -4,8 +4,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use kogge_client::{ObjectKey, object};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks, object};
 use serde_json::Value;
 
 #[derive(Default)]

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 /// The annotation of a Namespace on the hub: `true` reserves it, `false` opens one that is reserved

@@ -1,6 +1,6 @@
 //! The revision up to which controllers have received the store's changes.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 use tokio::sync::watch;
 

@@ -1,7 +1,7 @@
 //! ServiceExports, ServiceImports, and the Service that an import places on its clusters. Pure.
 
 use kogge_api::services::{EXPORT, GROUP, IMPORT};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::Cluster;
 use serde_json::{Value, json};
 

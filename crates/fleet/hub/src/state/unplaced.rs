@@ -1,7 +1,6 @@
 //! Pods that the hub stores, but does not place.
 
-use kogge_client::object;
-use kogge_model::command;
+use kogge_model::{command, object};
 use serde_json::Value;
 
 /// The annotation that keeps a Pod from being placed. Its value is the reason.

@@ -1,7 +1,8 @@
 //! Marks steps of an upgrade as done, so that each is done once for a store.
 
 use kogge_apiserver::depth;
-use kogge_client::{Client, Error, Fault, Resource, object};
+use kogge_client::{Client, Error, Fault};
+use kogge_model::{Resource, object};
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 

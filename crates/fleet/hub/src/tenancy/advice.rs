@@ -167,7 +167,7 @@ fn switch(namespace: &str) -> Command {
 
 #[cfg(test)]
 mod tests {
-    use kogge_client::Resource;
+    use kogge_model::Resource;
 
     use super::*;
     use crate::tenancy::remedy::{self, Facts};

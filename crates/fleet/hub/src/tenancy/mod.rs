@@ -13,8 +13,8 @@ mod rights;
 mod upgrade;
 
 use kogge_agent::SYSTEM_NAMESPACE;
-use kogge_client::{ObjectKey, Resource};
 use kogge_git::Access;
+use kogge_model::{ObjectKey, Resource};
 
 pub(crate) use self::{
     advice::{no_account, report},

@@ -5,7 +5,8 @@
 //! in a reserved namespace.
 
 use kogge_api::{Condition, find_condition, flux::Kustomization};
-use kogge_client::{Client, Error, Resource, object};
+use kogge_client::{Client, Error};
+use kogge_model::{Resource, object};
 use serde_json::Value;
 
 use crate::state::{flux, policies, recovery, reserved::Reserved};

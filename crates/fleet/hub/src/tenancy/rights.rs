@@ -4,9 +4,9 @@
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::flux::{GitRepository, Kustomization};
 use kogge_apiserver::{ApiServer, RequestInfo, User};
-use kogge_client::{Client, Error, ObjectKey, object};
+use kogge_client::{Client, Error};
 use kogge_git::Access;
-use kogge_model::rbac::TENANT_ROLE;
+use kogge_model::{ObjectKey, object, rbac::TENANT_ROLE};
 use serde_json::Value;
 
 use super::{

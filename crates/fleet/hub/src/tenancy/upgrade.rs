@@ -7,7 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_agent::SYSTEM_NAMESPACE;
-use kogge_client::{Apply, Client, Error, Resource, object};
+use kogge_client::{Apply, Client, Error};
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 use super::{LIST, is_system, uses_machine};

@@ -10,8 +10,7 @@ use kogge_apiserver::{
     Body, Delegate, RequestInfo, User, decode, resource_metrics, response,
     status::{Cause, Failure},
 };
-use kogge_client::{ObjectKey, object};
-use kogge_model::command;
+use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
 use super::{

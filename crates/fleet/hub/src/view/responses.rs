@@ -7,7 +7,7 @@ use kogge_apiserver::{
     decode::{MAX_VALUES, check_values},
     status::Failure,
 };
-use kogge_client::object;
+use kogge_model::object;
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 

@@ -8,7 +8,7 @@ use std::{
 
 use kogge_agent::link::{Data, Handling, Mode, Propagation, Work};
 use kogge_api::work::{BindingSpec, EvictionTask, Suspension};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::webster::{Party, Tie, divide};
 use serde_json::Value;
 

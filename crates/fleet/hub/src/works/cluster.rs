@@ -7,7 +7,7 @@ use std::{
 };
 
 use kogge_agent::link::{Data, Desired, Handling, Mode, Propagation, Work};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use super::{deletions::Deletion, endpoints::ImportedSlices, listeners::Listeners};

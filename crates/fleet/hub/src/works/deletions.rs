@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_agent::link::{Propagation, Work};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_agent::link::{Data, Mode, Propagation, Work};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use super::{
     Works,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use kogge_agent::link::{Mode, Work};
 use kogge_api::work::{KeptObject, ObjectReference};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use super::{TemplateClaims, Works, render};
 

@@ -28,8 +28,7 @@ use std::{
 
 use futures::{StreamExt as _, stream::BoxStream};
 use kogge_agent::link::{Data, Desired, Propagation, Work};
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use serde_json::Value;
 
 use self::{

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_agent::link::{Handling, Mode, Work};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_placement::{
     Cluster,
     overrides::{self, OverridePolicy},

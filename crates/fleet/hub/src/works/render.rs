@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use kogge_agent::link::{Handling, Mode, Work};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
 use crate::state::reserved::{ALLOW_OVERWRITE, RESERVED};

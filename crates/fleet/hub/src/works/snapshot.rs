@@ -6,7 +6,7 @@ use std::{
 };
 
 use kogge_agent::link::Work;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 
 use super::Works;
 

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_agent::link::Work;
 use kogge_api::{rollout::Phase, work::BindingSpec};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
 use serde_json::Value;
 

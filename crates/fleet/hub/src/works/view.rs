@@ -9,7 +9,7 @@ use kogge_api::{
     work::{ManifestIdentifier, ManifestStatus, WorkSpec, WorkStatus, Workload},
 };
 use kogge_apiserver::{Reading, Source, View, ViewRequest, status::Failure};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use super::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kogge_apiserver::{ApiServer, Resource, intent};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::{
     couple::couple,
     strip::{INTERNAL_MANAGER, strip},
@@ -42,9 +42,9 @@ impl Written {
 
     fn resource(&self, template: &Value) -> Option<Arc<Resource>> {
         let group = ObjectKey::of(template).group;
-        let api_version = kogge_client::object::text(template, "/apiVersion");
+        let api_version = kogge_model::object::text(template, "/apiVersion");
         let version = api_version.rsplit('/').next().unwrap_or_default();
-        let kind = kogge_client::object::text(template, "/kind");
+        let kind = kogge_model::object::text(template, "/kind");
         self.0.registry().find_kind(&group, version, kind).cloned()
     }
 }

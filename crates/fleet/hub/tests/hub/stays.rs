@@ -1,7 +1,8 @@
 //! Deletes policies and Clusters on a hub without agents, and checks the objects and messages that
 //! stay.
 
-use kogge_client::{DeleteOptions, Resource};
+use kogge_client::DeleteOptions;
+use kogge_model::Resource;
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
 
@@ -17,7 +18,7 @@ impl Fleet {
     }
 
     async fn create(&self, object: &Value) {
-        let text = |path: &str| kogge_client::object::text(object, path).to_owned();
+        let text = |path: &str| kogge_model::object::text(object, path).to_owned();
         let resource = self.resource(&text("/apiVersion"), &text("/kind")).await;
         self.client.create(&resource, object).await.unwrap();
     }

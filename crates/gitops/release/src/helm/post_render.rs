@@ -6,9 +6,12 @@
 use std::{collections::BTreeMap, fs, io, path::Path};
 
 use kogge_api::flux::HelmRelease;
-use kogge_client::{chain, object};
+use kogge_client::chain;
 use kogge_git::{Access, Confined, Directory, Options};
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    object,
+    yaml::{self, Reading},
+};
 use serde_json::{Value, json};
 use tokio::{io::AsyncWriteExt as _, net::unix::pipe, time::sleep};
 

@@ -80,7 +80,7 @@ fn show(it: &mut Value, judge: &Judge) {
     let is_generic =
         |it: &&Value| ["Ready", "Reconciling", "Stalled"].iter().any(|kind| it["type"] == *kind);
     let others =
-        kogge_client::object::items(it, "/status/conditions").iter().filter(|it| !is_generic(it));
+        kogge_model::object::items(it, "/status/conditions").iter().filter(|it| !is_generic(it));
     let conditions: Vec<Value> = first.into_iter().chain(others.cloned()).collect();
     crate::values::merge(it, &json!({"status": {"conditions": conditions}}));
 }

@@ -1,8 +1,8 @@
 //! A cluster of the estate, and its join to the fleet.
 
 use anyhow::Context as _;
-use kogge_client::{Client, Credentials, object};
-use kogge_model::command;
+use kogge_client::{Client, Credentials};
+use kogge_model::{command, object};
 use serde_json::{Value, json};
 
 use super::requests::{find, merge, wait};

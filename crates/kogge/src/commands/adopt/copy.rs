@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, ensure};
-use kogge_client::{Apply, Client, DeleteOptions, Error, Fault, ObjectKey, object};
+use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
 use kogge_hub::{ON_CLUSTERS, RECOVERED, handed_over, pull::RECOVERY_PATH};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::{fields::entries, order, strip::strip};
 use serde_json::{Value, json};
 

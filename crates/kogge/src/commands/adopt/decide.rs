@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kogge_agent::{FIELD_MANAGER, link::Mode};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::{diff::changed_fields, fields::entries, strip::strip};
 use serde_json::{Map, Value};
 

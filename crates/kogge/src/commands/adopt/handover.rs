@@ -5,8 +5,8 @@
 
 use anyhow::anyhow;
 use kogge_agent::{FIELD_MANAGER, MANAGED_LABEL};
-use kogge_client::{Client, Error, object};
-use kogge_model::command;
+use kogge_client::{Client, Error};
+use kogge_model::{command, object};
 use kogge_sync::fields::{owns, paths};
 use serde_json::{Value, json};
 

@@ -20,7 +20,7 @@ mod tool;
 
 use std::{collections::BTreeMap, io::Write, path::PathBuf};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use crate::kubeconfig::Target;

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use kogge_agent::{FIELD_MANAGER, link::Work};
-use kogge_client::{Apply, Client, Error, ObjectKey};
+use kogge_client::{Apply, Client, Error};
 use kogge_hub::Rehearsal;
+use kogge_model::ObjectKey;
 use kogge_sync::{
     cluster_fields::{self, Ownership, Scaler},
     env,

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
-use kogge_client::{Client, ObjectKey, object};
+use kogge_client::Client;
 use kogge_hub::Rehearsal;
+use kogge_model::{ObjectKey, object};
 use kogge_sync::strip::strip;
 use serde_json::{Value, json};
 

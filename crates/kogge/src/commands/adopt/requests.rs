@@ -4,7 +4,8 @@ use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::bail;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use kogge_client::{Client, Error, Fault, Resource, object};
+use kogge_client::{Client, Error, Fault};
+use kogge_model::{Resource, object};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

@@ -193,7 +193,7 @@ async fn authority(hub: &str, pin: &str) -> anyhow::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use kogge_client::object;
+    use kogge_model::object;
 
     use super::{
         super::request::tests::{Busy, refusal, signed},

@@ -5,7 +5,8 @@ use std::{collections::BTreeSet, path::Path, str::FromStr, time::Duration};
 
 use anyhow::Context as _;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::{Apply, Client, Resource};
+use kogge_client::{Apply, Client};
+use kogge_model::Resource;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

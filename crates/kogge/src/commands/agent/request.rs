@@ -8,8 +8,9 @@ use std::{fmt, time::Duration};
 
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::{Error, Fault, Resource, object};
+use kogge_client::{Error, Fault};
 use kogge_hub::pull::APPROVED_WITH_WARNING;
+use kogge_model::{Resource, object};
 use kube::Client;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};

@@ -4,8 +4,9 @@ use std::{io, path::Path, time::Duration};
 
 use anyhow::{Context as _, bail};
 use kogge_apiserver::pki;
-use kogge_client::{Client, Resource, object};
+use kogge_client::Client;
 use kogge_hub::pull::{AUTHORITY_PATH, Introduction};
+use kogge_model::{Resource, object};
 use tokio::time::sleep;
 
 use super::{

@@ -5,7 +5,8 @@
 use std::{io::Write, time::Duration};
 
 use anyhow::Context as _;
-use kogge_client::{Apply, Client, Error, Fault, ObjectKey, object};
+use kogge_client::{Apply, Client, Error, Fault};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::order;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};

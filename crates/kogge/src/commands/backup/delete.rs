@@ -4,7 +4,7 @@ use std::io::Write;
 
 use anyhow::{Context as _, bail};
 use kogge_backup::names::{self, API_VERSION, NAMESPACE};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, io::Write, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use kogge_backup::names::{BACKUP_USER, RESTORE_USER};
-use kogge_client::{Apply, Client, ObjectKey, Resource, object};
-use kogge_model::{command, terminal::printable, yaml};
+use kogge_client::{Apply, Client};
+use kogge_model::{ObjectKey, Resource, command, object, terminal::printable, yaml};
 use serde_json::{Value, json};
 
 use super::{access::hub::Hub, follow::poll, request};

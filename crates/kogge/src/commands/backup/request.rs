@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{bail, ensure};
 use kogge_backup::{BackupSpec, GoDuration, matches_glob, names};
-use kogge_client::{Client, object};
+use kogge_client::Client;
+use kogge_model::object;
 
 use super::{
     access::{

@@ -8,8 +8,8 @@ use jiff::Timestamp;
 use kogge_api::{Row, velero};
 use kogge_apiserver::schema::{Schema, prune::prune};
 use kogge_checks::{Location, Object, Snapshot};
-use kogge_client::ObjectKey;
 use kogge_git::KUSTOMIZATIONS;
+use kogge_model::ObjectKey;
 use kogge_plan::Manifest;
 
 use crate::commands::plan::input;

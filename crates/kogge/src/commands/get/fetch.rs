@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use http::{HeaderMap, HeaderValue, header::ACCEPT};
-use kogge_client::{Client, Resource, encode, object};
+use kogge_client::{Client, encode};
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 use crate::kinds::resource_named;

@@ -1,8 +1,10 @@
 //! The output of `-o json`, `-o yaml` and `-o name`. Pure.
 
-use kogge_client::object::CLUSTER_LABEL;
-use kogge_client::{ObjectKey, object};
-use kogge_model::terminal::{filtered, printable};
+use kogge_model::{
+    ObjectKey,
+    object::{self, CLUSTER_LABEL},
+    terminal::{filtered, printable},
+};
 use serde_json::{Value, json};
 
 use super::fetch::Listing;

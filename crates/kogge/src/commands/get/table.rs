@@ -4,8 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::object::text;
-use kogge_model::terminal::printable;
+use kogge_model::{object::text, terminal::printable};
 use serde_json::Value;
 
 use super::fetch::Listing;
@@ -107,7 +106,7 @@ pub fn aligned(rows: &[Vec<String>]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use kogge_client::Resource;
+    use kogge_model::Resource;
     use serde_json::json;
 
     use super::*;

@@ -123,7 +123,7 @@ impl kogge_web::Provider for OidcClient {
             if let Some(reason) = self.oidc.refusal(&token, crate::clock::now()).await {
                 return Err(format!("the hub does not accept the issuer's token: {reason}"));
             }
-            let claims = kogge_client::object::claims(&token).unwrap_or_default();
+            let claims = kogge_model::object::claims(&token).unwrap_or_default();
             if let Some(claim) = self.groups_claim.as_ref().filter(|it| claims[it].is_null()) {
                 tracing::warn!(
                     claim,

@@ -13,9 +13,8 @@ use kogge_apiserver::{
     pki::{self, CertificateInfo},
     user::ADMIN,
 };
-use kogge_client::object;
 use kogge_hub::pull::{credentials::REVOCATIONS_PATH, user_of};
-use kogge_model::command;
+use kogge_model::{command, object};
 
 use crate::{
     commands::join,

@@ -5,8 +5,9 @@ use std::time::Duration;
 use anyhow::Context as _;
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::SYSTEM_NAMESPACE;
-use kogge_client::{Client, Resource, object};
+use kogge_client::Client;
 use kogge_hub::ACCOUNT;
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use kogge_client::{Client, DeleteOptions, Error, Resource, object};
+use kogge_client::{Client, DeleteOptions, Error};
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 

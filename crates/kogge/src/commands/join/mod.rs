@@ -19,12 +19,12 @@ use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::user::CLUSTER_ADMINS;
-use kogge_client::{Apply, Client, Credentials, Resource, object::text};
+use kogge_client::{Apply, Client, Credentials};
 use kogge_hub::{
     ENDPOINT, EndpointRecord,
     pull::{IDENTITY_PATH, set_location},
 };
-use kogge_model::command;
+use kogge_model::{Resource, command, object::text};
 use serde_json::{Value, json};
 
 use self::{changes::Changes, ready::Readiness};
@@ -288,7 +288,7 @@ pub async fn cluster_id(cluster: &Client) -> anyhow::Result<String> {
         .get(&namespaces, "", "kube-system")
         .await
         .context("could not read namespace kube-system, whose uid identifies the cluster")?;
-    Ok(kogge_client::object::uid(&system).to_owned())
+    Ok(kogge_model::object::uid(&system).to_owned())
 }
 
 pub async fn has_every_right(cluster: &Client) -> Result<bool, kogge_client::Error> {
@@ -312,7 +312,7 @@ async fn refuse_duplicate(hub: &Client, name: &str, uid: &str) -> anyhow::Result
     for member in
         hub.list(&clusters, "", "").await.context("could not list the fleet's clusters")?
     {
-        let other = kogge_client::object::name(&member);
+        let other = kogge_model::object::name(&member);
         let id = member.pointer("/spec/id").and_then(Value::as_str).unwrap_or("");
         if other != name && id == uid {
             bail!(

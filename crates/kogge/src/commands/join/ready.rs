@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use kogge_client::{Client, Resource, object};
+use kogge_client::Client;
+use kogge_model::{Resource, object};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

@@ -1,8 +1,7 @@
 //! Prints the objects. Users compare this output between releases, so it must not change.
 
-use kogge_client::ObjectKey;
 use kogge_git::RenderedObject;
-use kogge_model::yaml;
+use kogge_model::{ObjectKey, yaml};
 use serde_json::{Value, json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

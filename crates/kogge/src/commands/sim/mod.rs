@@ -5,8 +5,8 @@ mod gossip;
 use std::{io::Write, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, bail};
-use kogge_client::{Client, object};
-use kogge_model::{ParseQuantityError, Quantity};
+use kogge_client::Client;
+use kogge_model::{ParseQuantityError, Quantity, object};
 use kogge_sim::{KubeletListener, NodesConfig, PROVIDER, PreparedGroup};
 use serde_json::Value;
 use tokio::{

@@ -122,7 +122,7 @@ fn sample_objects(url: &str) -> [Value; 4] {
 }
 
 async fn apply(hub: &Client, object: &Value) -> anyhow::Result<()> {
-    let text = |path: &str| kogge_client::object::text(object, path).to_owned();
+    let text = |path: &str| kogge_model::object::text(object, path).to_owned();
     let failed = || format!("could not write {} {}", text("/kind"), text("/metadata/name"));
     let resource = hub.resource(&text("/apiVersion"), &text("/kind")).await.with_context(failed)?;
     hub.apply(&resource, object, APPLY).await.with_context(failed)?;

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail};
-use kogge_client::{
-    Client, Error, ObjectKey, Resource,
+use kogge_client::{Client, Error};
+use kogge_model::{
+    ObjectKey, Resource, command,
     object::{self, CLUSTER_LABEL},
 };
-use kogge_model::command;
 use kogge_why::{Observed, VolumeClaim, volume_claims};
 use serde_json::Value;
 

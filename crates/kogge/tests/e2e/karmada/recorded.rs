@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use kogge_client::object::name;
+use kogge_model::object::name;
 use kogge_placement::{
     Cluster,
     overrides::{self, OverridePolicy},

@@ -7,9 +7,11 @@ mod takeover;
 
 use std::{fs, path::Path, process::Command};
 
-use kogge_client::object;
 use kogge_git::Author;
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    object,
+    yaml::{self, Reading},
+};
 use kogge_sync::inventory::Id;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs};
 
-use kogge_client::object::text;
+use kogge_model::object::text;
 use kogge_testkit::wait_until;
 use serde_json::{Value, json};
 

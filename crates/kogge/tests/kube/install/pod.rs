@@ -14,7 +14,7 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::object::{self, text};
+use kogge_model::object::{self, text};
 use kogge_testkit::{Process, process::Leash, wait_until};
 use serde_json::Value;
 

@@ -7,7 +7,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::object::{items, name, text};
+use kogge_model::object::{items, name, text};
 use serde_json::{Value, json};
 
 use crate::common::Kubectl;

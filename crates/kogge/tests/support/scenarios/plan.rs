@@ -5,7 +5,7 @@ use std::{
     fs,
 };
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_plan::{Action, Change, Field, Plan, compare};
 use kogge_testkit::{Deadline, manifests, wait_until};
 use serde_json::{Value, json};

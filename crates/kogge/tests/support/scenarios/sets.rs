@@ -1,6 +1,6 @@
 //! A StatefulSet and a DaemonSet whose restore needs the bytes of Go's JSON encoder.
 
-use kogge_client::object::{items, name, text};
+use kogge_model::object::{items, name, text};
 use serde_json::Value;
 
 use crate::common::Kubectl;

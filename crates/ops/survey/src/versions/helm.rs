@@ -7,8 +7,10 @@ use kogge_checks::{
     Object, Unread, text,
     versions::{ApiUse, Apis, Source, Usage, in_release},
 };
-use kogge_client::Resource;
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    Resource,
+    yaml::{self, Reading},
+};
 use serde_json::Value;
 use zlib_rs::{InflateConfig, ReturnCode};
 

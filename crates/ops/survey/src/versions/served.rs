@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 
 use kogge_checks::{Unread, items, text, versions::Apis};
-use kogge_client::{Resource, encode};
+use kogge_client::encode;
+use kogge_model::Resource;
 
 use super::server::Server;
 

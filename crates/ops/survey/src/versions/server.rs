@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use kogge_checks::{Object, Unread, kinds, text};
-use kogge_client::{Client, Resource, encode};
+use kogge_client::{Client, encode};
+use kogge_model::Resource;
 use serde_json::Value;
 
 use crate::list::Failure;

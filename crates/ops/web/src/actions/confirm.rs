@@ -5,8 +5,7 @@
 
 use http::StatusCode;
 use jiff::Timestamp;
-use kogge_client::ObjectKey;
-use kogge_model::command;
+use kogge_model::{ObjectKey, command};
 use maud::{Markup, html};
 
 use super::{

@@ -1,7 +1,6 @@
 //! Sync now, suspend and resume, as the `flux` command does them, and approvals.
 
-use kogge_client::object;
-use kogge_model::command;
+use kogge_model::{command, object};
 use kogge_plan::Approval;
 use maud::{Markup, html};
 use serde_json::{Value, json};

@@ -12,7 +12,7 @@ mod relocate;
 mod rollout;
 mod scale;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use maud::{Markup, html};
 
 pub use self::confirm::{Submitted, page, submit};

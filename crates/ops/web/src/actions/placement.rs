@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::{
+use kogge_model::{
     Resource,
     object::{self, items, text},
 };

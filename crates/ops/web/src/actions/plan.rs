@@ -2,7 +2,7 @@
 
 use http::{Method, Response, header};
 use jiff::Timestamp;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::strip::strip;
 use maud::Markup;
 use serde_json::Value;
@@ -30,7 +30,7 @@ impl Request<'_> {
     /// Returns a warning if Git has the field, since the next sync then reverts its change.
     pub fn git_warning(&self, field: &str) -> Option<String> {
         let source = workload::source(&self.object)?;
-        let managers = kogge_client::object::items(&self.object, "/metadata/managedFields").iter();
+        let managers = kogge_model::object::items(&self.object, "/metadata/managedFields").iter();
         let mut applied = managers.filter(|it| it["operation"] == "Apply");
         applied.any(|it| it["fieldsV1"]["f:spec"].get(format!("f:{field}")).is_some()).then(|| {
             format!(

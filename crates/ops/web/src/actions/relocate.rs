@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use kogge_client::{
-    ObjectKey,
+use kogge_model::{
+    ObjectKey, command,
     object::{self, condition, items, text},
 };
-use kogge_model::command;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 

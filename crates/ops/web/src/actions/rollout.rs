@@ -2,8 +2,7 @@
 
 use std::cmp::Reverse;
 
-use kogge_client::{ObjectKey, Resource, object};
-use kogge_model::command;
+use kogge_model::{ObjectKey, Resource, command, object};
 use kogge_sync::strip::REVISION;
 use maud::{Markup, html};
 use serde_json::{Value, json};

@@ -1,7 +1,6 @@
 //! Changes the replicas of a workload.
 
-use kogge_client::object;
-use kogge_model::command;
+use kogge_model::{command, object};
 use maud::html;
 use serde_json::json;
 

@@ -10,7 +10,8 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use http::{Request, header::ACCEPT};
-use kogge_client::{Client, Resource, encode, watch::METADATA_LIST};
+use kogge_client::{Client, encode, watch::METADATA_LIST};
+use kogge_model::Resource;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::{

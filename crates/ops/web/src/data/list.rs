@@ -4,9 +4,10 @@ use std::{collections::BTreeMap, pin::pin, sync::Arc};
 
 use futures::StreamExt as _;
 use kogge_client::{
-    Client, Resource, encode, object,
+    Client, encode,
     watch::{Scope, WatchEvent, watch_as},
 };
+use kogge_model::{Resource, object};
 use serde_json::Value;
 use tokio::sync::watch::Sender;
 

@@ -5,7 +5,8 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use http::Request;
 use http_body_util::BodyExt as _;
 use jiff::Timestamp;
-use kogge_client::{Client, ObjectKey, Resource, encode};
+use kogge_client::{Client, encode};
+use kogge_model::{ObjectKey, Resource};
 use serde_json::Value;
 use tokio::{
     sync::watch::Sender,

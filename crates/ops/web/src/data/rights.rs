@@ -1,7 +1,7 @@
 //! A user's RBAC rules in one namespace. They select the parts and buttons of a page. The hub still
 //! authorizes every request.
 
-use kogge_client::Resource;
+use kogge_model::Resource;
 use serde::Deserialize;
 
 /// The status of a SelfSubjectRulesReview.

@@ -9,8 +9,8 @@ use std::{
 };
 
 use http::StatusCode;
-use kogge_client::{Client, object};
-use kogge_model::locks;
+use kogge_client::Client;
+use kogge_model::{locks, object};
 use serde_json::{Value, json};
 use tokio::{sync::OnceCell, time::Instant};
 

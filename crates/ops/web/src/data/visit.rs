@@ -15,8 +15,8 @@ use futures::{
     future::{BoxFuture, select_all, try_join_all},
 };
 use jiff::Timestamp;
-use kogge_client::{Client, ObjectKey, Resource, object};
-use kogge_model::locks;
+use kogge_client::Client;
+use kogge_model::{ObjectKey, Resource, locks, object};
 use serde_json::Value;
 use tokio::{sync::watch::Receiver, time::sleep};
 

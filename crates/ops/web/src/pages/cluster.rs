@@ -2,11 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_client::{
-    Resource,
+use kogge_model::{
+    Resource, command,
     object::{items, text},
 };
-use kogge_model::command;
 use maud::{Markup, html};
 use serde_json::Value;
 

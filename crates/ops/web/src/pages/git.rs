@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use kogge_client::ObjectKey;
-use kogge_model::command;
+use kogge_model::{ObjectKey, command};
 use maud::{Markup, html};
 
 use super::holds;
@@ -57,7 +56,7 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     })
 }
 
-async fn matching(visit: &Visit, resource: kogge_client::Resource) -> Result<Rows<GitObject>> {
+async fn matching(visit: &Visit, resource: kogge_model::Resource) -> Result<Rows<GitObject>> {
     let mut all: Rows<GitObject> = visit.visible(Query::all(resource)).await?;
     all.retain(|it| {
         contains_all(

@@ -15,7 +15,7 @@ mod upgrade;
 mod workloads;
 
 use futures::FutureExt as _;
-use kogge_client::Resource;
+use kogge_model::Resource;
 
 use crate::{
     actions,

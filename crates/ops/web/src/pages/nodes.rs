@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use kogge_client::{
-    ObjectKey, Resource, encode,
+use kogge_client::encode;
+use kogge_model::{
+    ObjectKey, Resource,
     object::{self, condition, items, number, text},
 };
 use maud::{Markup, html};

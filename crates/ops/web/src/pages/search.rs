@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::{ObjectKey, Resource};
-use kogge_model::{command, shell::Command};
+use kogge_model::{ObjectKey, Resource, command, shell::Command};
 use maud::{Markup, html};
 
 use crate::{

@@ -6,8 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_client::Resource;
-use kogge_model::command;
+use kogge_model::{Resource, command};
 use maud::{Markup, html};
 use tokio::time::timeout;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{self, condition, items, text},
 };

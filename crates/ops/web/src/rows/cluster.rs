@@ -1,7 +1,9 @@
 //! A cluster of the fleet.
 
-use kogge_client::object::{self, condition, number, text};
-use kogge_model::Quantity;
+use kogge_model::{
+    Quantity,
+    object::{self, condition, number, text},
+};
 use kogge_why::fleet_cluster::is_problem;
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use jiff::Timestamp;
-use kogge_client::{
+use kogge_model::{
     ObjectKey, Resource,
     object::{self, CLUSTER_LABEL, text},
 };

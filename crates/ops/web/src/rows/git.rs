@@ -1,6 +1,6 @@
 //! A source or a Kustomization, and the commits that a Kustomization has applied.
 
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{self, condition, items, text},
 };

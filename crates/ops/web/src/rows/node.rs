@@ -1,10 +1,9 @@
 //! A node of the fleet view.
 
-use kogge_client::{
-    ObjectKey,
+use kogge_model::{
+    ObjectKey, Quantity,
     object::{self, CLUSTER_LABEL, condition, text},
 };
-use kogge_model::Quantity;
 use serde_json::Value;
 
 use super::{Status, Tone, pod::without_cluster};

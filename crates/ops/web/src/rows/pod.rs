@@ -1,6 +1,6 @@
 //! A pod of the fleet view.
 
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{self, CLUSTER_LABEL, condition, items, text},
 };

@@ -7,7 +7,7 @@ use std::{
 
 use futures::future::try_join_all;
 use jiff::Timestamp;
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{items, text},
 };
@@ -129,7 +129,7 @@ pub fn pod_selector(workload: &Value) -> String {
 /// Returns the Kustomization that has applied an object.
 pub fn source(object: &Value) -> Option<ObjectKey> {
     let label =
-        |it| kogge_client::object::label(object, &format!("kustomize.toolkit.fluxcd.io/{it}"));
+        |it| kogge_model::object::label(object, &format!("kustomize.toolkit.fluxcd.io/{it}"));
     let name = label("name").filter(|it| !it.is_empty())?;
     Some(kinds::key(&kinds::kustomizations(), label("namespace")?, name))
 }

@@ -6,7 +6,7 @@
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use futures::future::BoxFuture;
 use http::{Response, request::Parts};
-use kogge_client::object::claims;
+use kogge_model::object::claims;
 
 use super::{
     guard,

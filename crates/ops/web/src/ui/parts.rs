@@ -1,7 +1,7 @@
 //! Small components.
 
 use jiff::Timestamp;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use maud::{Markup, Render, html};
 use serde_json::Value;
 

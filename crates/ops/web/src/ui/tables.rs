@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kogge_client::object::{items, text};
+use kogge_model::object::{items, text};
 use maud::{Markup, html};
 use serde_json::Value;
 

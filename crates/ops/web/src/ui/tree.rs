@@ -1,6 +1,6 @@
 //! A tree from left to right, as nested lists. The style sheet draws the lines.
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use maud::{Markup, Render, html};
 
 use crate::{link, rows::Tone};

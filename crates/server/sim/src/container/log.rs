@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{Stream, stream};
 use jiff::Timestamp;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::sandbox::Sandbox;

@@ -5,8 +5,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_client::{object, watch::WatchEvent};
-use kogge_model::locks::lock;
+use kogge_client::watch::WatchEvent;
+use kogge_model::{locks::lock, object};
 use serde_json::Value;
 use tokio::sync::watch;
 

@@ -4,7 +4,7 @@
 //! condition `ScalingActive` reports that.
 
 use jiff::Timestamp;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

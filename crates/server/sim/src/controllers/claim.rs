@@ -3,8 +3,7 @@
 //! As in Kubernetes, an owner adopts objects without a controller that its selector matches, and
 //! releases its objects that the selector no longer matches.
 
-use kogge_client::object;
-use kogge_model::{Selector, labels_of};
+use kogge_model::{Selector, labels_of, object};
 use serde_json::{Value, json};
 
 use super::{

@@ -1,6 +1,6 @@
 //! Creates the claims for the ephemeral volumes of a pod. The pod owns them.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::json;
 
 use super::{

@@ -1,6 +1,6 @@
 //! The events that controllers record about their effects, with Kubernetes' messages. Pure.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::{

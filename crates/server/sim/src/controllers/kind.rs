@@ -1,6 +1,6 @@
 //! The kinds that the controllers watch, and the keys of their objects.
 
-use kogge_client::{Resource, object};
+use kogge_model::{Resource, object};
 use serde_json::Value;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

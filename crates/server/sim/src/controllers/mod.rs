@@ -32,9 +32,10 @@ use std::{collections::BTreeSet, time::Duration};
 use futures::{StreamExt as _, stream::SelectAll};
 use jiff::{SignedDuration, Timestamp};
 use kogge_client::{
-    Client, DeleteOptions, Error, object,
+    Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch},
 };
+use kogge_model::object;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 

@@ -2,7 +2,7 @@
 //! left to stop them.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::{

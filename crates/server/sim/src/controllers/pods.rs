@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

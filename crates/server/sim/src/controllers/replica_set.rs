@@ -1,7 +1,7 @@
 //! ReplicaSet and ReplicationController: keeps the desired number of pods.
 
 use jiff::Timestamp;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

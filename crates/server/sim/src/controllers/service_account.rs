@@ -1,6 +1,6 @@
 //! Creates the ServiceAccount `default` in every namespace.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::json;
 
 use super::{

@@ -3,8 +3,7 @@
 //! Simulated volumes store nothing, so any node can mount any of them. A class with the binding
 //! mode `WaitForFirstConsumer` provisions a volume when a pod uses the claim.
 
-use kogge_client::object;
-use kogge_model::Quantity;
+use kogge_model::{Quantity, object};
 use serde_json::{Value, json};
 
 use super::{

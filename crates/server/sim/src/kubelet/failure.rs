@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_client::object::{self, items, text};
+use kogge_model::object::{self, items, text};
 use serde_json::Value;
 
 use super::decide::{DURATION, EXIT_CODE};

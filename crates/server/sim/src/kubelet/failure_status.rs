@@ -1,7 +1,7 @@
 //! The statuses and events of a pod with a failing container, as a kubelet writes them. Pure.
 
 use jiff::Timestamp;
-use kogge_client::object::{self, text};
+use kogge_model::object::{self, text};
 use serde_json::{Value, json};
 
 use super::{

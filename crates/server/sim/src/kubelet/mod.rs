@@ -16,9 +16,10 @@ use std::{collections::HashMap, net::Ipv4Addr, sync::Arc, time::Duration};
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use kogge_client::{
-    Client, DeleteOptions, Error, object,
+    Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch},
 };
+use kogge_model::object;
 use serde_json::{Value, json};
 use tokio::{
     sync::Semaphore,

@@ -1,7 +1,8 @@
 //! Writes the events of kubelets in the background, so that they delay no pod.
 
 use jiff::Timestamp;
-use kogge_client::{Client, object};
+use kogge_client::Client;
+use kogge_model::object;
 use serde_json::Value;
 use tokio::sync::mpsc;
 

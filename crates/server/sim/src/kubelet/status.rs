@@ -1,7 +1,7 @@
 //! The pod statuses that a kubelet writes. Pure.
 
 use jiff::Timestamp;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use crate::time::seconds;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use http::{HeaderValue, Method, Response, header, request::Parts};
 use kogge_apiserver::{Body, serve::Draining, status::Failure, websocket};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 pub(crate) use self::delegate::InProcess;

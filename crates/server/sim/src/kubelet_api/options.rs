@@ -7,7 +7,7 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_apiserver::status::Failure;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use crate::{container::LogOptions, query::Query, streams::remote_command::Streams};

@@ -2,7 +2,7 @@
 
 use http::{HeaderValue, Response, header};
 use kogge_apiserver::{Body, RequestInfo, status::Failure};
-use kogge_client::object;
+use kogge_model::object;
 
 use super::{KubeletApi, Target, not_running};
 use crate::kinds;

@@ -12,8 +12,8 @@ use kogge_apiserver::{
     resource_metrics::{GROUP, VERSION},
     status::Failure,
 };
-use kogge_client::{Error, object};
-use kogge_model::{FieldSelector, Selector, names};
+use kogge_client::Error;
+use kogge_model::{FieldSelector, Selector, names, object};
 use serde_json::{Value, json};
 
 pub use self::service::{register_metrics, unregister_metrics};

@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use kogge_apiserver::resource_metrics::{GROUP, VERSION};
-use kogge_client::{Apply, Client, DeleteOptions, Error, Resource};
+use kogge_client::{Apply, Client, DeleteOptions, Error};
+use kogge_model::Resource;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

@@ -10,8 +10,7 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_apiserver::resource_metrics::{GROUP, VERSION};
-use kogge_client::object;
-use kogge_model::Quantity;
+use kogge_model::{Quantity, object};
 use serde_json::{Value, json};
 
 use crate::time::seconds;

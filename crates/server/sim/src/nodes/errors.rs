@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use kogge_client::{Error, Fault, object};
-use kogge_model::Quantity;
+use kogge_client::{Error, Fault};
+use kogge_model::{Quantity, object};
 use serde_json::Value;
 
 use super::RETRY;

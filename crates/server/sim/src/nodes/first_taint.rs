@@ -5,7 +5,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kogge_client::{Client, Error, object};
+use kogge_client::{Client, Error};
+use kogge_model::object;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

@@ -148,14 +148,14 @@ async fn run_groups(mut state: State) {
 type Objects = Option<BTreeMap<String, Value>>;
 
 fn handle(objects: &mut Objects, event: WatchEvent) {
-    let named = |it: Value| (kogge_client::object::name(&it).to_owned(), it);
+    let named = |it: Value| (kogge_model::object::name(&it).to_owned(), it);
     match event {
         WatchEvent::Reset { items, .. } => *objects = Some(items.into_iter().map(named).collect()),
         WatchEvent::Applied(object) => {
             objects.get_or_insert_default().extend([named(object)]);
         }
         WatchEvent::Deleted(object) => {
-            objects.get_or_insert_default().remove(kogge_client::object::name(&object));
+            objects.get_or_insert_default().remove(kogge_model::object::name(&object));
         }
         WatchEvent::Broken(error) => tracing::debug!(error = %error.chain(), "a watch broke"),
     }

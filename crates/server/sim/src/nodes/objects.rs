@@ -62,7 +62,7 @@ pub(super) fn group(spec: &GroupSpec) -> Value {
 
 /// Returns a node of `group` (a NodeGroup), without its status.
 pub(super) fn node(name: &str, group: &Value) -> Value {
-    let group_name = kogge_client::object::name(group);
+    let group_name = kogge_model::object::name(group);
     let template = &group["spec"]["template"];
     let mut labels: BTreeMap<String, String> = [
         (GROUP_LABEL, group_name),

@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 use futures::{FutureExt as _, StreamExt as _, stream};
 use jiff::Timestamp;
 use kogge_api::{Condition, nodes::NodeGroupStatus, set_condition};
-use kogge_client::{DeleteOptions, Error, object};
+use kogge_client::{DeleteOptions, Error};
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

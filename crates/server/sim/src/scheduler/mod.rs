@@ -11,10 +11,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures::{FutureExt as _, StreamExt as _, future::join_all};
 use jiff::Timestamp;
 use kogge_client::{
-    Client, Error, object,
+    Client, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::Pod;
+use kogge_model::{Pod, object};
 use serde_json::json;
 
 use self::state::{Decision, NAME, State};

@@ -5,8 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use kogge_client::object;
-use kogge_model::{Node, Phase, Pod};
+use kogge_model::{Node, Phase, Pod, object};
 use kogge_scheduling::{Snapshot, choose, summary};
 use serde_json::Value;
 

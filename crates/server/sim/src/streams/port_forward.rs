@@ -9,7 +9,7 @@ use bytes::BytesMut;
 use futures::{SinkExt as _, StreamExt as _};
 use http::{Response, request::Parts};
 use kogge_apiserver::{Body, status::Failure};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_tungstenite::tungstenite::Message;

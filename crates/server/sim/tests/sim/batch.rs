@@ -1,6 +1,6 @@
 //! Jobs and CronJobs on a simulated member.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use crate::common::{Member, condition, start};

@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use kogge_apiserver::Authorization;
-use kogge_client::{Client, DeleteOptions, Resource, object};
+use kogge_client::{Client, DeleteOptions};
+use kogge_model::{Resource, object};
 use kogge_sim::{Faults, GroupSpec, SimMember, SimOptions, default_group};
 use kogge_store::Embedded;
 use kogge_testkit::wait_until_async;

@@ -1,6 +1,6 @@
 //! Services and pod autoscalers on a simulated member.
 
-use kogge_client::{Resource, object};
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 use crate::common::{condition, is_done, spec, start};

@@ -1,6 +1,6 @@
 //! StatefulSets and DaemonSets on a simulated member.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use crate::common::{self, all_run, condition, image, is_ready, kind, spec, start, template};

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::prune::too_many;
 use proptest::sample::Index;
 use serde_json::{Value, json};

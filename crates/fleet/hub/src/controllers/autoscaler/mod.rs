@@ -9,7 +9,8 @@ mod decide;
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::nodes::{ClusterAutoscaler, ClusterNodeCounts};
-use kogge_client::{Error, ObjectKey};
+use kogge_client::Error;
+use kogge_model::ObjectKey;
 use serde_json::json;
 
 use self::decide::{Coverage, Observed, decide};

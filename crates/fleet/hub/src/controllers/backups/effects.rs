@@ -5,7 +5,8 @@ use std::time::Duration;
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::API_VERSION;
 use kogge_backup::Metadata;
-use kogge_client::{DeleteOptions, Error, object};
+use kogge_client::{DeleteOptions, Error};
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{Backups, objects};

@@ -5,7 +5,8 @@ use std::{sync::Arc, time::Duration};
 use kogge_api::velero::{BACKUP, RESTORE};
 use kogge_backup::{Backup, BackupPhase, Restore};
 use kogge_bucket::{Error as BucketError, Keys};
-use kogge_client::{Error, ObjectKey};
+use kogge_client::Error;
+use kogge_model::ObjectKey;
 use serde_json::json;
 
 use super::{

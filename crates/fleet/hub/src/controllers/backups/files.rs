@@ -13,7 +13,7 @@ use kogge_api::velero::{FILES, GROUP, RESTORE};
 use kogge_apiserver::{Body, Delegate, RequestInfo, User, status::Failure};
 use kogge_backup::Backup;
 use kogge_bucket::{Error, File, Files as _};
-use kogge_client::object;
+use kogge_model::object;
 
 use super::{Backups, objects};
 

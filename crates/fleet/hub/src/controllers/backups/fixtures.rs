@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use kogge_backup::{Backup, Location};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::effects::Effect;

@@ -3,7 +3,7 @@
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::{BACKUP, GROUP, LOCATION, RESTORE, SCHEDULE};
 use kogge_backup::{Backup, Location, Restore, Schedule, names::FLEET_ID};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use crate::state::{

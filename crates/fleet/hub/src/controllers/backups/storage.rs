@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::LOCATION;
 use kogge_bucket::{FILESYSTEM, KEY_SECRET, Keys, Secrets};
-use kogge_client::{ObjectKey, object::text};
+use kogge_model::{ObjectKey, object::text};
 use serde_json::Value;
 
 use super::{Backups, faults::Faults, objects};

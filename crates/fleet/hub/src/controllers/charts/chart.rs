@@ -4,8 +4,9 @@ use std::{fs, io::Write as _};
 
 use kogge_api::flux::{Artifact, HelmChartSpec};
 use kogge_charts::{Built, Request, Source};
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
 use kogge_fetch::digest;
+use kogge_model::{ObjectKey, object};
 
 use super::{
     CHART, Charts, GROUP, REPOSITORY, Stored,

@@ -17,9 +17,9 @@ use std::{
 };
 
 use kogge_api::{Object, flux::HelmChartStatus};
-use kogge_client::{Error, ObjectKey};
+use kogge_client::Error;
 use kogge_git::Quota as _;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use kogge_api::{LocalReference, flux::HelmRepositorySpec, parse_duration};
 use kogge_charts::{Index, Repository, Settings};
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
 use kogge_fetch::{Options, Saved, SecretData, Tls};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks, object};
 
 use super::{
     Charts, GROUP, REPOSITORY, Stored,

@@ -3,7 +3,7 @@
 
 use std::{fs, io, path::PathBuf, sync::Arc};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use tempfile::NamedTempFile;
 
 #[derive(Clone)]

@@ -9,12 +9,11 @@ use std::fmt;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{LocalReference, fleet::Cluster};
 use kogge_client::{
-    Client, ConnectError, Credentials, Dial, ObjectKey, Proxy, Resource,
+    Client, ConnectError, Credentials, Dial, Proxy,
     kubeconfig::{CLUSTERS, CONTEXTS, USERS, single},
-    object,
 };
 use kogge_model::{
-    command,
+    ObjectKey, Resource, command, object,
     yaml::{Reading, documents},
 };
 use serde_json::Value;

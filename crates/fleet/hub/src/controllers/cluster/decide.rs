@@ -14,8 +14,7 @@ use kogge_api::{
     },
     set_condition,
 };
-use kogge_client::ObjectKey;
-use kogge_model::command;
+use kogge_model::{ObjectKey, command};
 
 use super::credentials::{Access, Missing, Unrecorded, join_command, secret_key};
 use super::{notices, recovery, route, silence};

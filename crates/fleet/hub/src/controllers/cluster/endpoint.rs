@@ -7,8 +7,7 @@
 
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::fleet::Cluster;
-use kogge_client::{ObjectKey, object};
-use kogge_model::command;
+use kogge_model::{ObjectKey, command, object};
 use kogge_sync::canonical;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

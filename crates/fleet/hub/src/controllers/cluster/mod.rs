@@ -23,8 +23,8 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::fleet::{Cluster, SyncMode};
-use kogge_client::{Client, DeleteOptions, Error, ObjectKey, Resource, object};
-use kogge_model::locks;
+use kogge_client::{Client, DeleteOptions, Error};
+use kogge_model::{ObjectKey, Resource, locks, object};
 use serde_json::{Value, json};
 use tokio::{sync::watch, task::JoinSet};
 

@@ -2,7 +2,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::fleet::Cluster;
-use kogge_client::{ObjectKey, Resource};
+use kogge_model::{ObjectKey, Resource};
 use serde_json::{Value, json};
 
 use super::{

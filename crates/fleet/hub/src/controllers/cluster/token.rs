@@ -19,7 +19,7 @@ impl Renewal {
     /// Reads a token's claims. Returns `None` if it never expires or belongs to no ServiceAccount:
     /// the hub does not renew such a token.
     pub fn of(token: &str) -> Option<Self> {
-        let claims = kogge_client::object::claims(token)?;
+        let claims = kogge_model::object::claims(token)?;
         let subject = claims["sub"].as_str()?.strip_prefix("system:serviceaccount:")?;
         let (namespace, account) = subject.split_once(':')?;
         let time = |claim: &str| Timestamp::from_second(claims[claim].as_i64()?).ok();

@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use kogge_api::{Condition, fleet};
-use kogge_client::{Error, ObjectKey, object};
-use kogge_model::locks;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks, object};
 use kogge_placement::failover::{Fleet, Millis, ObservedCluster, assess};
 use serde_json::{Value, json};
 

@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use kogge_api::{Condition, find_condition, work::ResourceBinding};
-use kogge_client::{Error, ObjectKey};
-use kogge_model::locks;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks};
 use kogge_placement::failover::{Millis, MoveStatus, Placed};
 
 use super::{FailoverController, decide::DEAD, memory::Subject};

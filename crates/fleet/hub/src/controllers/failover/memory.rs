@@ -6,7 +6,7 @@ use std::{
 };
 
 use kogge_api::{fleet, work::ResourceBinding};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_placement::failover::{Millis, Placed};
 use tokio::time::Instant;
 

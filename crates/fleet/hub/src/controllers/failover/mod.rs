@@ -27,8 +27,8 @@ use kogge_api::{
     fleet,
     work::{EvictionTask, ResourceBinding},
 };
-use kogge_client::{Error, ObjectKey};
-use kogge_model::locks;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks};
 use kogge_placement::failover::{Change, Fleet, Millis, Moves as Planned, Placed, Settings, plan};
 use serde_json::{Value, json};
 use tokio::time::Instant;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_api::work::{APPLICATION_FAILURE, EvictionTask, ResourceBinding};
-use kogge_client::object;
+use kogge_model::object;
 use kogge_placement::{
     Placement,
     failover::{Cause, Failed, Millis, MoveStatus, Placed, Task, preserve_state},

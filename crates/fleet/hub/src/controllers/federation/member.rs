@@ -1,7 +1,8 @@
 //! Counts the managed objects of a leaving cluster, and cleans it up.
 
 use kogge_agent::{MANAGED_LABEL, SYSTEM_NAMESPACE, link::ClusterState};
-use kogge_client::{Client, DeleteOptions, Error, Resource};
+use kogge_client::{Client, DeleteOptions, Error};
+use kogge_model::Resource;
 
 use super::decide::Remaining;
 

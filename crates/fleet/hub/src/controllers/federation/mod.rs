@@ -25,8 +25,8 @@ use kogge_api::{
     Condition, find_condition,
     fleet::{Cluster, Federation, SyncMode},
 };
-use kogge_client::{Client, DeleteOptions, Error, Fault, ObjectKey, Resource, object};
-use kogge_model::locks;
+use kogge_client::{Client, DeleteOptions, Error, Fault};
+use kogge_model::{ObjectKey, Resource, locks, object};
 use serde_json::{Value, json};
 
 use self::{

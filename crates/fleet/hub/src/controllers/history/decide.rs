@@ -3,8 +3,7 @@
 //! The revision of the current pod template has the highest number. If an earlier pod template
 //! returns, its revision gets the next number, as in Kubernetes.
 
-use kogge_client::object;
-use kogge_model::Resources;
+use kogge_model::{Resources, object};
 use kogge_sync::{
     fields::{entries, owns},
     strip::REVISION,

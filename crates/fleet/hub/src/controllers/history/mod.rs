@@ -10,7 +10,8 @@ mod revision;
 #[cfg(test)]
 mod tests;
 
-use kogge_client::{DeleteOptions, Error, ObjectKey, object};
+use kogge_client::{DeleteOptions, Error};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::strip::{INTERNAL_MANAGER, REVISION};
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 //! A Deployment's revision is a ReplicaSet without replicas. The revision of a StatefulSet or a
 //! DaemonSet is a ControllerRevision, with a patch that restores the pod template.
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::{canonical, strip::REVISION};
 use serde_json::{Value, json};
 

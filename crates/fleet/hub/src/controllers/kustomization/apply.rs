@@ -7,8 +7,9 @@ use std::{borrow::Cow, collections::BTreeSet};
 
 use kogge_agent::without_values_of;
 use kogge_api::flux::InventoryEntry;
-use kogge_client::{Apply, Client, DeleteOptions, Error, Fault, ObjectKey, object};
+use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
 use kogge_git::RenderedObject;
+use kogge_model::{ObjectKey, object};
 use kogge_sync::order;
 use serde_json::{Value, json};
 

@@ -8,9 +8,10 @@ use kogge_api::{
     Condition, find_condition,
     flux::{InventoryEntry, Kustomization},
 };
-use kogge_client::{ObjectKey, chain};
+use kogge_client::chain;
 use kogge_fetch::Retry;
 use kogge_git::{Access, BuildError, Commit, Options, RenderedObject};
+use kogge_model::ObjectKey;
 use kogge_sync::inventory::Id;
 
 use super::{

@@ -2,8 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_sync::{diff::changed_fields, inventory::Id};
 use serde_json::Value;
 

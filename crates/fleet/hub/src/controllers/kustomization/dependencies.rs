@@ -8,7 +8,7 @@ use kogge_api::{
     flux::{Dependency, Kustomization},
 };
 use kogge_cel::Expression;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use super::{GROUP, decide::DEPENDENCY_NOT_READY, source_of};

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use kogge_api::flux::Kustomization;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::health::{self, State};
 use serde_json::Value;
 

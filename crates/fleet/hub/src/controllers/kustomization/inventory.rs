@@ -1,7 +1,7 @@
 //! The inventory of a Kustomization: the objects that it owns, as its status lists them.
 
 use kogge_api::flux::{InventoryEntry, Kustomization};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 

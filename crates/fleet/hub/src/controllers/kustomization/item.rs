@@ -1,8 +1,8 @@
 //! An object from Git, as it is sent to the hub.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::{ObjectKey, Resource, object};
 use kogge_git::RenderedObject;
+use kogge_model::{ObjectKey, Resource, object};
 use serde_json::{Map, Value};
 
 use super::memory::Manifest;

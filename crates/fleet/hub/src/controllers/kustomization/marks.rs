@@ -1,6 +1,6 @@
 //! Annotations and labels that control how an object from Git is applied, as in Flux.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 /// Names and valid values. Case does not matter in a value.

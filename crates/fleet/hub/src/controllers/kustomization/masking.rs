@@ -11,9 +11,8 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::flux::{HAS_SECRETS, Kustomization, has_secrets};
-use kogge_client::ObjectKey;
 use kogge_git::{BuildError, Decryption, Options, RenderedObject};
-use kogge_model::{Quantity, locks};
+use kogge_model::{ObjectKey, Quantity, locks};
 use serde_json::Value;
 
 use super::{

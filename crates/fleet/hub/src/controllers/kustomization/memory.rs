@@ -6,8 +6,7 @@ use std::{
     sync::Mutex,
 };
 
-use kogge_client::{ObjectKey, object};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks, object};
 use kogge_sync::{canonical, drift};
 use serde_json::Value;
 

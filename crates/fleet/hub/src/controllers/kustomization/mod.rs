@@ -39,8 +39,8 @@ use std::{
 
 use kogge_api::flux::{Kustomization, OWNER_NAME, OWNER_NAMESPACE};
 use kogge_apiserver::request_id;
-use kogge_client::{Error, ObjectKey, object};
-use kogge_model::locks;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks, object};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

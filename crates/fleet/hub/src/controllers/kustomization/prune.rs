@@ -7,8 +7,7 @@ use kogge_api::{
     find_condition,
     flux::{InventoryEntry, Kustomization, KustomizationSpec},
 };
-use kogge_client::ObjectKey;
-use kogge_model::command;
+use kogge_model::{ObjectKey, command};
 use kogge_sync::prune::{Desired, Hold, Prune, prune};
 use serde_json::Value;
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use kogge_api::flux::{Kustomization, has_secrets};
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 
 use super::{
     GROUP, KustomizationController,

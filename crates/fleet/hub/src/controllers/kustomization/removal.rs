@@ -7,7 +7,8 @@ use kogge_api::{
     flux::{InventoryEntry, Kustomization},
     format_duration,
 };
-use kogge_client::{DeleteOptions, Error, ObjectKey, object};
+use kogge_client::{DeleteOptions, Error};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::order;
 use serde_json::{Value, json};
 

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use kogge_agent::without_values_of;
-use kogge_client::{Error, Fault, ObjectKey, object};
+use kogge_client::{Error, Fault};
 use kogge_git::RenderedObject;
+use kogge_model::{ObjectKey, object};
 use kogge_sync::order;
 use serde_json::Value;
 

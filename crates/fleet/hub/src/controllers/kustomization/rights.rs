@@ -1,7 +1,8 @@
 //! Checks which objects a Kustomization's user may read and write.
 
 use kogge_api::flux::{InventoryEntry, Kustomization};
-use kogge_client::{Error, Fault, ObjectKey, Resource, object};
+use kogge_client::{Error, Fault};
+use kogge_model::{ObjectKey, Resource, object};
 
 use super::{
     GROUP, KustomizationController,

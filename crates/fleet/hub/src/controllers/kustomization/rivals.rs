@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::{ObjectKey, object};
 use kogge_git::RenderedObject;
+use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use super::{

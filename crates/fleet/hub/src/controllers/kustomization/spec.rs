@@ -2,8 +2,8 @@
 //! support.
 
 use kogge_api::flux::{Kustomization, KustomizationSpec};
-use kogge_client::ObjectKey;
 use kogge_git::{BuildError, Options};
+use kogge_model::ObjectKey;
 use serde_json::json;
 
 use crate::{controllers::source::Unsupported, state::cache::Cache};

@@ -8,7 +8,7 @@ use kogge_apiserver::fields::{
     path::{Scalar, Step},
     set::Set,
 };
-use kogge_client::object;
+use kogge_model::object;
 use kogge_sync::fields::show;
 use serde_json::{Value, json};
 

@@ -11,8 +11,7 @@ use std::{
 };
 
 use kogge_api::flux::{Kustomization, KustomizationSpec};
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use serde::Deserialize;
 use tokio::{sync::OnceCell, time::Instant};
 

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use tokio::time::Instant;
 
 /// The time between two Kustomizations whose directory did not change.

@@ -4,8 +4,8 @@
 use std::{sync::Arc, time::Duration};
 
 use kogge_api::flux::Kustomization;
-use kogge_client::{Error, Fault, ObjectKey};
-use kogge_model::locks;
+use kogge_client::{Error, Fault};
+use kogge_model::{ObjectKey, locks};
 use tokio::time::Instant;
 
 use super::{

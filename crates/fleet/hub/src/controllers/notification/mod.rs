@@ -15,8 +15,8 @@ mod webhooks;
 use jiff::Timestamp;
 pub(crate) use kogge_api::flux::NOTIFICATION_GROUP as GROUP;
 use kogge_api::{Condition, flux::ObjectSelector, set_condition};
-use kogge_client::ObjectKey;
 use kogge_fetch::SecretData;
+use kogge_model::ObjectKey;
 use kogge_notify::namespace_of;
 use serde::de::DeserializeOwned;
 

@@ -6,8 +6,7 @@ use std::{
 };
 
 use kogge_api::Condition;
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_notify::{Event, Filter};
 use tokio::sync::Semaphore;
 

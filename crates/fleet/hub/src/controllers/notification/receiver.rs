@@ -9,7 +9,8 @@ use kogge_api::{
     flux::{Receiver, ReceiverStatus},
     parse_duration, set_condition,
 };
-use kogge_client::{Error, ObjectKey};
+use kogge_client::Error;
+use kogge_model::ObjectKey;
 use kogge_notify::{InvalidTrigger, Triggers, unsupported, webhook};
 use serde_json::json;
 

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_notify::{Duplicates, Filter};
 use tokio::{sync::mpsc, task::JoinSet};
 

@@ -10,8 +10,8 @@ use kogge_api::{
     flux::{Alert, Provider},
     parse_duration,
 };
-use kogge_client::ObjectKey;
 use kogge_fetch::{Client, Options, Proxy, Retry, SecretData, Tls};
+use kogge_model::ObjectKey;
 use kogge_notify::provider::{Destination, Notification, Request, Service};
 use tokio::time::Instant;
 

@@ -5,7 +5,8 @@ use kogge_api::{
     flux::{Alert, NotificationStatus, Provider},
     set_condition,
 };
-use kogge_client::{Error, ObjectKey};
+use kogge_client::Error;
+use kogge_model::ObjectKey;
 use kogge_notify::{Filter, unsupported};
 use serde_json::{Value, json};
 

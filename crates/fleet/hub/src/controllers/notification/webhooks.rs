@@ -14,8 +14,8 @@ use http::{Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper::body::{Body as _, Incoming};
 use kogge_api::flux::Receiver;
-use kogge_client::{Error, ObjectKey};
-use kogge_model::locks;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks};
 use kogge_notify::{
     Trigger, Triggers, namespace_of,
     webhook::{self, Refusal, lookup_key},

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use kogge_api::work::{BindingSpec, EvictionTask, ObjectReference, ReplicaRequirements};
-use kogge_client::object::{self, text};
-use kogge_model::Resources;
+use kogge_model::{
+    Resources,
+    object::{self, text},
+};
 use kogge_placement::{
     Placement, Policy, Target, policy::ConflictResolution, workload_affinity::Groups,
 };

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_backup::names::{EARLIER_CLUSTERS, HANDED_OVER};
-use kogge_client::object::{annotation, text};
+use kogge_model::object::{annotation, text};
 use serde_json::{Value, json};
 
 use super::{

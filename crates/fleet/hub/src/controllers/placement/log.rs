@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kogge_apiserver::request_id;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use super::decide::Effect;

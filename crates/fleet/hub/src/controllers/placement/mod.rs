@@ -26,7 +26,8 @@ pub(crate) mod upgrade;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 use kogge_placement::Cluster;
 use kogge_sync::{fields::entries, ownership::may_hold_data};
 use serde_json::{Value, json};

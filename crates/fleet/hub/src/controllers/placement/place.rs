@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::{
     Cluster, Decision, Mode, Placement, Policy, Reason, Request, Target, decide as plan_placement,
     filter::Omitted, policy::ActivationPreference, workload_affinity::Peer,

@@ -5,8 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::object::{items, text};
-use kogge_model::Resources;
+use kogge_model::{
+    Resources,
+    object::{items, text},
+};
 use kogge_placement::Target;
 use serde_json::{Value, json};
 

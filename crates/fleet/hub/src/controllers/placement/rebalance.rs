@@ -3,7 +3,7 @@
 //! Earlier releases stored overflow affinities and spread by topology without applying them. A
 //! template that they placed ignores these fields until its placement changes or it is rebalanced.
 
-use kogge_client::object::annotation;
+use kogge_model::object::annotation;
 use kogge_placement::{Placement, policy::SpreadConstraint};
 use serde_json::Value;
 

@@ -8,7 +8,7 @@ mod summary;
 use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
 use kogge_api::{find_condition, fleet, work::ResourceBinding};
-use kogge_client::object::{annotation, name, namespace, text};
+use kogge_model::object::{annotation, name, namespace, text};
 use kogge_placement::{Cluster, Placement, Policy, PolicyIndex, PolicySpec, audit};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Suspended clusters keep their workloads, whatever is decided meanwhile. Pure.
 
 use kogge_api::work::{Suspension, TargetCluster};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::{Policy, Target};
 use serde_json::Value;
 

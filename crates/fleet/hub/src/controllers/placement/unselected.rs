@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use kogge_client::object::{annotation, text};
+use kogge_model::object::{annotation, text};
 use kogge_placement::{Cluster, Placement, Policy, PolicySpec, Reason};
 use serde_json::{Value, json};
 

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::{
-    Client, Error, ObjectKey,
+use kogge_client::{Client, Error};
+use kogge_model::{
+    ObjectKey,
     object::{name, namespace, text},
 };
 use serde_json::{Value, json};

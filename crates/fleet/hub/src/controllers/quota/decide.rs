@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use kogge_agent::link::{Mode, Outcome};
 use kogge_api::{Condition, set_condition};
-use kogge_client::object::{self, items, text};
-use kogge_model::Resources;
+use kogge_model::{
+    Resources,
+    object::{self, items, text},
+};
 use kogge_placement::Cluster;
 use serde::Deserialize as _;
 use serde_json::{Value, json};

@@ -8,8 +8,9 @@ mod decide;
 use std::time::Duration;
 
 use kogge_agent::link::Propagation;
-use kogge_client::{
-    Error, ObjectKey,
+use kogge_client::Error;
+use kogge_model::{
+    ObjectKey,
     object::{items, text},
 };
 use kogge_placement::Cluster;

@@ -9,7 +9,8 @@ use kogge_api::{
     rebalancer::{API_VERSION, GROUP, KIND, WorkloadRebalancer},
     work::ObjectReference,
 };
-use kogge_client::{DeleteOptions, Error, ObjectKey, object::text};
+use kogge_client::{DeleteOptions, Error};
+use kogge_model::{ObjectKey, object::text};
 use serde_json::json;
 
 use self::decide::{Effect, Observed, decide};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kogge_client::{ObjectKey, Resource, object};
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
     Action, Finished, Obstacle, Plan, Storage, Stored, crds,
     helm::{self, Job, Judge, Program, Readiness},

@@ -7,7 +7,8 @@ use kogge_api::{
     flux::{Artifact, HelmChart, HelmRelease},
 };
 use kogge_charts::Chart;
-use kogge_client::{Apply, DeleteOptions, Error, ObjectKey, chain, object};
+use kogge_client::{Apply, DeleteOptions, Error, chain};
+use kogge_model::{ObjectKey, object};
 use kogge_release::{ChartVersion, Obstacle, origin, origin_labels};
 use serde_json::{Value, json};
 

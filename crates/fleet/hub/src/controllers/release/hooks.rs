@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use kogge_api::Condition;
-use kogge_client::{Error, ObjectKey, object};
-use kogge_model::command;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, command, object};
 use kogge_placement::{Placement, audit::fits_any};
 use kogge_release::{Action, InstallHook, Stored, Target};
 use kogge_sync::inventory::Id;

@@ -5,7 +5,7 @@ use kogge_api::{
     flux::{Dependency, HelmRelease},
 };
 use kogge_cel::Expression;
-use kogge_client::{ObjectKey, Resource, object};
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
     GROUP, Obstacle, Target, Wanted,
     values::{self, Composed, Secrets},

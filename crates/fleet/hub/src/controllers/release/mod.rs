@@ -25,8 +25,8 @@ use std::{
 };
 
 use kogge_api::flux::{DriftMode, HelmRelease};
-use kogge_client::{Client, Error, ObjectKey, Resource};
-use kogge_model::locks;
+use kogge_client::{Client, Error};
+use kogge_model::{ObjectKey, Resource, locks};
 use kogge_release::{Action, Finished, GROUP, Observed, Obstacle, Plan, Storage, Target, Wait};
 use serde_json::Value;
 

@@ -1,7 +1,8 @@
 //! The objects of a release on the hub: their inventory and their drift.
 
 use kogge_api::flux::{HelmRelease, Inventory, InventoryEntry};
-use kogge_client::{Apply, Client, Error, ObjectKey, Resource, object};
+use kogge_client::{Apply, Client, Error};
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{GROUP, Stored, crds::Policy, origin};
 use kogge_sync::inventory::Id;
 use serde_json::Value;

@@ -8,9 +8,8 @@ use std::{
 
 use futures::FutureExt as _;
 use kogge_api::flux::HelmRelease;
-use kogge_client::ObjectKey;
 use kogge_metrics::{ControllerMetrics, Outcome, Registry};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_release::{Finished, helm::Program};
 use tokio::{
     sync::{Notify, OnceCell},

@@ -4,7 +4,7 @@ use kogge_api::{
     find_condition,
     flux::{DriftMode, HelmRelease},
 };
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_release::{GROUP, origin};
 
 use super::{KIND, chart, hooks::RAN_ON, inputs::dependencies, key_of};

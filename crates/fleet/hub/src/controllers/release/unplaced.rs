@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use kogge_api::flux::HelmRelease;
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 use kogge_release::awaits_objects;
 use serde_json::Value;
 

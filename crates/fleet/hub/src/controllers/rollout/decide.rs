@@ -8,7 +8,7 @@ use kogge_api::{
     rollout::{Phase, Progress, RolloutRequest, RolloutStatus, StageStatus},
     set_condition,
 };
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_placement::stages::Stage;
 
 use super::gate::{Gate, Rating};

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::work::APPLICATION_FAILURE;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
 use kogge_sync::{
     health::{self, State},

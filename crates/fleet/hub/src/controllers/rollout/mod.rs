@@ -15,8 +15,8 @@ use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::rollout::{API_VERSION, Phase, RolloutStatus};
-use kogge_client::{DeleteOptions, Error, ObjectKey, object};
-use kogge_model::locks;
+use kogge_client::{DeleteOptions, Error};
+use kogge_model::{ObjectKey, locks, object};
 use serde_json::json;
 
 use self::decide::{Change, Observed, awaits_cause, decide};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::{ObjectKey, object::items};
+use kogge_model::{ObjectKey, object::items};
 use kogge_placement::overrides::OverridePolicy;
 use serde_json::{Value, json};
 
@@ -25,7 +25,7 @@ impl RolloutController {
             let Some(stored) = cache.value(key) else { continue };
             let binding = cache.get(&bindings::key_for(key));
             let mut version = Version::of(self.hub.written.of(&stored));
-            kogge_client::object::uid(&stored).clone_into(&mut version.uid);
+            kogge_model::object::uid(&stored).clone_into(&mut version.uid);
             version.is_dependency = dependencies.contains(key);
             version.has_binding = binding.is_some();
             version.is_new = match newest.and_then(|it| it.objects.get(key)) {

@@ -10,7 +10,7 @@ use kogge_api::{
         RolloutStatus,
     },
 };
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::fault::Fault;
 use proptest::prelude::*;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! An object as a cluster has it. Agents report only its generation and its status.
 
-use kogge_client::object;
+use kogge_model::object;
 use kogge_sync::health::own_replicas;
 use serde_json::Value;
 

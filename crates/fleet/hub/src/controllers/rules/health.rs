@@ -4,7 +4,7 @@
 //! field, so each cluster's status is checked by itself.
 
 use kogge_api::{flux::HealthCheckExpr, work::ResourceBinding};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::{
     health::{Health, State, all_conditions, is_stale},
     status::is_aggregated,

@@ -7,7 +7,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::flux::{HAS_SECRETS, OWNER_NAME, OWNER_NAMESPACE};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 

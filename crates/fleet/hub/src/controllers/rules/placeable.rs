@@ -4,8 +4,7 @@
 //! checked this: after an upgrade of kogge, or a takeover from Flux.
 
 use kogge_api::{Condition, find_condition, flux::InventoryEntry};
-use kogge_client::ObjectKey;
-use kogge_model::command;
+use kogge_model::{ObjectKey, command};
 use kogge_sync::inventory::Id;
 
 use crate::state::{bindings, flux::is_flux};

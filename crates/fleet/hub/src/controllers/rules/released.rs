@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::flux::HelmRelease;
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_release::{Storage, Stored, Target};
 use kogge_sync::inventory::Id;
 use serde_json::Value;

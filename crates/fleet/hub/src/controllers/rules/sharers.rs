@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 

@@ -1,8 +1,7 @@
 //! Selects objects as the `target` of a kustomize patch does.
 
 use kogge_api::flux::Selector;
-use kogge_client::{ObjectKey, object};
-use kogge_model::labels_of;
+use kogge_model::{ObjectKey, labels_of, object};
 use regex::{Regex, RegexBuilder};
 use serde_json::Value;
 

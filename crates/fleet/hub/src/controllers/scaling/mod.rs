@@ -6,7 +6,8 @@ pub(crate) mod hpa;
 mod target;
 
 use kogge_api::scaling::{API_VERSION, GROUP};
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 

@@ -1,7 +1,8 @@
 //! Reads and writes the target of an autoscaler on the hub.
 
 use kogge_api::scaling::ScaleTarget;
-use kogge_client::{Error, Fault, ObjectKey, Resource};
+use kogge_client::{Error, Fault};
+use kogge_model::{ObjectKey, Resource};
 use serde_json::Value;
 
 use crate::engine::{context::Context, events::Event};

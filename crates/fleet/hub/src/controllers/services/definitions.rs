@@ -4,7 +4,8 @@
 //! them. If it stored them from the start, a policy for all objects would install them everywhere.
 
 use kogge_api::services::{GROUP, definition};
-use kogge_client::{Apply, Error, ObjectKey, object};
+use kogge_client::{Apply, Error};
+use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use crate::{

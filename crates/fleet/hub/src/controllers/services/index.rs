@@ -8,8 +8,7 @@ use std::{
 };
 
 use kogge_apiserver::Resource;
-use kogge_client::{ObjectKey, object};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks, object};
 use serde_json::Value;
 use tokio::time::Instant;
 

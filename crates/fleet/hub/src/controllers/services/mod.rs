@@ -20,8 +20,8 @@ use std::{
 };
 
 use kogge_api::{services::EXPORT, work::ResourceBinding};
-use kogge_client::{Error, ObjectKey, object};
-use kogge_model::locks;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks, object};
 use serde_json::{Value, json};
 
 pub(crate) use self::definitions::DefinitionsController;

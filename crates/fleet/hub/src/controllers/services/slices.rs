@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use kogge_agent::IMPORTED_SLICE_LABEL;
 use kogge_api::services::{GROUP, IMPORT};
 use kogge_apiserver::decode::count_values;
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
 use crate::state::services::{DERIVED, derived_key, is_headless};

@@ -3,7 +3,7 @@
 //! They name clusters and count no endpoints, so that pods come and go without a write to the store.
 
 use kogge_api::{Condition, ConditionStatus, services::IMPORT, set_condition};
-use kogge_client::object::{self, items, text};
+use kogge_model::object::{self, items, text};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

@@ -6,8 +6,7 @@ use std::{
 };
 
 use kogge_apiserver::Resource;
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use tokio::task::JoinSet;
 
 use super::index::SliceIndex;

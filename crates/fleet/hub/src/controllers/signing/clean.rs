@@ -3,7 +3,7 @@
 //! The times are those of the cleaner in kube-controller-manager.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 /// The time after which an answered request is removed: approved and signed, denied or failed.

@@ -5,8 +5,7 @@ use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::{
     authn::revocation::Revoked, pki::CertificateSubject, user::CERTIFICATE_URIS,
 };
-use kogge_client::object;
-use kogge_model::command;
+use kogge_model::{command, object};
 use serde_json::{Value, json};
 
 use super::facts;

@@ -16,8 +16,8 @@ use std::{sync::Mutex, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_apiserver::{User, authn::revocation::issue_time, pki::CertificateSubject};
-use kogge_client::{Client, DeleteOptions, Error, ObjectKey, Resource, object};
-use kogge_model::locks;
+use kogge_client::{Client, DeleteOptions, Error};
+use kogge_model::{ObjectKey, Resource, locks, object};
 use serde_json::{Value, json};
 
 use self::{

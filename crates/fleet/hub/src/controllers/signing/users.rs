@@ -10,7 +10,7 @@ use kogge_apiserver::{
     pki::{Authority, KeyUsage, UserRequest},
     status::{Cause, Failure},
 };
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{GROUP, KIND};

@@ -7,10 +7,10 @@ use kogge_api::flux::{
     Artifact, GitObserved, GitRepository, GitRepositorySpec, SourceStatus, Verification,
     VerificationMode,
 };
-use kogge_client::ObjectKey;
 use kogge_git::{
     Composition, Credentials, Reference, Remote, Repository, Revision, SignatureError, TrustedKeys,
 };
+use kogge_model::ObjectKey;
 
 use super::{
     Fetch,

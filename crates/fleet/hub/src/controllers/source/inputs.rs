@@ -6,9 +6,8 @@ use std::{
 };
 
 use kogge_api::LocalReference;
-use kogge_client::ObjectKey;
 use kogge_fetch::{Access, Proxy, SecretData};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use serde_json::Value;
 
 use super::{GROUP, failure::Failure};

@@ -23,7 +23,8 @@ use std::{
 };
 
 use kogge_api::{Object, flux::SourceStatus, parse_duration};
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 

@@ -8,13 +8,14 @@ use std::{
 use kogge_api::flux::{
     Artifact, LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec, SourceStatus,
 };
-use kogge_client::{ObjectKey, chain};
+use kogge_client::chain;
 use kogge_fetch::{
     Client, Error, Location, Login, Manifest, Options, Registry, Retry, Tls, archive,
 };
 use kogge_git::{
     Charged, Quota as _, Range, Repository, UNPACKING, lacks_space, on_disk, version_of,
 };
+use kogge_model::ObjectKey;
 use regex::bytes::RegexBuilder;
 
 use super::{

@@ -1,8 +1,8 @@
 //! Fetches another revision than that of a GitRepository's spec, for a plan.
 
 use kogge_api::flux::{GitObserved, GitRepository};
-use kogge_client::ObjectKey;
 use kogge_git::{Access, Credentials, FetchError, Reference};
+use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use super::{GIT, SourceController, decide::Fetched, failure::Failure, git::GitFetch};

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use tokio::time::Instant;
 
 /// A change that has not arrived on a cluster by then is reported as missing there.

@@ -8,7 +8,7 @@ use kogge_api::{
     Condition, find_condition, set_condition,
     work::{BindingStatus, KeptObject, ResourceBinding},
 };
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_sync::{
     fault::Fault,
     health::{SCHEDULED, State},

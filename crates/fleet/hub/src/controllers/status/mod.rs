@@ -17,8 +17,8 @@ mod target;
 
 use std::{sync::Mutex, time::Duration};
 
-use kogge_client::{Error, Fault, ObjectKey, object};
-use kogge_model::locks;
+use kogge_client::{Error, Fault};
+use kogge_model::{ObjectKey, locks, object};
 use kogge_sync::status::is_aggregated;
 use serde_json::{Value, json};
 use tokio::time::Instant;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_agent::link::Outcome;
 use kogge_api::work::{ResourceBinding, TargetCluster};
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::status::has_ended;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use tokio::time::Instant;
 
 /// The shortest time between two writes of one template.

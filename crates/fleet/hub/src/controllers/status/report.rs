@@ -6,7 +6,7 @@ use kogge_api::{
     ConditionStatus::{False, True, Unknown},
     work::{AggregatedStatusItem, BindingStatus},
 };
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::{
     health::{self, Health, State},
     status::{compact, is_aggregated, listed},

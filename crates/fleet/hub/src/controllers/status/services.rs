@@ -1,7 +1,7 @@
 //! Completes the state of a ServiceExport or ServiceImport on its clusters.
 
 use kogge_agent::link::Outcome;
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use super::{StatusController, target::Target};

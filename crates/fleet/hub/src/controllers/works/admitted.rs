@@ -4,7 +4,7 @@
 //! clusters get no more replicas and no larger requests than the binding has.
 
 use kogge_api::work::BindingSpec;
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
 use crate::{

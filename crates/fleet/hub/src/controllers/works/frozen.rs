@@ -6,8 +6,8 @@
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use kogge_api::work::BindingSpec;
-use kogge_client::{Error, ObjectKey, object};
-use kogge_model::locks;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks, object};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

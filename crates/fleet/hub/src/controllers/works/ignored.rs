@@ -2,7 +2,7 @@
 //! others. They travel beside the manifest, so a new rule changes no object on a cluster.
 
 use kogge_api::flux::{IgnoreRule, OWNER_NAME, OWNER_NAMESPACE};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde::Deserialize as _;
 use serde_json::Value;
 

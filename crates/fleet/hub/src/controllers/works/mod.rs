@@ -9,8 +9,7 @@ use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_agent::link::Propagation;
 use kogge_api::work::{BindingSpec, ResourceBinding};
-use kogge_client::{ObjectKey, object};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks, object};
 use serde_json::Value;
 
 use self::frozen::Freezer;

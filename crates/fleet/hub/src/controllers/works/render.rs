@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use kogge_api::work::BindingSpec;
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{self, items},
 };

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, io};
 
 use futures::future::join_all;
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use kogge_store::Store as _;
 
 use super::Rehearsal;

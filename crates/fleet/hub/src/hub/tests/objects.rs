@@ -1,6 +1,6 @@
 //! The objects of a history.
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
 pub const NAMESPACE: &str = "shop";

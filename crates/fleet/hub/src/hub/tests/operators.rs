@@ -1,7 +1,7 @@
 //! The controllers of each cluster: they report statuses, and create claims, pods and copies of
 //! labels.
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
 use super::{

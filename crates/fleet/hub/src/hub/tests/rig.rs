@@ -14,7 +14,8 @@ use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::BoxStre
 use jiff::Timestamp;
 use kogge_agent::link::{Desired, HubLink, Report};
 use kogge_apiserver::{ApiServer, Authorization, Config, User};
-use kogge_client::{Apply, Client, DeleteOptions, ObjectKey, Resource, object};
+use kogge_client::{Apply, Client, DeleteOptions};
+use kogge_model::{ObjectKey, Resource, object};
 use kogge_store::{
     Change, Embedded, Entry, Expect, HistoryError, Op, Page, RangeQuery, Revision, Store, TxnError,
     Watch,

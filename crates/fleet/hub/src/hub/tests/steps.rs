@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::json;
 
 use super::{

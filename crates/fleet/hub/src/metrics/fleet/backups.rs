@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use kogge_api::velero::{BACKUP, LOCATION, RESTORE, SCHEDULE};
 use kogge_backup::{Backup, BackupPhase, names};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use super::series::{Family, Limited, Series};

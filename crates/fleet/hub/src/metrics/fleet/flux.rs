@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 use kogge_api::parse_duration;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::series::{Family, Series};

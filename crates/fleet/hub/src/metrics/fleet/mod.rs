@@ -19,9 +19,8 @@ mod workloads;
 use std::{collections::BTreeMap, fmt, sync::Mutex};
 
 use kogge_api::{velero, work::TargetCluster};
-use kogge_client::ObjectKey;
 use kogge_metrics::{DescriptorEncoder, Encode as _};
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use serde_json::Value;
 
 use self::{

@@ -2,7 +2,7 @@
 //! kinds. Pure.
 
 use kogge_api::{Condition, ConditionStatus, find_condition, flux::NOTIFICATION_GROUP, rollout};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde::Deserialize as _;
 use serde_json::Value;
 

@@ -7,7 +7,7 @@ use kogge_api::{
     ConditionStatus::{False, True},
     work::{ResourceBinding, TargetCluster},
 };
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::health::SCHEDULED;
 
 use super::{

@@ -1,6 +1,6 @@
 use std::cell::Cell;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use super::{Summaries, series::Series};

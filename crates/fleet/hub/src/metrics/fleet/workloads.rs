@@ -1,6 +1,6 @@
 //! The desired and ready replicas of a workload on one cluster, in kube-state-metrics' names. Pure.
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use super::series::{Family, Limited, Series};

@@ -19,7 +19,8 @@ use std::{
 use bytes::Bytes;
 use http::{HeaderValue, Request, header};
 use kogge_apiserver::{User, status::Failure};
-use kogge_client::{encode, object};
+use kogge_client::encode;
+use kogge_model::object;
 use serde_json::Value;
 use tokio::time::timeout;
 

@@ -5,8 +5,7 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use kogge_client::object;
-use kogge_model::names;
+use kogge_model::{names, object};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -10,8 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_sync::strip::REVISION;
 use serde_json::Value;
 
@@ -43,7 +42,7 @@ impl Object {
     }
 
     pub fn is_deleting(&self) -> bool {
-        self.mentions("\"deletionTimestamp\"") && kogge_client::object::is_deleting(&self.value())
+        self.mentions("\"deletionTimestamp\"") && kogge_model::object::is_deleting(&self.value())
     }
 }
 

@@ -11,9 +11,8 @@ use std::{
 use jiff::Timestamp;
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_cel::{Checks, Outcome};
-use kogge_client::{ObjectKey, object};
 use kogge_model::{
-    locks,
+    ObjectKey, locks, object,
     yaml::{self, Reading},
 };
 use kogge_sync::{

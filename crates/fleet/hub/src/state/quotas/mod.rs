@@ -11,8 +11,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_client::{ObjectKey, object};
-use kogge_model::{Resources, locks};
+use kogge_model::{ObjectKey, Resources, locks, object};
 use serde_json::Value;
 
 use self::usage::{Amounts, Room};

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::object::items;
-use kogge_model::{Quantity, ResourceName, Resources};
+use kogge_model::{Quantity, ResourceName, Resources, object::items};
 use serde_json::Value;
 
 use crate::state::bindings;

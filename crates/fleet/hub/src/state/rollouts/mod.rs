@@ -12,8 +12,7 @@ use kogge_api::{
     Object, ObjectMeta,
     rollout::{CLUSTER_KIND, GROUP, KIND, Phase, RolloutStatus},
 };
-use kogge_client::ObjectKey;
-use kogge_model::locks;
+use kogge_model::{ObjectKey, locks};
 use kogge_placement::stages::RolloutSpec;
 use serde_json::Value;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -8,7 +8,8 @@ use http::{Request, Response, header};
 use http_body_util::{BodyExt as _, Full};
 use jiff::Timestamp;
 use kogge_apiserver::{ApiServer, Authorization, Body, Config, User, resource_metrics};
-use kogge_client::{Client, Resource, forward::ResponseBody, object};
+use kogge_client::{Client, forward::ResponseBody};
+use kogge_model::{Resource, object};
 use kogge_store::Embedded;
 use serde_json::{Value, json};
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{StreamExt as _, stream};
 use kogge_apiserver::{Body, User};
-use kogge_client::{Resource, object};
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 

@@ -9,11 +9,12 @@ use kogge_apiserver::{
     pki::{self, Authority, CertificateSubject},
     serve::{self, Serving, TlsConfig},
 };
-use kogge_client::{Client, Error, Resource, object};
+use kogge_client::{Client, Error};
 use kogge_hub::{
     Hub, Options,
     pull::{AgentCertificates, BOOTSTRAPPERS, CLUSTERS, INTRODUCTION, SIGNER, TOKEN_TYPE},
 };
+use kogge_model::{Resource, object};
 use kogge_store::{Embedded, Store};
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};

@@ -1,6 +1,7 @@
 //! Reports of a hostile agent.
 
-use kogge_client::{Client, object};
+use kogge_client::Client;
+use kogge_model::object;
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
 

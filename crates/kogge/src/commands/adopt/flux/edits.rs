@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{self, items, text},
 };

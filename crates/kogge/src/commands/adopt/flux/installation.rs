@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use kogge_client::{
-    Client, Error, ObjectKey, Resource,
+use kogge_client::{Client, Error};
+use kogge_model::{
+    ObjectKey, Resource,
     object::{self, items, text},
 };
 use kogge_sync::inventory::Id;

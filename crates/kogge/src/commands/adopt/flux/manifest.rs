@@ -4,7 +4,7 @@
 //! injected certificate. The hub must not get these, since its agents would keep them fixed.
 
 use kogge_agent::FIELD_MANAGER;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Map, Value};
 
 use super::marks;

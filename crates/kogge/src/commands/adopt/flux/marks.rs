@@ -1,7 +1,7 @@
 //! Flux's kinds, labels and field managers. Pure.
 
 use kogge_agent::MANAGED_LABEL;
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use crate::commands::{

@@ -6,8 +6,9 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, ensure};
-use kogge_client::{Client, ObjectKey, object};
+use kogge_client::Client;
 use kogge_hub::Rehearsal;
+use kogge_model::{ObjectKey, object};
 use kogge_sync::diff::changed_fields;
 use serde_json::json;
 

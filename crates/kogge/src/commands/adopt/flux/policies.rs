@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use kogge_sync::canonical::hash;
 use serde_json::{Value, json};
 

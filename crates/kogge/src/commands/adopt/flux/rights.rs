@@ -1,6 +1,6 @@
 //! Gives Kustomizations and HelmReleases the rights on the hub that they have in Flux. Pure.
 
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
 use super::{edits::Edits, estate::Estate, marks, risks::chart_source};

@@ -1,7 +1,7 @@
 //! Finds the risks that the rehearsal cannot show, since it runs no Helm. Pure.
 
 use kogge_api::upstream;
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{self, text},
 };

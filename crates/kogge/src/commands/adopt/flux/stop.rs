@@ -4,7 +4,8 @@
 //! suspended objects, and Flux deletes nothing together with a suspended object.
 
 use anyhow::Context as _;
-use kogge_client::{Client, object};
+use kogge_client::Client;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use super::{estate::Estate, installation::Installation, manifest, marks};

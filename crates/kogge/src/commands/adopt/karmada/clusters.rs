@@ -4,7 +4,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::{Client, Credentials, Resource, object};
+use kogge_client::{Client, Credentials};
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 use crate::commands::{

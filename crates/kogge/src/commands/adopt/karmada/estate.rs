@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
-use kogge_client::{Client, ObjectKey, object};
+use kogge_client::Client;
 use kogge_hub::{PolicyRights, RESERVED, pull::IDENTITY_PATH};
+use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use super::marks;

@@ -3,7 +3,7 @@
 //! The rehearsal reads no cluster, so it has no works for slices.
 
 use kogge_api::services::{EXPORT, GROUP};
-use kogge_client::{ObjectKey, object};
+use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use super::marks;

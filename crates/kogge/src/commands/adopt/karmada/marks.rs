@@ -1,7 +1,7 @@
 //! The labels and annotations in which Karmada keeps its state. Pure.
 
 use kogge_api::policy::is_record;
-use kogge_client::object::label;
+use kogge_model::object::label;
 use serde_json::Value;
 
 use crate::commands::adopt::tool::{Tool, Unplaced};

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
-use kogge_client::{Client, object};
+use kogge_client::Client;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::{clusters::Access, estate::Estate, imports, marks::KARMADA};

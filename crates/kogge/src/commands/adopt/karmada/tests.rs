@@ -178,7 +178,7 @@ async fn helm_releases_stay_templates_even_if_the_hub_has_their_definition() {
             "versions": [{"name": "v2", "served": true, "storage": true,
                 "schema": {"openAPIV3Schema": {"type": "object"}}}]},
     });
-    let release = kogge_client::ObjectKey::new("helm.toolkit.fluxcd.io", "HelmRelease", "a", "b");
+    let release = kogge_model::ObjectKey::new("helm.toolkit.fluxcd.io", "HelmRelease", "a", "b");
     let estate = Estate::of([definition.clone()].into_iter()).unwrap();
     for present in [vec![], vec![copy::Item::new(&definition, None)]] {
         let hub = Rehearsal::start(crate::clock::now).await.unwrap();

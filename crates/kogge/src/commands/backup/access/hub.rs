@@ -7,7 +7,8 @@ use kogge_backup::{
     names::{API_VERSION, NAMESPACE},
 };
 use kogge_bucket::{KEY_SECRET, Keys};
-use kogge_client::{Client, Error, Fault, Resource};
+use kogge_client::{Client, Error, Fault};
+use kogge_model::Resource;
 use serde_json::Value;
 
 use super::files::HubFiles;

@@ -9,9 +9,9 @@ use std::{
 use kogge_apiserver::Authorization;
 use kogge_backup::{Backup, Skip, Source};
 use kogge_bucket::Objects;
-use kogge_client::{Client, DeleteOptions, Resource};
+use kogge_client::{Client, DeleteOptions};
 use kogge_hub::Rehearsal;
-use kogge_model::labels_of;
+use kogge_model::{Resource, labels_of};
 use kogge_sim::{Faults, GroupSpec, SimMember, SimOptions};
 use kogge_store::Embedded;
 use serde_json::Value;

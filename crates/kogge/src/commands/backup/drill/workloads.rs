@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use kogge_client::{Client, ObjectKey, Resource, object};
-use kogge_model::{Selector, labels_of};
+use kogge_client::Client;
+use kogge_model::{ObjectKey, Resource, Selector, labels_of, object};
 use kogge_sync::health::{State, health};
 use serde::Serialize;
 use serde_json::Value;

@@ -8,8 +8,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use kogge_client::object;
-use kogge_model::{command, terminal::printable};
+use kogge_model::{command, object, terminal::printable};
 use serde_json::{Value, json};
 
 pub use self::setup::Settings;

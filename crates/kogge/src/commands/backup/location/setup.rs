@@ -12,8 +12,8 @@ use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_backup::names::{API_VERSION, NAMESPACE};
 use kogge_bucket::{FILESYSTEM, KEY_SECRET, RECIPIENTS, Recipients, TEST_WRITE};
-use kogge_client::{DeleteOptions, Resource, object};
-use kogge_model::terminal::printable;
+use kogge_client::DeleteOptions;
+use kogge_model::{Resource, object, terminal::printable};
 use serde_json::{Value, json};
 
 use crate::commands::backup::{

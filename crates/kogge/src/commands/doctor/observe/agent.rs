@@ -5,11 +5,12 @@ use std::path::Path;
 use anyhow::anyhow;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use kogge_client::{Client, Resource, object};
+use kogge_client::Client;
 use kogge_hub::{
     diagnosis::{self, Rights},
     pull::GOSSIP_PATH,
 };
+use kogge_model::{Resource, object};
 use kogge_net::FleetReport;
 use serde_json::json;
 

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
 use kogge_api::fleet::Cluster;
-use kogge_client::{Client, Error, Fault, Resource, encode, object};
+use kogge_client::{Client, Error, Fault, encode};
 use kogge_hub::{
     Recovering,
     diagnosis::{self, Diagnosis},
     pull::{GOSSIP_PATH, RECOVERY_PATH},
 };
+use kogge_model::{Resource, object};
 use kogge_net::FleetReport;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

@@ -10,7 +10,8 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_client::{Address, object};
+use kogge_client::Address;
+use kogge_model::object;
 use rustix::fs::{Access as Mode, access, statvfs};
 use tokio::process::Command;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_client::object::{self, items, text};
+use kogge_model::object::{self, items, text};
 use serde_json::Value;
 
 use super::{

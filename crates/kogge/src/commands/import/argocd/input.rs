@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::{Resource, object};
+use kogge_model::{Resource, object};
 use serde_json::Value;
 
 use crate::{commands::apply::files, kubeconfig};

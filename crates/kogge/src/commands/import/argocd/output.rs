@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::object::text;
+use kogge_model::object::text;
 use serde_json::{Value, json};
 
 use super::{

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_client::object::{self, items, text};
+use kogge_model::object::{self, items, text};
 use serde_json::{Value, json};
 
 use super::{

@@ -1,6 +1,6 @@
 //! Converts the repository and the revision of an Application's source.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

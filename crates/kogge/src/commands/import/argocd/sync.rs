@@ -1,6 +1,6 @@
 //! Converts the sync policy of an Application.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::fields::{Fields, is_set, put, scalar};

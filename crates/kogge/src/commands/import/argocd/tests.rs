@@ -1,8 +1,10 @@
 use std::collections::BTreeMap;
 
 use insta::assert_snapshot;
-use kogge_client::object;
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    object,
+    yaml::{self, Reading},
+};
 
 use super::{convert::convert, input::Input};
 

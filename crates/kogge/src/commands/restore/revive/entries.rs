@@ -5,9 +5,8 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use kogge_backup::ObjectRef;
 use kogge_bucket::Objects;
-use kogge_client::object;
 use kogge_hub::SavedHub;
-use kogge_model::terminal::printable;
+use kogge_model::{object, terminal::printable};
 use kogge_store::Revision;
 use serde_json::Value;
 

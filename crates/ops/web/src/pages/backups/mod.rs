@@ -10,8 +10,7 @@ use kogge_backup::{
     names::{GROUP, NAMESPACE},
     protection,
 };
-use kogge_client::{ObjectKey, Resource};
-use kogge_model::command;
+use kogge_model::{ObjectKey, Resource, command};
 use maud::{Markup, html};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;

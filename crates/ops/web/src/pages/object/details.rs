@@ -1,7 +1,7 @@
 //! The facts about an object that `kubectl get -o wide` prints, and links to its owners and node.
 
 use http::{Request, header::ACCEPT};
-use kogge_client::{
+use kogge_model::{
     ObjectKey,
     object::{items, text},
 };

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use futures::future::{join_all, try_join};
-use kogge_client::{ObjectKey, object::items};
-use kogge_model::command;
+use kogge_model::{ObjectKey, command, object::items};
 use kogge_sync::strip::strip;
 use maud::{Markup, html};
 use serde_json::Value;

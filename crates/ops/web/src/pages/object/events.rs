@@ -2,8 +2,7 @@
 
 use std::collections::HashSet;
 
-use kogge_client::Resource;
-use kogge_model::command;
+use kogge_model::{Resource, command};
 use maud::Markup;
 
 use super::Subject;

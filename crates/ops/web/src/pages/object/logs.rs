@@ -6,8 +6,7 @@ use std::{
 };
 
 use futures::future::try_join_all;
-use kogge_client::object::annotation;
-use kogge_model::command;
+use kogge_model::{command, object::annotation};
 use maud::{Markup, html};
 
 use super::Subject;
@@ -37,7 +36,7 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
     let pods = round_robin(&pods);
     let page = Paged::of(&visit.params, "pods", &pods, MAX_PODS);
     let template = workload::pod_template(&it.object);
-    let first = kogge_client::object::text(template, "/spec/containers/0/name");
+    let first = kogge_model::object::text(template, "/spec/containers/0/name");
     let chosen = Some(visit.param("container")).filter(|it| !it.is_empty());
     let container = chosen.or(annotation(template, DEFAULT_CONTAINER)).unwrap_or(first);
     let previous = visit.param("run") == "previous";

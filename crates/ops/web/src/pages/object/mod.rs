@@ -11,7 +11,7 @@ mod subject;
 mod tree;
 mod why;
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use maud::{Markup, html};
 use serde_json::Value;
 

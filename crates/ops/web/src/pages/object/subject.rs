@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use kogge_client::{
-    ObjectKey, Resource,
+use kogge_model::{
+    ObjectKey, Resource, command,
     object::{self, CLUSTER_LABEL},
+    shell::Command,
 };
-use kogge_model::{command, shell::Command};
 use maud::Markup;
 use serde_json::Value;
 

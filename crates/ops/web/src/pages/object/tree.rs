@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_client::ObjectKey;
+use kogge_model::ObjectKey;
 use maud::{Markup, html};
 
 use super::Subject;

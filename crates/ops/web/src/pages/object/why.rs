@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::ObjectKey;
-use kogge_model::command;
+use kogge_model::{ObjectKey, command};
 use kogge_why::{Explanation, Observed, VolumeClaim};
 use maud::{Markup, html};
 use serde_json::{Value, json};

@@ -5,7 +5,7 @@ mod tests;
 
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use kogge_api::Schedule;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

@@ -1,5 +1,5 @@
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::decide;

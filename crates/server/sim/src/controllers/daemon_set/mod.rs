@@ -8,8 +8,7 @@ mod update;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use kogge_client::object;
-use kogge_model::{Node, PodSpec};
+use kogge_model::{Node, PodSpec, object};
 use serde_json::{Value, json};
 
 use self::{

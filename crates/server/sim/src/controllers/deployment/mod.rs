@@ -10,7 +10,7 @@ mod status;
 mod tests;
 
 use jiff::Timestamp;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::{

@@ -1,6 +1,6 @@
 //! The ReplicaSets of a Deployment: their templates, revisions and annotations.
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Map, Value, json};
 
 use super::rollout::bounds;

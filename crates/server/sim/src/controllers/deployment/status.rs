@@ -1,7 +1,7 @@
 //! The status of a Deployment: its counts, and the progress of its rollout.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::rollout::bounds;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 /// Annotation and label of a pod: its completion index.

@@ -11,7 +11,7 @@ mod tally;
 mod tests;
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use self::{

@@ -1,7 +1,7 @@
 //! Determines the state of a Job from its pods. Pure.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::Value;
 
 use super::tally::Tally;

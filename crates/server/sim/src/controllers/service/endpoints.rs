@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Map, Value, json};
 
 use super::{Backend, HEADLESS, is_headless};

@@ -9,8 +9,7 @@ mod slices;
 #[cfg(test)]
 mod tests;
 
-use kogge_client::object;
-use kogge_model::labels_of;
+use kogge_model::{labels_of, object};
 use serde_json::{Value, json};
 
 use super::{

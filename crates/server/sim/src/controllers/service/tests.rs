@@ -1,4 +1,4 @@
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::decide;

@@ -10,7 +10,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use self::step::{Change, Observed, ObservedPod};

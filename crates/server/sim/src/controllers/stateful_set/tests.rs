@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use kogge_api::velero::BACKUP;
 use kogge_backup::Backup;
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 
 use self::decide::{Observed, decide};
 use super::{Backups, effects::Target, faults::Faults, objects};

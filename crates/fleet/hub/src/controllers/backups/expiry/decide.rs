@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::velero::{BACKUP, DELETE_REQUEST};
 use kogge_backup::{Backup, BackupPhase, Location, Restore, RestorePhase, Schedule, retention};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use crate::controllers::backups::effects::{Effect, Plan, Target};

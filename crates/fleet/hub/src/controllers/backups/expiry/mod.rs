@@ -10,7 +10,8 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use kogge_api::velero::{BACKUP, DELETE_REQUEST, LOCATION, RESTORE, SCHEDULE};
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 
 use self::decide::{Observed, decide};
 use super::{Backups, objects};

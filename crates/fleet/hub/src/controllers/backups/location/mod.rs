@@ -15,8 +15,8 @@ use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::LOCATION;
 use kogge_backup::Location;
 use kogge_bucket::{Error as BucketError, Keys};
-use kogge_client::{Error, ObjectKey};
-use kogge_model::locks;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

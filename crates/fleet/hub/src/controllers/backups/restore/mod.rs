@@ -14,8 +14,8 @@ use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::{RESTORE, RESTORE_USER};
 use kogge_apiserver::User;
 use kogge_backup::{Modifiers, Restore, RestorePhase, Source};
-use kogge_client::{Client, Error, ObjectKey, object};
-use kogge_model::command;
+use kogge_client::{Client, Error};
+use kogge_model::{ObjectKey, command, object};
 use kogge_transfer::{Checkpoint, Contents, Restored, Restoring};
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kogge_api::velero::BACKUP;
 use kogge_backup::{Backup, Source};
-use kogge_client::object;
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use crate::controllers::backups::{

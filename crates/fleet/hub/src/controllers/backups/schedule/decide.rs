@@ -57,7 +57,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     let mut effects = Vec::new();
     if next.is_some_and(|it| it <= now) && !own.iter().any(is_running) {
         let backup = new_backup(schedule, now);
-        let message = format!("created the Backup {}", kogge_client::object::name(&backup));
+        let message = format!("created the Backup {}", kogge_model::object::name(&backup));
         effects.extend([Effect::Create(backup), target.note("BackupCreated", message)]);
         last = Some(now);
         next = next_time(schedule, last);

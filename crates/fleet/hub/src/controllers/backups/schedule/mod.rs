@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use kogge_api::velero::{BACKUP, SCHEDULE};
 use kogge_backup::Schedule;
-use kogge_client::{Error, ObjectKey, object};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
 
 use self::decide::{Observed, decide, refuse};
 use super::{Backups, faults::Faults, objects};

@@ -6,7 +6,8 @@ use futures::{StreamExt as _, stream};
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::link::{ClusterState, Report, Unready};
 use kogge_apiserver::User;
-use kogge_client::{Client, Resource};
+use kogge_client::Client;
+use kogge_model::Resource;
 use kogge_store::Embedded;
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
@@ -51,7 +52,7 @@ impl Fleet {
     }
 
     async fn create(&self, object: &Value) {
-        let text = |path: &str| kogge_client::object::text(object, path).to_owned();
+        let text = |path: &str| kogge_model::object::text(object, path).to_owned();
         let resource = self.resource(&text("/apiVersion"), &text("/kind")).await;
         self.client.create(&resource, object).await.unwrap();
     }

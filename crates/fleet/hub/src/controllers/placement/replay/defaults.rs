@@ -1,6 +1,6 @@
 //! Completes a case that a Go program or a person wrote without an API server. Pure.
 
-use kogge_client::object::{namespace, text};
+use kogge_model::object::{namespace, text};
 use serde_json::{Value, json};
 
 /// The fields of policies for which Go writes an empty string instead of leaving them out.

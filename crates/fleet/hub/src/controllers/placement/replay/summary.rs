@@ -1,8 +1,7 @@
 //! Counts the replicas that fit on one of Karmada's Clusters, which lists no nodes. Pure.
 
 use kogge_agent::link::FreeCapacity;
-use kogge_client::object::text;
-use kogge_model::{Error, ResourceName, Resources};
+use kogge_model::{Error, ResourceName, Resources, object::text};
 use serde_json::Value;
 
 use crate::controllers::placement::available_replicas::count;

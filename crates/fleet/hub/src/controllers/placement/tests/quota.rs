@@ -1,6 +1,6 @@
 //! A quota holds back growth, and nothing else.
 
-use kogge_client::object::annotation;
+use kogge_model::object::annotation;
 
 use super::*;
 use crate::state::quotas::{HELD, usage};

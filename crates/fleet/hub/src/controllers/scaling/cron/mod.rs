@@ -7,7 +7,8 @@ mod decide;
 mod tests;
 
 use kogge_api::scaling::{CRON_KIND, CronFederatedHpa};
-use kogge_client::{Error, ObjectKey};
+use kogge_client::Error;
+use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use self::decide::{Plan, decide};

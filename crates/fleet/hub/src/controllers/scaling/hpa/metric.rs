@@ -2,8 +2,7 @@
 //!
 //! All values of metrics are in thousandths.
 
-use kogge_client::object::text;
-use kogge_model::Quantity;
+use kogge_model::{Quantity, object::text};
 use serde_json::{Value, json};
 
 #[derive(Clone, Copy)]

@@ -20,8 +20,8 @@ use kogge_api::{
     scaling::{FederatedHpa, HPA_KIND, ScaleTarget},
 };
 use kogge_apiserver::schema::builtin_defaults;
-use kogge_client::{Error, ObjectKey, object};
-use kogge_model::{Selector, locks};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, Selector, locks, object};
 use serde_json::{Value, json};
 
 pub(crate) use self::decide::NO_EXTERNAL;

@@ -6,8 +6,7 @@ use kogge_api::{
     scaling::FederatedHpa,
     work::{BindingSpec, ResourceBinding},
 };
-use kogge_client::{ObjectKey, object};
-use kogge_model::command;
+use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
 use super::{

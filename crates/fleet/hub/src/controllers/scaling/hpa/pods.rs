@@ -4,8 +4,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::parse_duration;
-use kogge_client::object::{self, items, text};
-use kogge_model::{Labels, labels_of};
+use kogge_model::{
+    Labels, labels_of,
+    object::{self, items, text},
+};
 use serde_json::Value;
 
 use super::metric::{Metric, milli};

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use kogge_apiserver::{selector_text, status::Failure};
-use kogge_client::{Resource, encode, object::text};
+use kogge_client::encode;
+use kogge_model::{Resource, object::text};
 use serde_json::Value;
 use tokio::time::timeout;
 

@@ -11,7 +11,7 @@ mod template;
 
 use std::collections::BTreeSet;
 
-use kogge_client::object::{self, items};
+use kogge_model::object::{self, items};
 use serde_json::{Value, json};
 
 pub use self::stages::Rollout;

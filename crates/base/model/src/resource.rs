@@ -2,11 +2,12 @@
 
 use std::fmt;
 
-use kogge_model::{
+use serde::{Deserialize, Serialize};
+
+use crate::{
     command,
     shell::{Command, Words},
 };
-use serde::{Deserialize, Serialize};
 
 /// A kind in one version, and the name of its resource in URLs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]

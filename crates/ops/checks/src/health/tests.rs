@@ -96,7 +96,7 @@ fn failed_node_is_one_problem() {
 
 #[test]
 fn manual_lists_each_rule() {
-    let manual = include_str!("../../../../../docs/operations/check-health.md");
+    let manual = include_str!("../../../../../docs/reference/check-rules.md");
     for rule in RULES {
         assert!(manual.contains(&format!("`{}`", rule.id)), "{}", rule.id);
     }

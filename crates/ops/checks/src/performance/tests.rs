@@ -94,7 +94,7 @@ fn node_is_saturated_by_each_resource_alone() {
 
 #[test]
 fn manual_lists_each_rule() {
-    let manual = include_str!("../../../../../docs/operations/check-performance.md");
+    let manual = include_str!("../../../../../docs/reference/check-rules.md");
     for rule in RULES {
         assert!(manual.contains(&format!("`{}`", rule.id)), "{}", rule.id);
     }

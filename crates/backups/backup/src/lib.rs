@@ -4,7 +4,6 @@
 //! them for a target and compares them with it. `retention` decides which backups to delete.
 //! `report` and `summary` have the results that the command and the console show.
 
-mod glob;
 mod json;
 mod kinds;
 pub mod names;
@@ -19,13 +18,12 @@ mod summary;
 mod testing;
 mod text;
 
-pub use glob::matches_glob;
 pub use kinds::{
     AccessMode, Backup, BackupPhase, BackupProgress, BackupSpec, BackupStatus, GoDuration, Keep,
     Kind, LocalReference, Location, LocationPhase, LocationSpec, LocationStatus, Metadata, Object,
     ObjectStorage, Restore, RestorePhase, RestoreProgress, RestoreSpec, RestoreStatus, Schedule,
     SchedulePhase, ScheduleSpec, ScheduleStatus, SecretKey, Source, StatusResources,
-    TemplateMetadata, parse_duration,
+    TemplateMetadata,
 };
 /// An invalid or unsupported field, with its path and the reason.
 pub use kogge_model::Error as FieldError;
@@ -39,4 +37,3 @@ pub use restore::{
 pub use retention::{DeleteReason, KeepReason, Retained, Retention, retention};
 pub use select::BackupSelection;
 pub use summary::{BackupSummary, Protection, ProtectionState, newest_first, protection};
-pub use text::{age, size_text};

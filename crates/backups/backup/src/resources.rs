@@ -2,10 +2,9 @@
 
 use std::fmt;
 
+use kogge_model::object::{name, namespace};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-use crate::json::{name, namespace};
 
 pub(crate) const BINDINGS: &str = "clusterrolebindings.rbac.authorization.k8s.io";
 pub(crate) const CLAIMS: &str = "persistentvolumeclaims";

@@ -6,13 +6,13 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::terminal::printable;
+use kogge_model::{
+    terminal::printable,
+    text::{ago, count, size},
+};
 use serde::Serialize;
 
-use crate::{
-    Backup, BackupPhase, Schedule, Source, names,
-    text::{age, count, shorten, size_text},
-};
+use crate::{Backup, BackupPhase, Schedule, Source, names, text::shorten};
 
 /// The time for which any backup protects its source. A Schedule may have longer intervals.
 const SHORTEST_INTERVAL: SignedDuration = SignedDuration::from_hours(24);
@@ -99,9 +99,9 @@ impl BackupSummary {
             Some(source),
             Some(self.phase.to_string()),
             Some(self.objects.to_string()),
-            self.size.map(size_text),
-            self.started.map(|it| age(now.max(it), it)),
-            self.expires.map(|it| age(now, it)),
+            self.size.map(size),
+            self.started.map(|it| ago(now.max(it), it)),
+            self.expires.map(|it| ago(now, it)),
             Some(self.location.clone()).filter(|it| !it.is_empty()),
         ];
         cells.into_iter().map(cell).collect()
@@ -216,7 +216,7 @@ impl Protection {
             Some(self.source.name().to_owned()),
             Some(self.state.to_string()),
             good.map(|it| format!("{}{}", it.name, if it.filtered { " (filtered)" } else { "" })),
-            good.and_then(|it| it.started).map(|it| age(now.max(it), it)),
+            good.and_then(|it| it.started).map(|it| ago(now.max(it), it)),
             self.last_failed.as_ref().map(failure),
         ];
         cells.into_iter().map(cell).collect()

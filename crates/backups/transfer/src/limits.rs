@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use kogge_model::backoff::Backoff;
+
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The most objects in a page of a list. Pages of large objects have fewer.
@@ -51,7 +53,7 @@ impl Default for Limits {
 impl Limits {
     /// Returns the pause after `count` earlier pauses.
     pub(crate) fn backoff(&self, count: u32) -> Duration {
-        self.pause.saturating_mul(1 << count.min(7))
+        Backoff::new(self.pause, self.pause.saturating_mul(128)).after(count)
     }
 }
 

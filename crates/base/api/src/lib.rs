@@ -8,7 +8,6 @@
 //! crate has only its schema.
 
 mod condition;
-mod duration;
 mod meta;
 mod row;
 mod schedule;
@@ -27,7 +26,6 @@ pub mod velero;
 pub mod work;
 
 pub use condition::{Condition, ConditionStatus, find_condition, set_condition, whole_seconds};
-pub use duration::{format_duration, parse_duration};
 pub use meta::{
     LabelSelector, LabelSelectorRequirement, LocalReference, Object, ObjectMeta, OwnerReference,
 };

@@ -9,6 +9,7 @@ use jiff::{
     SignedDuration, Timestamp, ToSpan as _, Zoned, civil,
     tz::{AmbiguousOffset, TimeZone},
 };
+use kogge_model::duration;
 
 /// The name, the least and the greatest value of each field.
 const FIELDS: [(&str, u32, u32); 5] =
@@ -44,7 +45,7 @@ impl Schedule {
     pub fn parse(text: &str) -> Result<Self, ScheduleError> {
         let text = text.trim();
         if let Some(wait) = text.strip_prefix("@every ") {
-            let wait = crate::parse_duration(wait.trim());
+            let wait = duration::parse_go(wait.trim());
             let wait = wait.ok_or_else(|| ScheduleError::Descriptor(text.to_owned()))?;
             return Ok(Self::Every(Duration::from_secs(wait.as_secs().max(1))));
         }

@@ -8,7 +8,7 @@ use std::{mem, time::Duration};
 
 use futures::{Stream, StreamExt as _, TryStreamExt as _, future::BoxFuture, stream::BoxStream};
 use http::{Method, Request, header};
-use kogge_model::{Resource, object::resource_version};
+use kogge_model::{Resource, backoff::Backoff, object::resource_version};
 use kube::api::WatchEvent as RawEvent;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -58,10 +58,8 @@ pub enum WatchEvent<T = Value> {
     Broken(Error),
 }
 
-/// The delay before the first retry. It doubles up to [`LONGEST_RETRY`], so that a server that
-/// restarts is found quickly and one that is down gets few requests.
-const FIRST_RETRY: Duration = Duration::from_millis(100);
-const LONGEST_RETRY: Duration = Duration::from_secs(5);
+/// The waits between attempts. They grow, so that a server that is down gets few requests.
+const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// The shortest time between two watch requests.
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
@@ -151,7 +149,7 @@ impl<T: Send> Output for Converted<T> {
 }
 
 async fn follow(client: &Client, resource: &Resource, scope: &Scope, output: &mut dyn Output) {
-    let mut backoff = FIRST_RETRY;
+    let mut backoff = RETRY;
     loop {
         let listed = tokio::select! {
             listed = list(client, resource, scope, output) => listed,
@@ -159,7 +157,7 @@ async fn follow(client: &Client, resource: &Resource, scope: &Scope, output: &mu
         };
         let error = match listed {
             Ok(mut version) => {
-                backoff = FIRST_RETRY;
+                backoff.reset();
                 if !output.send(WatchEvent::Reset { items: vec![], version: version.clone() }).await
                 {
                     return;
@@ -177,14 +175,13 @@ async fn follow(client: &Client, resource: &Resource, scope: &Scope, output: &mu
         };
         // An expired resourceVersion is normal. It only requires a new list.
         if matches!(error.fault, Fault::Gone(_)) {
-            tokio::time::sleep(FIRST_RETRY).await;
+            tokio::time::sleep(RETRY.first).await;
             continue;
         }
         if !output.send(WatchEvent::Broken(error)).await {
             return;
         }
-        tokio::time::sleep(backoff).await;
-        backoff = (backoff * 2).min(LONGEST_RETRY);
+        tokio::time::sleep(backoff.next_wait()).await;
     }
 }
 

@@ -1,7 +1,8 @@
-//! Kubernetes types that all planners share: quantities, selectors, taints, and compact pods and
-//! nodes.
+//! The base of all crates. It has no clock and no IO. Search it before you write a small function.
 //!
-//! They are read from `serde_json::Value`, so that the objects of any client fit. No clock, no IO.
+//! - Objects of any kind: [`ObjectKey`], [`Resource`], [`object`], [`json`], [`names`], [`yaml`].
+//! - Types that all planners share: quantities, selectors, taints, compact pods and nodes.
+//! - Small tools: [`duration`], [`glob`], [`backoff`], [`text`], [`shell`], [`terminal`].
 //!
 //! ```
 //! # use serde_json::json;
@@ -14,9 +15,13 @@
 //! ```
 
 mod affinity;
+pub mod backoff;
 mod certificate;
+pub mod duration;
 mod error;
+pub mod glob;
 pub mod go_json;
+pub mod json;
 pub mod locks;
 pub mod names;
 mod node;
@@ -31,6 +36,7 @@ mod selector;
 pub mod shell;
 mod taint;
 pub mod terminal;
+pub mod text;
 pub mod yaml;
 
 pub use affinity::{NodeSelectorTerm, PodAffinityTerm, Spread};

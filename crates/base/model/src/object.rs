@@ -1,4 +1,7 @@
-//! Reading plain JSON objects: the few fields of metadata that everyone needs.
+//! Reads objects of any kind: their metadata, their conditions and their pod template.
+//!
+//! A *path* is a JSON pointer such as `/spec/replicas`, or the name of one field. A value of the
+//! wrong type counts as missing. kogge's own kinds are read through their types in `kogge_api`.
 
 use base64::{
     Engine as _,
@@ -6,8 +9,53 @@ use base64::{
 };
 use serde_json::Value;
 
-/// The label with the cluster of an object, in the fleet view and in the output of `kogge get`.
+use crate::json;
+
 pub const CLUSTER_LABEL: &str = "kogge.dev/cluster";
+
+/// Returns the value at a path, or null. Unlike [`Value::pointer`], it allocates only for escapes.
+pub fn at<'a>(object: &'a Value, path: &str) -> &'a Value {
+    let Some(steps) = path.strip_prefix('/') else {
+        return if path.is_empty() { object } else { &object[path] };
+    };
+    if steps.contains('~') {
+        return object.pointer(path).unwrap_or(&Value::Null);
+    }
+    steps.split('/').fold(object, |value, step| match value {
+        Value::Array(_) => step.parse().map_or(&Value::Null, |index: usize| &value[index]),
+        _ => &value[step],
+    })
+}
+
+/// The text at a path, empty if there is none.
+pub fn text<'a>(object: &'a Value, path: &str) -> &'a str {
+    json::text(at(object, path))
+}
+
+/// The whole number at a path.
+pub fn number(object: &Value, path: &str) -> Option<i64> {
+    at(object, path).as_i64()
+}
+
+/// The whole number at a path, 0 if there is none. Kubernetes omits counts that are 0.
+pub fn count(object: &Value, path: &str) -> i64 {
+    json::count(at(object, path))
+}
+
+/// The list at a path, empty if there is none.
+pub fn items<'a>(object: &'a Value, path: &str) -> &'a [Value] {
+    json::items(at(object, path))
+}
+
+/// The group of an object, empty for the core group.
+pub fn group(object: &Value) -> &str {
+    group_of(text(object, "apiVersion"))
+}
+
+/// The group in an `apiVersion`, empty for the core group.
+pub fn group_of(api_version: &str) -> &str {
+    api_version.split_once('/').map_or("", |(group, _)| group)
+}
 
 pub fn name(object: &Value) -> &str {
     text(object, "/metadata/name")
@@ -26,30 +74,54 @@ pub fn resource_version(object: &Value) -> &str {
 }
 
 pub fn label<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
-    object.get("metadata")?.get("labels")?.get(key)?.as_str()
+    object["metadata"]["labels"][key].as_str()
 }
 
 pub fn annotation<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
-    object.get("metadata")?.get("annotations")?.get(key)?.as_str()
+    object["metadata"]["annotations"][key].as_str()
 }
 
 pub fn is_deleting(object: &Value) -> bool {
-    object.pointer("/metadata/deletionTimestamp").is_some()
+    object["metadata"].get("deletionTimestamp").is_some()
 }
 
-/// The text at a JSON pointer, empty if there is none.
-pub fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
-    object.pointer(pointer).and_then(Value::as_str).unwrap_or("")
+/// The condition of this type in the object's status.
+pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
+    condition_in(&object["status"], kind)
 }
 
-/// The whole number at a JSON pointer.
-pub fn number(object: &Value, pointer: &str) -> Option<i64> {
-    object.pointer(pointer).and_then(Value::as_i64)
+/// The condition of this type in a status.
+pub fn condition_in<'a>(status: &'a Value, kind: &str) -> Option<&'a Value> {
+    items(status, "conditions").iter().find(|condition| condition["type"] == kind)
 }
 
-/// The list at a JSON pointer, empty if there is none.
-pub fn items<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
-    object.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+/// Whether the object's condition of this type is `True`.
+pub fn is_true(object: &Value, kind: &str) -> bool {
+    condition(object, kind).is_some_and(|condition| condition["status"] == "True")
+}
+
+pub fn is_ready(object: &Value) -> bool {
+    is_true(object, "Ready")
+}
+
+/// The fields that lead to the pod template in a workload of Kubernetes. A Pod is its own template.
+pub fn pod_template_path(group: &str, kind: &str) -> Option<&'static [&'static str]> {
+    match (group, kind) {
+        ("", "Pod") => Some(&[]),
+        ("batch", "CronJob") => Some(&["spec", "jobTemplate", "spec", "template"]),
+        ("apps" | "extensions", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
+        | ("batch", "Job")
+        | ("", "ReplicationController") => Some(&["spec", "template"]),
+        _ => None,
+    }
+}
+
+/// The pod template of an object, with `metadata` and `spec`, or null. Custom workloads, such as
+/// Argo's Rollout, are expected to keep it where a Deployment does.
+pub fn pod_template(object: &Value) -> &Value {
+    let path =
+        ["", "batch"].iter().find_map(|group| pod_template_path(group, text(object, "kind")));
+    path.unwrap_or(&["spec", "template"]).iter().fold(object, |value, field| &value[field])
 }
 
 /// Returns the claims of a JSON Web Token, without verifying it.
@@ -59,10 +131,33 @@ pub fn claims(token: &str) -> Option<Value> {
 
 /// Decodes a value of a Secret.
 pub fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
-    STANDARD.decode(secret.get("data")?.get(key)?.as_str()?).ok()
+    STANDARD.decode(secret["data"][key].as_str()?).ok()
 }
 
-/// The condition of this type in the object's status.
-pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    items(object, "/status/conditions").iter().find(|it| it["type"] == kind)
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn paths_find_the_same_values_as_json_pointers() {
+        let object = json!({"a": [{"b": 1}, 2], "c/d": {"~": 3}, "0": 4, "": 5});
+        for path in ["", "/", "/a/0/b", "/a/1", "/a/2", "/a/b", "/a/1/x", "/c~1d/~0", "/0", "/x/y"]
+        {
+            assert_eq!(at(&object, path), object.pointer(path).unwrap_or(&Value::Null), "{path}");
+        }
+        assert_eq!(at(&object, "c/d"), &json!({"~": 3}), "a field's name has no steps");
+    }
+
+    #[test]
+    fn each_workload_has_its_pod_template() {
+        let pod = json!({"kind": "Pod", "spec": {"nodeName": "a"}});
+        assert_eq!(pod_template(&pod), &pod);
+        let job = json!({"template": pod});
+        assert_eq!(pod_template(&json!({"kind": "Rollout", "spec": job})), &pod);
+        let cron = json!({"kind": "CronJob", "spec": {"jobTemplate": {"spec": job}}});
+        assert_eq!(pod_template(&cron), &pod);
+        assert_eq!(pod_template(&json!({"kind": "Secret"})), &Value::Null);
+    }
 }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     command,
+    object::{group, name, namespace, text},
     shell::{Command, Words},
 };
 
@@ -96,7 +97,7 @@ impl Resource {
 
 /// Identifies an object in all versions of its kind. The namespace is empty for cluster-scoped
 /// objects.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ObjectKey {
     pub group: String,
     pub kind: String,
@@ -116,9 +117,7 @@ impl ObjectKey {
 
     /// Returns the key of a JSON object. Missing parts are empty.
     pub fn of(object: &serde_json::Value) -> Self {
-        let text = |pointer: &str| object.pointer(pointer).and_then(|it| it.as_str()).unwrap_or("");
-        let group = text("/apiVersion").split_once('/').map_or("", |(group, _)| group);
-        Self::new(group, text("/kind"), text("/metadata/namespace"), text("/metadata/name"))
+        Self::new(group(object), text(object, "kind"), namespace(object), name(object))
     }
 
     pub fn is_namespace(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kogge_model::backoff::Backoff;
 use tokio::time::Instant;
 
 /// Counts the recent repairs of one object.
@@ -19,15 +20,14 @@ const FREE: u32 = 5;
 /// reconcile only every few minutes.
 pub(crate) const QUIET: Duration = Duration::from_hours(1);
 
-/// First wait before a repair. Each wait is twice the one before, up to [`LONGEST_WAIT`].
-const FIRST_WAIT: Duration = Duration::from_millis(200);
-const LONGEST_WAIT: Duration = Duration::from_mins(30);
+/// The waits before the repairs that are not free.
+const WAITS: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_mins(30));
 
 impl HealBackoff {
     /// Returns the remaining time before the next repair.
     pub fn wait(&self, now: Instant) -> Option<Duration> {
         let over = self.count.checked_sub(FREE)?;
-        let wait = FIRST_WAIT.saturating_mul(1 << over.min(16)).min(LONGEST_WAIT);
+        let wait = WAITS.after(over);
         let remaining = wait.checked_sub(now.duration_since(self.last?))?;
         (!remaining.is_zero()).then_some(remaining)
     }

@@ -7,6 +7,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
 use kogge_client::watch::WatchEvent;
+use kogge_model::backoff::Backoff;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -37,10 +38,8 @@ const RESTART_DELAY: Duration = Duration::from_secs(2);
 /// Interval at which the agent checks that the cluster still belongs to its hub.
 const OWNER_CHECK: Duration = Duration::from_secs(30);
 
-/// First wait between requests to a cluster that does not answer. Each wait is twice the one
-/// before, up to [`LONGEST_RETRY`].
-const FIRST_RETRY: Duration = Duration::from_millis(200);
-const LONGEST_RETRY: Duration = Duration::from_secs(5);
+/// The waits between requests to a cluster that does not answer.
+const RETRY: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(5));
 
 /// Wait before the agent reopens the stream of desired state.
 const RECONNECT_DELAY: Duration = Duration::from_millis(500);
@@ -205,13 +204,12 @@ async fn claim(
     hub: &str,
     other_hub: &watch::Sender<Option<String>>,
 ) -> bool {
-    let mut wait = FIRST_RETRY;
+    let mut backoff = RETRY;
     loop {
         if let Some(is_foreign) = is_foreign(inventory, hub, other_hub).await {
             return !is_foreign;
         }
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(LONGEST_RETRY);
+        tokio::time::sleep(backoff.next_wait()).await;
     }
 }
 
@@ -237,7 +235,7 @@ fn send_if_changed<T: PartialEq>(sender: &watch::Sender<T>, value: T) {
 
 /// Retries until the cluster answers: the agent may decide nothing without the inventory.
 async fn read_inventory(config: &Config, inventory: &Inventory) -> Vec<(String, String)> {
-    let mut wait = FIRST_RETRY;
+    let mut backoff = RETRY;
     loop {
         match inventory.read().await {
             Ok(kinds) => return kinds.into_iter().collect(),
@@ -249,8 +247,7 @@ async fn read_inventory(config: &Config, inventory: &Inventory) -> Vec<(String, 
                 );
             }
         }
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(LONGEST_RETRY);
+        tokio::time::sleep(backoff.next_wait()).await;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, backoff::Backoff, object};
 use kogge_sync::{
     cluster_fields::{Scaler, is_scaled_by_program},
     fields::entries,
@@ -18,9 +18,8 @@ use crate::{
     repair::PendingRepair,
 };
 
-/// Wait after the first failure. Each wait is twice the one before, up to [`LONGEST_RETRY`].
-const FIRST_RETRY: Duration = Duration::from_millis(100);
-const LONGEST_RETRY: Duration = Duration::from_secs(30);
+/// The waits after failures.
+const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
 
 /// The field manager that has scaled a left StatefulSet to zero.
 pub(crate) const STOP_MANAGER: &str = "kogge-left";
@@ -230,7 +229,7 @@ pub(crate) fn owned_fields(live: &Value) -> Option<Arc<str>> {
 
 impl TrackedObject {
     pub fn failed(&mut self, now: Instant) {
-        let wait = FIRST_RETRY.saturating_mul(1 << self.failures.min(10)).min(LONGEST_RETRY);
+        let wait = RETRY.after(self.failures);
         self.failures = self.failures.saturating_add(1);
         self.retry_at = Some(now + wait);
     }

@@ -8,6 +8,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use kogge_gossip::{MemberView, Name, State, View, Vote};
+use kogge_model::backoff::Backoff;
 use tokio::time::Instant;
 
 /// The most members to ask at a time.
@@ -17,19 +18,18 @@ const MAX_ASKED: usize = 3;
 const RECHECK: Duration = Duration::from_hours(1);
 
 /// The time to the next check after a failure. It doubles with each failure.
-const FIRST_BACKOFF: Duration = Duration::from_mins(1);
-const MAX_BACKOFF: Duration = Duration::from_hours(24);
+const RETRY: Backoff = Backoff::new(Duration::from_mins(1), Duration::from_hours(24));
 
 pub(crate) struct Reachability {
     /// The port on which this member listens.
     pub port: u16,
     next_check: Instant,
-    backoff: Duration,
+    backoff: Backoff,
 }
 
 impl Reachability {
     pub fn new(port: u16, now: Instant) -> Self {
-        Self { port, next_check: now, backoff: FIRST_BACKOFF }
+        Self { port, next_check: now, backoff: RETRY }
     }
 
     pub fn is_due(&self, now: Instant) -> bool {
@@ -56,8 +56,7 @@ impl Reachability {
 
     /// Postpones the next check after a failure.
     pub fn back_off(&mut self, now: Instant) {
-        self.next_check = now + self.backoff;
-        self.backoff = (2 * self.backoff).min(MAX_BACKOFF);
+        self.next_check = now + self.backoff.next_wait();
     }
 }
 

@@ -3,28 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::{
+    ObjectKey,
+    object::{items, namespace, pod_template, pod_template_path},
+};
 use serde_json::Value;
-
-/// An object that goes to the same clusters as the template.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Reference {
-    pub group: String,
-    pub kind: String,
-    pub namespace: String,
-    pub name: String,
-}
-
-/// The path of the pod spec, by kind.
-const POD_SPECS: &[(&str, &str)] = &[
-    ("CronJob", "/spec/jobTemplate/spec/template/spec"),
-    ("DaemonSet", "/spec/template/spec"),
-    ("Deployment", "/spec/template/spec"),
-    ("Job", "/spec/template/spec"),
-    ("Pod", "/spec"),
-    ("ReplicaSet", "/spec/template/spec"),
-    ("ReplicationController", "/spec/template/spec"),
-    ("StatefulSet", "/spec/template/spec"),
-];
 
 /// The fields of a volume that name an object, with the object's kind.
 const VOLUMES: &[(&str, &str)] = &[
@@ -45,35 +28,28 @@ const VOLUMES: &[(&str, &str)] = &[
 ///
 /// The default `ServiceAccount` and the CA bundle of each namespace are omitted, since every
 /// cluster has its own.
-pub fn of(template: &Value) -> Vec<Reference> {
+pub fn of(template: &Value) -> Vec<ObjectKey> {
     let kind = template["kind"].as_str().unwrap_or("");
     let mut named = BTreeSet::new();
-    if let Some((_, pointer)) = POD_SPECS.iter().find(|it| it.0 == kind) {
-        add_pod(template.pointer(pointer).unwrap_or(&Value::Null), &mut named);
+    // The group does not count, so that the StatefulSets of other projects keep their dependencies.
+    if ["", "apps", "batch"].iter().any(|group| pod_template_path(group, kind).is_some()) {
+        add_pod(&pod_template(template)["spec"], &mut named);
     }
     if kind == "StatefulSet" {
         remove_own_claims(template, &mut named);
     }
     if kind == "Ingress" {
-        for tls in list(template, "/spec/tls") {
+        for tls in items(template, "/spec/tls") {
             add_name(tls, "/secretName", "Secret", &mut named);
         }
     }
-    let namespace = template.pointer("/metadata/namespace").and_then(Value::as_str).unwrap_or("");
-    let reference = |(kind, name): (&str, &str)| Reference {
-        group: String::new(),
-        kind: kind.to_owned(),
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-    };
-    named.into_iter().map(reference).collect()
+    named
+        .into_iter()
+        .map(|(kind, name)| ObjectKey::new("", kind, namespace(template), name))
+        .collect()
 }
 
 type Named<'a> = BTreeSet<(&'static str, &'a str)>;
-
-fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
-    value.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
-}
 
 fn add_name<'a>(value: &'a Value, pointer: &str, kind: &'static str, named: &mut Named<'a>) {
     let found = value.pointer(pointer).and_then(Value::as_str);
@@ -89,19 +65,19 @@ fn add_name<'a>(value: &'a Value, pointer: &str, kind: &'static str, named: &mut
 
 fn add_pod<'a>(spec: &'a Value, named: &mut Named<'a>) {
     add_name(spec, "/serviceAccountName", "ServiceAccount", named);
-    for secret in list(spec, "/imagePullSecrets") {
+    for secret in items(spec, "/imagePullSecrets") {
         add_name(secret, "/name", "Secret", named);
     }
     for containers in ["/initContainers", "/containers", "/ephemeralContainers"] {
-        for container in list(spec, containers) {
+        for container in items(spec, containers) {
             add_environment(container, named);
         }
     }
-    for volume in list(spec, "/volumes") {
+    for volume in items(spec, "/volumes") {
         for (pointer, kind) in VOLUMES {
             add_name(volume, pointer, kind, named);
         }
-        for source in list(volume, "/projected/sources") {
+        for source in items(volume, "/projected/sources") {
             add_name(source, "/configMap/name", "ConfigMap", named);
             add_name(source, "/secret/name", "Secret", named);
         }
@@ -109,11 +85,11 @@ fn add_pod<'a>(spec: &'a Value, named: &mut Named<'a>) {
 }
 
 fn add_environment<'a>(container: &'a Value, named: &mut Named<'a>) {
-    for variable in list(container, "/env") {
+    for variable in items(container, "/env") {
         add_name(variable, "/valueFrom/configMapKeyRef/name", "ConfigMap", named);
         add_name(variable, "/valueFrom/secretKeyRef/name", "Secret", named);
     }
-    for source in list(container, "/envFrom") {
+    for source in items(container, "/envFrom") {
         add_name(source, "/configMapRef/name", "ConfigMap", named);
         add_name(source, "/secretRef/name", "Secret", named);
     }
@@ -121,7 +97,7 @@ fn add_environment<'a>(container: &'a Value, named: &mut Named<'a>) {
 
 /// Removes the claims that a `StatefulSet` creates itself.
 fn remove_own_claims<'a>(template: &'a Value, named: &mut Named<'a>) {
-    for claim in list(template, "/spec/volumeClaimTemplates") {
+    for claim in items(template, "/spec/volumeClaimTemplates") {
         let created = claim.pointer("/metadata/name").and_then(Value::as_str);
         named.retain(|(kind, name)| *kind != "PersistentVolumeClaim" || Some(*name) != created);
     }

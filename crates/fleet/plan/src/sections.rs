@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_model::text::count;
 use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
 
@@ -27,10 +28,7 @@ pub(crate) struct Section {
 
 /// Joins names. A long list ends with the number of the others.
 pub fn list(names: &[String]) -> String {
-    if names.len() <= NAMES {
-        return names.join(", ");
-    }
-    format!("{} and {} more", names[..NAMES].join(", "), names.len() - NAMES)
+    kogge_model::text::list(names, NAMES)
 }
 
 /// The revisions, and the changes on the hub and on clusters.
@@ -52,17 +50,17 @@ pub(crate) fn problems(plan: &Plan) -> Vec<Section> {
 
 /// Counts the changes. The result has no text of users.
 pub(crate) fn summary(plan: &Plan) -> String {
-    let count = |wanted: &dyn Fn(&Change) -> bool| -> usize {
+    let number = |wanted: &dyn Fn(&Change) -> bool| -> usize {
         let all = plan.clusters.iter();
         all.map(|it| it.names.len() * it.changes.iter().filter(|it| wanted(it)).count()).sum()
     };
-    let due = |action| count(&|it| it.action == action && !it.suspended);
+    let due = |action| number(&|it| it.action == action && !it.suspended);
     let counts = [
         (due(Action::Create), "to create"),
         (due(Action::Change), "to change"),
         (due(Action::Delete), "to delete"),
         (due(Action::Release), "to release"),
-        (count(&|it| it.suspended), "suspended"),
+        (number(&|it| it.suspended), "suspended"),
     ];
     let counts: Vec<_> =
         counts.iter().filter(|it| 0 < it.0).map(|it| format!("{} {}", it.0, it.1)).collect();
@@ -70,19 +68,15 @@ pub(crate) fn summary(plan: &Plan) -> String {
         0 if plan.incomplete => "No visible changes on clusters.".to_owned(),
         0 if plan.hub.is_empty() => "No changes.".to_owned(),
         0 => "No changes on clusters.".to_owned(),
-        clusters => format!("Plan for {}: {}.", counted(clusters, "cluster"), counts.join(", ")),
+        clusters => format!("Plan for {}: {}.", count(clusters, "cluster"), counts.join(", ")),
     };
     if !plan.errors.is_empty() {
-        text += &format!(" {}.", counted(plan.errors.len(), "error"));
+        text += &format!(" {}.", count(plan.errors.len(), "error"));
     }
     if plan.incomplete {
         text += " Some changes are left out, since you may not get the object or its binding.";
     }
     text
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Option<Section> {
@@ -134,7 +128,7 @@ fn change(it: &Change) -> Vec<String> {
     };
     let mut head = format!("{action} {}", it.object);
     if let Some(replicas) = it.replicas.and_then(|it| usize::try_from(it).ok()) {
-        head += &format!(" ({})", counted(replicas, "replica"));
+        head += &format!(" ({})", count(replicas, "replica"));
     }
     if it.suspended {
         head += " (waits: dispatching is suspended)";
@@ -173,7 +167,7 @@ fn changed_lines(old: &Value, new: &Value) -> Vec<String> {
         .collect();
     if TEXT_LINES < lines.len() {
         let more = lines.split_off(TEXT_LINES).len();
-        lines.push(format!("  and {}", counted(more, "more line")));
+        lines.push(format!("  and {}", count(more, "more line")));
     }
     lines
 }

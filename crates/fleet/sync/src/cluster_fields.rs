@@ -5,11 +5,11 @@
 //! server-side apply keeps them.
 
 use jiff::Timestamp;
+use kogge_model::object::{group, text};
 use serde_json::{Map, Value, json};
 
 use crate::{
     fields::{Entry, entries, owns},
-    json::{group, text},
     pod,
 };
 

@@ -1,8 +1,7 @@
 //! The end of a Job or a Pod.
 
+use kogge_model::object::{condition_in, items, text};
 use serde_json::Value;
-
-use crate::json::{condition, list, text};
 
 /// Whether a Job or a Pod has ended. This stays true if its cluster is lost.
 pub fn has_ended(kind: &str, status: &Value) -> bool {
@@ -10,7 +9,7 @@ pub fn has_ended(kind: &str, status: &Value) -> bool {
         return matches!(text(status, "/phase"), "Succeeded" | "Failed");
     }
     let ended = |it: &Value| it["type"] == "Complete" || it["type"] == "Failed";
-    list(status, "/conditions").iter().any(|it| ended(it) && it["status"] == "True")
+    items(status, "/conditions").iter().any(|it| ended(it) && it["status"] == "True")
 }
 
 /// Whether a template is a Job or a Pod that runs once, and has done so.
@@ -24,7 +23,7 @@ pub fn is_finished(template: &Value) -> bool {
 /// An end from before the Job's creation does not count. It belongs to a deleted Job of that name.
 pub fn takes_end_back(template: &Value, new: &Value) -> bool {
     let old = &template["status"];
-    let has_failed = |it| condition(it, "Failed").is_some_and(|it| it["status"] == "True");
+    let has_failed = |it| condition_in(it, "Failed").is_some_and(|it| it["status"] == "True");
     let is_own = text(template, "/metadata/creationTimestamp") <= text(old, "/startTime");
     let is_kept = has_ended("Job", new) && (has_failed(new) || !has_failed(old));
     template["kind"] == "Job" && has_ended("Job", old) && is_own && !is_kept

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::object::group;
 use serde_json::Value;
-
-use crate::json::group;
 
 /// Groups of kinds with pods. Lists in custom resources stay unchanged.
 const GROUPS: [&str; 3] = ["", "apps", "batch"];

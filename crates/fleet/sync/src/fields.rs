@@ -5,9 +5,8 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use kogge_model::object::{items, text};
 use serde_json::{Map, Value};
-
-use crate::json::{list, text};
 
 /// One manager's entry in managedFields.
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +21,7 @@ pub struct Entry<'a> {
 
 /// The entries of an object's managedFields.
 pub fn entries(object: &Value) -> impl Iterator<Item = Entry<'_>> {
-    list(object, "/metadata/managedFields").iter().map(|it| Entry {
+    items(object, "/metadata/managedFields").iter().map(|it| Entry {
         manager: text(it, "/manager"),
         operation: text(it, "/operation"),
         subresource: text(it, "/subresource"),

@@ -9,6 +9,7 @@ pub(crate) mod general;
 mod workloads;
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_model::object::{condition_in, group, items, number, text};
 use serde_json::Value;
 
 pub use self::{
@@ -18,7 +19,6 @@ pub use self::{
 use crate::{
     end::has_ended,
     fault::{self, Fault},
-    json::{condition, group, list, number, text},
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -158,7 +158,7 @@ fn by_kind(object: &Value, now: Timestamp) -> Health {
 
 /// Returns the condition of a type if it is true.
 fn holds<'a>(status: &'a Value, kind: &str) -> Option<&'a Value> {
-    condition(status, kind).filter(|it| it["status"] == "True")
+    condition_in(status, kind).filter(|it| it["status"] == "True")
 }
 
 /// Evaluates the two conditions that kstatus defines for all controllers.
@@ -171,13 +171,13 @@ fn by_progress(status: &Value) -> Option<Health> {
 
 /// The health of a template on the hub that runs on no cluster, see `status::unscheduled`.
 fn unscheduled(group: &str, status: &Value) -> Option<Health> {
-    let found = condition(status, SCHEDULED)?;
+    let found = condition_in(status, SCHEDULED)?;
     let is_workload = matches!(group, "apps" | "batch") && found["status"] == "False";
     is_workload.then(|| Health::new(State::InProgress, text(found, "/message")))
 }
 
 fn by_ready(status: &Value) -> Health {
-    match condition(status, "Ready") {
+    match condition_in(status, "Ready") {
         Some(ready) if ready["status"] != "True" => {
             Health::new(State::InProgress, text(ready, "/message"))
         }
@@ -192,7 +192,7 @@ fn pod(object: &Value, now: Timestamp) -> Health {
         "Failed" => Health::new(State::Failed, text(status, "/message")),
         "Running" if holds(status, "Ready").is_some() => Health::current(),
         "Running" => {
-            let looping = list(status, "/containerStatuses")
+            let looping = items(status, "/containerStatuses")
                 .iter()
                 .find(|it| text(it, "/state/waiting/reason") == "CrashLoopBackOff");
             match looping {
@@ -208,7 +208,7 @@ fn pod(object: &Value, now: Timestamp) -> Health {
 }
 
 fn pending_pod(status: &Value, now: Timestamp) -> Health {
-    let unschedulable = condition(status, "PodScheduled")
+    let unschedulable = condition_in(status, "PodScheduled")
         .filter(|it| it["status"] == "False" && it["reason"] == "Unschedulable");
     let Some(found) = unschedulable else { return Health::new(State::InProgress, "pending") };
     let since: Option<Timestamp> = text(found, "/lastTransitionTime").parse().ok();
@@ -248,7 +248,7 @@ fn claim(status: &Value) -> Health {
 
 fn service(object: &Value) -> Health {
     let balanced = text(object, "/spec/type") == "LoadBalancer";
-    if balanced && list(object, "/status/loadBalancer/ingress").is_empty() {
+    if balanced && items(object, "/status/loadBalancer/ingress").is_empty() {
         return Health::new(State::Pending, "no load balancer has given it an address yet");
     }
     Health::current()
@@ -257,18 +257,18 @@ fn service(object: &Value) -> Health {
 /// An autoscaler is `Pending` without metrics or without a target.
 fn autoscaler(status: &Value) -> Health {
     let stopped = ["AbleToScale", "ScalingActive"].iter().find_map(|it| {
-        condition(status, it)
+        condition_in(status, it)
             .filter(|found| found["status"] == "False" && found["reason"] != "ScalingDisabled")
     });
     stopped.map_or_else(Health::current, |it| Health::new(State::Pending, text(it, "/message")))
 }
 
 fn definition(status: &Value) -> Health {
-    let refused = condition(status, "NamesAccepted").filter(|it| it["status"] == "False");
+    let refused = condition_in(status, "NamesAccepted").filter(|it| it["status"] == "False");
     if let Some(refused) = refused {
         return Health::new(State::Failed, text(refused, "/message"));
     }
-    match condition(status, "Established") {
+    match condition_in(status, "Established") {
         Some(it) if it["status"] == "True" => Health::current(),
         Some(it) if it["status"] == "False" && it["reason"] != "Installing" => {
             Health::new(State::Failed, text(it, "/message"))

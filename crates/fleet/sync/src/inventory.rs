@@ -1,8 +1,7 @@
 //! The ids of objects in a Kustomization's inventory, in the format of Flux.
 
+use kogge_model::object::{group, text};
 use serde_json::Value;
-
-use crate::json::{group, text};
 
 /// The object that an inventory entry refers to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -27,4 +27,3 @@ pub mod steered;
 pub mod strip;
 
 mod end;
-mod json;

@@ -3,9 +3,8 @@
 
 use std::cmp::Ordering;
 
+use kogge_model::object::{group, text};
 use serde_json::Value;
-
-use crate::json::{group, text};
 
 /// Each element is one stage. Group `""` is the core group.
 const STAGES: &[&[(&str, &str)]] = &[

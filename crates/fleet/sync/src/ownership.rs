@@ -5,11 +5,11 @@
 //! managedFields. An API server removes that entry from a copy when the copy is created.
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_model::object::{group, text};
 use serde_json::Value;
 
 use crate::{
     fields::{Entry, entries},
-    json::{group, text},
     status::is_built_in,
 };
 

@@ -4,12 +4,10 @@
 //! later apply must repeat these values, or the cluster refuses it. An annotation with a hash of
 //! the template's immutable fields distinguishes such changes from a template that was replaced.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
-use crate::{
-    canonical,
-    json::{list, text},
-};
+use crate::canonical;
 
 /// The annotation of a pod on a cluster with the hash of its template's immutable fields.
 const SPEC_HASH: &str = "kogge.dev/spec-hash";
@@ -49,8 +47,8 @@ pub(crate) fn prepare(pod: &mut Value, live: Option<&Value>) {
     let (spec, live) = (&mut pod["spec"], &live["spec"]);
     copy_values(spec, live, &[&MUTABLE[..], &CONTAINERS].concat());
     for field in CONTAINERS {
-        let running = list(&live[field], "");
-        for container in items(spec, field).into_iter().flatten() {
+        let running = items(&live[field], "");
+        for container in items_mut(spec, field).into_iter().flatten() {
             if let Some(live) = running.iter().find(|it| it["name"] == container["name"]) {
                 // A live `env` may have duplicates, which server-side apply refuses.
                 copy_values(container, live, &["image", "env"]);
@@ -58,14 +56,14 @@ pub(crate) fn prepare(pod: &mut Value, live: Option<&Value>) {
         }
     }
     // An apply replaces this list as a whole.
-    if let Some(tolerations) = items(spec, "tolerations") {
-        let mut added = list(live, "/tolerations").to_vec();
+    if let Some(tolerations) = items_mut(spec, "tolerations") {
+        let mut added = items(live, "/tolerations").to_vec();
         added.retain(|it| !has_toleration(tolerations, it));
         tolerations.extend(added);
     }
     // A gate that a controller has removed cannot be added again.
-    if let Some(gates) = items(spec, "schedulingGates") {
-        gates.retain(|it| list(live, "/schedulingGates").contains(it));
+    if let Some(gates) = items_mut(spec, "schedulingGates") {
+        gates.retain(|it| items(live, "/schedulingGates").contains(it));
     }
 }
 
@@ -78,7 +76,7 @@ fn hash(mut spec: Value) -> String {
         fields.retain(|name, _| !MUTABLE.contains(&name.as_str()));
     }
     for field in CONTAINERS {
-        for container in items(&mut spec, field).into_iter().flatten() {
+        for container in items_mut(&mut spec, field).into_iter().flatten() {
             if let Some(fields) = container.as_object_mut() {
                 // The pull policy is a default that follows from the image.
                 fields.retain(|name, _| name != "image" && name != "imagePullPolicy");
@@ -97,7 +95,7 @@ fn copy_values(object: &mut Value, live: &Value, kept: &[&str]) {
     }
 }
 
-fn items<'a>(spec: &'a mut Value, field: &str) -> Option<&'a mut Vec<Value>> {
+fn items_mut<'a>(spec: &'a mut Value, field: &str) -> Option<&'a mut Vec<Value>> {
     spec.get_mut(field)?.as_array_mut()
 }
 

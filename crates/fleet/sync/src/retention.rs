@@ -4,11 +4,11 @@
 //! A cluster cannot tell a smaller share from a user's scale-down. So the hub writes the replicas
 //! of the whole set on each copy, and the agent compares them before it shrinks the copy.
 
+use kogge_model::object::{group, items, number, text};
 use serde_json::Value;
 
 use crate::{
     fields::{Entry, entries},
-    json::{group, list, number, text},
     ownership::FIELD_MANAGER,
 };
 
@@ -24,7 +24,7 @@ const WHEN_SCALED: &str = "/spec/persistentVolumeClaimRetentionPolicy/whenScaled
 pub fn has_claims(object: &Value) -> bool {
     group(object) == "apps"
         && object["kind"] == "StatefulSet"
-        && !list(object, TEMPLATES).is_empty()
+        && !items(object, TEMPLATES).is_empty()
 }
 
 /// Records the template's replicas on a cluster's share, if a smaller share would delete claims.
@@ -84,7 +84,7 @@ fn first(set: &Value) -> i64 {
 
 fn prefixes(set: &Value) -> impl Iterator<Item = String> {
     let name = |it| text(it, "/metadata/name");
-    list(set, TEMPLATES).iter().map(move |it| format!("{}-{}-", name(it), name(set)))
+    items(set, TEMPLATES).iter().map(move |it| format!("{}-{}-", name(it), name(set)))
 }
 
 fn total(object: &Value) -> Option<i64> {

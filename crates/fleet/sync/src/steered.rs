@@ -4,12 +4,12 @@
 //! An apply repeats their live values. It cannot omit them, since many are parts of a list or a map
 //! that server-side apply replaces as a whole.
 
+use kogge_model::object::{group, text};
 use serde_json::Value;
 
 use crate::{
     cluster_fields::is_interactive,
     fields::{Entry, entries},
-    json::{group, text},
     ownership::FIELD_MANAGER,
     pointer::{self, field_keys, tokens},
     strip::strip,

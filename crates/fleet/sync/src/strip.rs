@@ -1,9 +1,10 @@
 //! Removes fields from a template that belong to a single cluster: those that its API server and
 //! its controllers set. Exported YAML contains them.
 
+use kogge_model::object::text;
 use serde_json::{Map, Value};
 
-use crate::{json::text, pod::is_pod};
+use crate::pod::is_pod;
 
 /// The field manager of the hub's own controllers. Its updates do not express a user's intent. Its
 /// applies, for example from Git, do.

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use kogge_model::{
     ObjectKey,
     object::{self, condition, items, number, text},
+    text::span,
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -143,12 +144,12 @@ fn summary(observed: &Observed, clusters: &[OnCluster], now: Timestamp) -> (Stat
         return (State::Nowhere, "runs nowhere".to_owned());
     }
     let all = clusters.len();
-    let s = if all == 1 { "" } else { "s" };
+    let all_clusters = kogge_model::text::count(all, "cluster");
     let count = |state: State| clusters.iter().filter(|it| it.state == state).count();
     let missing = count(State::NotApplied);
     let (is_late, elapsed) = lateness(observed, now);
     if 0 < missing && (is_late || clusters.iter().any(|it| it.is_refused)) {
-        let text = format!("is not applied on {missing} of {all} cluster{s} for {elapsed}");
+        let text = format!("is not applied on {missing} of {all_clusters} for {elapsed}");
         return (State::NotApplied, text);
     }
     let worst = clusters.iter().map(|it| it.state).max().unwrap_or(State::Unknown);
@@ -169,7 +170,7 @@ fn summary(observed: &Observed, clusters: &[OnCluster], now: Timestamp) -> (Stat
         State::NotApplied => ("is being applied", missing),
         _ => ("is healthy", done),
     };
-    (worst, format!("{text} on {on} of {all} cluster{s}"))
+    (worst, format!("{text} on {on} of {all_clusters}"))
 }
 
 /// Returns whether the last change is overdue on a cluster, and for how long it has been missing
@@ -178,17 +179,7 @@ fn lateness(observed: &Observed, now: Timestamp) -> (bool, String) {
     let applied = condition(&observed.binding, "FullyApplied").filter(|it| it["status"] == "False");
     let since = applied.and_then(|it| text(it, "/lastTransitionTime").parse::<Timestamp>().ok());
     let seconds = since.map_or(0, |it| now.duration_since(it).as_secs().max(0));
-    (APPLY_TIME <= seconds, duration(seconds))
-}
-
-/// Returns a time in its largest unit: `5 min`.
-pub fn duration(seconds: i64) -> String {
-    match seconds {
-        it if it < 120 => format!("{it} s"),
-        it if it < 2 * 3600 => format!("{} min", it / 60),
-        it if it < 48 * 3600 => format!("{} h", it / 3600),
-        it => format!("{} days", it / 86400),
-    }
+    (APPLY_TIME <= seconds, span(seconds))
 }
 
 /// Returns the available pods of the newest version, and the wanted replicas, as `kubectl rollout

@@ -14,6 +14,6 @@ mod text;
 
 pub use self::{
     cluster::{OnCluster, State},
-    explain::{Event, Explanation, Observed, VolumeClaim, duration, explain, volume_claims},
-    text::{age, text},
+    explain::{Event, Explanation, Observed, VolumeClaim, explain, volume_claims},
+    text::text,
 };

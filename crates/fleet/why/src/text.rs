@@ -1,6 +1,7 @@
 //! Formats an explanation: the summary, then one fact on each line, after its label.
 
 use jiff::Timestamp;
+use kogge_model::text::{Table, age_of};
 
 use crate::explain::Explanation;
 
@@ -20,7 +21,7 @@ pub fn text(it: &Explanation, now: Timestamp) -> String {
     lines.extend(lines_of("waits for", &it.waits_for));
     lines.extend(lines_of("wrong", &it.wrong));
     lines.extend(it.events.first().map(|it| {
-        let fact = format!("{} ago  {}: {}", age(&it.time, now), it.reason, it.message);
+        let fact = format!("{} ago  {}: {}", age_of(&it.time, now), it.reason, it.message);
         ("event".to_owned(), fact)
     }));
     let namespace = match it.namespace.as_str() {
@@ -32,27 +33,15 @@ pub fn text(it: &Explanation, now: Timestamp) -> String {
 
 /// Aligns the facts in a column. A label that equals the one above it is omitted.
 fn aligned(lines: &[(String, String)]) -> String {
-    let width = lines.iter().map(|(label, _)| label.len()).max().unwrap_or(0);
-    let (mut text, mut last) = (String::new(), "");
+    let (mut rows, mut last) = (Vec::new(), "");
     for (label, fact) in lines {
         for (index, line) in fact.lines().enumerate() {
             let shown = if index == 0 && last != label { label.as_str() } else { "" };
-            text.push_str(&format!("  {shown:width$}  {line}\n"));
+            rows.push([shown, line].map(str::to_owned));
             last = label;
         }
     }
-    text
-}
-
-/// Returns the age in its largest unit, as kubectl does.
-pub fn age(time: &str, now: Timestamp) -> String {
-    let Ok(at) = time.parse::<Timestamp>() else { return "?".to_owned() };
-    match now.duration_since(at).as_secs().max(0) {
-        it if it < 120 => format!("{it}s"),
-        it if it < 2 * 3600 => format!("{}m", it / 60),
-        it if it < 48 * 3600 => format!("{}h", it / 3600),
-        it => format!("{}d", it / 86400),
-    }
+    Table { indent: 2, ..Table::NARROW }.format(&rows)
 }
 
 #[cfg(test)]
@@ -63,6 +52,6 @@ mod tests {
     fn ages_are_short() {
         let now = "2026-01-03T00:00:00Z".parse().unwrap();
         let ages = ["2026-01-02T23:59:01Z", "2026-01-02T23:00:00Z", "2026-01-01T12:00:00Z", "x"];
-        assert_eq!(ages.map(|it| age(it, now)), ["59s", "60m", "36h", "?"]);
+        assert_eq!(ages.map(|it| age_of(it, now)), ["59s", "60m", "36h", "?"]);
     }
 }

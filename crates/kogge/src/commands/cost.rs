@@ -13,9 +13,8 @@ use clap::{
     builder::{PossibleValuesParser, TypedValueParser},
 };
 use kogge_cost::{Bill, By, Period, Sheet, View};
-use kogge_model::names;
+use kogge_model::{duration::parse_flag, names};
 
-use super::hub::archive::age;
 use crate::{clock, kubeconfig::Target, selection};
 
 const LONGEST_SAMPLE: Duration = Duration::from_hours(24);
@@ -122,6 +121,6 @@ fn namespace(text: &str) -> Result<String, String> {
 }
 
 fn sample(text: &str) -> Result<Duration, &'static str> {
-    let time = age(text).ok().filter(|it| *it <= LONGEST_SAMPLE);
+    let time = parse_flag(text).ok().filter(|it| *it <= LONGEST_SAMPLE);
     time.ok_or("it must be a duration above 0 and up to 24h, such as 10m")
 }

@@ -7,13 +7,14 @@ use clap::{ValueEnum, builder::PossibleValuesParser};
 use jiff::Timestamp;
 use kogge_archive::{DEFAULT_LIMIT, Found, HUB, Item, MAX_LIMIT, Query};
 use kogge_client::Client;
-use kogge_model::names;
 use kogge_model::terminal::printable;
-
-use super::{
-    get::{objects, table::aligned},
-    hub::archive::age,
+use kogge_model::{
+    duration::parse_flag,
+    names,
+    text::{self, Table},
 };
+
+use super::get::objects;
 use crate::{clock, kinds, kubeconfig::Target, selection};
 
 /// Search the Events of all clusters, also those that the clusters have deleted
@@ -157,7 +158,7 @@ fn warn(found: &Found) {
 }
 
 fn table(items: &[Item], namespaces: bool, wide: bool, now: Timestamp) -> String {
-    let ago = |time: Timestamp| kogge_why::age(&time.to_string(), now);
+    let ago = |time: Timestamp| text::age_of(&time.to_string(), now);
     let seen = |it: &Item| match it.count {
         ..=1 => ago(it.last_timestamp),
         count => format!("{} (x{count} over {})", ago(it.last_timestamp), ago(it.first_timestamp)),
@@ -179,7 +180,7 @@ fn table(items: &[Item], namespaces: bool, wide: bool, now: Timestamp) -> String
     let shown = || columns.iter().filter(|it| it.0);
     let mut rows: Vec<Vec<String>> = vec![shown().map(|it| it.1.to_owned()).collect()];
     rows.extend(items.iter().map(|item| shown().map(|it| printable(&(it.2)(item))).collect()));
-    aligned(&rows)
+    Table::KUBECTL.format(&rows)
 }
 
 fn namespace(text: &str) -> Result<String, String> {
@@ -196,7 +197,7 @@ fn object(text: &str) -> Result<(String, String), &'static str> {
 }
 
 fn time(text: &str) -> Result<Timestamp, &'static str> {
-    let ago = || age(text).ok().and_then(|it| clock::now().checked_sub(it).ok());
+    let ago = || parse_flag(text).ok().and_then(|it| clock::now().checked_sub(it).ok());
     let time = text.parse().ok().or_else(ago);
     time.ok_or("it must be an age such as 2h or 7d, or a time such as 2026-01-31T09:00:00Z")
 }

@@ -8,7 +8,8 @@ use anyhow::{Context as _, bail};
 use kogge_client::Client;
 use kogge_model::{
     ObjectKey,
-    object::{self, condition, text},
+    object::{self, condition, is_true, text},
+    text::Table,
 };
 use kogge_plan::{Approval, Request};
 use serde_json::{Value, json};
@@ -130,14 +131,14 @@ fn show(clusters: &[Value], bindings: &[Value]) -> String {
     if failed.is_empty() && moves.is_empty() {
         return format!("0 of {} clusters have failed, and no workload moves\n", clusters.len());
     }
-    let mut text = if failed.is_empty() { String::new() } else { table(&rows) };
+    let mut text = if failed.is_empty() { String::new() } else { Table::NARROW.format(&rows) };
     if !moves.is_empty() {
         let mut rows = vec![["WORKLOAD", "STATE", "CLUSTER", "WHY"].map(str::to_owned)];
         rows.extend(moves.iter().flat_map(|(binding, it)| move_rows(binding, it)));
         if !failed.is_empty() {
             text.push('\n');
         }
-        text.push_str(&table(&rows));
+        text.push_str(&Table::NARROW.format(&rows));
     }
     let is_any_held = failed.iter().any(|it| is_true(it, "FailoverHeld"));
     if is_any_held {
@@ -186,20 +187,6 @@ fn move_rows(binding: &Value, condition: &Value) -> Vec<[String; 4]> {
         [key.to_string(), state.to_owned(), cluster.to_owned(), why.to_owned()]
     };
     lines.map(row).collect()
-}
-
-fn is_true(object: &Value, kind: &str) -> bool {
-    condition(object, kind).is_some_and(|it| it["status"] == "True")
-}
-
-pub(super) fn table(rows: &[[String; 4]]) -> String {
-    let width = |column: usize| rows.iter().map(|it| it[column].len()).max().unwrap_or(0);
-    let widths = [width(0), width(1), width(2)];
-    let line = |it: &[String; 4]| {
-        let [a, b, c, d] = it;
-        format!("{a:0$}  {b:1$}  {c:2$}  {d}\n", widths[0], widths[1], widths[2])
-    };
-    rows.iter().map(line).collect()
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ use anyhow::Context as _;
 use jiff::SignedDuration;
 use kogge_apiserver::{audit::Audit, serve::Extensions};
 use kogge_hub::{FleetGossip, GossipOptions, Host, Hub, Options, Tenancy, pull::AgentCertificates};
+use kogge_model::duration::parse_flag;
 use kogge_store::{Embedded, Store as _};
 
 pub use self::encryption::EncryptionArgs;
@@ -66,7 +67,7 @@ pub struct Args {
     #[arg(long)]
     gossip_port: Option<u16>,
     /// Lifetime of agents' certificates. Agents renew them after two thirds of it
-    #[arg(long, value_name = "TIME", default_value = "24h", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "24h", value_parser = parse_flag)]
     agent_certificate_life: Duration,
     /// File from `kogge identity export`, to replace a hub that lost its disk
     ///
@@ -119,16 +120,6 @@ impl Args {
 
 /// The default of `--agent-certificate-life`.
 pub const CERTIFICATE_LIFE: Duration = Duration::from_hours(24);
-
-/// Parses a duration above zero, such as `24h` or `90s`.
-pub fn duration(text: &str) -> Result<Duration, String> {
-    let duration: SignedDuration =
-        text.parse().map_err(|_| format!("{text:?} is not a duration, such as 24h or 30m"))?;
-    if duration <= SignedDuration::ZERO {
-        return Err("it must be more than 0".to_owned());
-    }
-    Ok(duration.unsigned_abs())
-}
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let mut stop = Stop::listen()?;

@@ -7,6 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use kogge_model::text::count;
 use serde_json::{Value, json};
 
 use crate::kubeconfig::{self, Contexts, Target, cluster_names, document};
@@ -55,8 +56,11 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let (path, old) = open(&args.output)?;
     let merged = contexts.merge(old).with_context(|| format!("could not merge into {shown}"))?;
     kubeconfig::write(&path, &merged)?;
-    let s = if clusters.len() == 1 { "" } else { "s" };
-    writeln!(out, "{shown} has contexts for the fleet and its {} cluster{s}", clusters.len())?;
+    writeln!(
+        out,
+        "{shown} has contexts for the fleet and its {}",
+        count(clusters.len(), "cluster")
+    )?;
     Ok(())
 }
 

@@ -8,14 +8,11 @@ use kogge_api::{
     rollout::{API_VERSION, CLUSTER_KIND, GROUP, KIND, Phase, RolloutRequest, RolloutStatus},
 };
 use kogge_client::Client;
-use kogge_model::{ObjectKey, Resource, command, shell};
+use kogge_model::{ObjectKey, Resource, command, shell, text::Table};
 use kogge_plan::{Approval, Request};
 use serde_json::json;
 
-use super::{
-    failover::table,
-    preview::{self, DryRun},
-};
+use super::preview::{self, DryRun};
 use crate::kubeconfig::Target;
 
 /// The hub takes less time than this to notice a change.
@@ -216,7 +213,7 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
     rows.extend(status.stages.iter().enumerate().map(|(index, it)| {
         [it.name.clone(), it.clusters.to_string(), it.revision.to_string(), state(status, index)]
     }));
-    text.push_str(&format!("\n{}", table(&rows)));
+    text.push_str(&format!("\n{}", Table::NARROW.format(&rows)));
     let (purpose, command) = match status.phase {
         Phase::WaitingForApproval => ("go on", "approve"),
         Phase::Stopped => ("roll back", "undo"),

@@ -16,11 +16,11 @@ use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::pki;
 use kogge_client::{Apply, Client, DeleteOptions};
 use kogge_hub::pull::{AUTHORITY_PATH, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
-use kogge_model::{Resource, command, names, object, shell::Command as Line};
+use kogge_model::{Resource, command, duration::parse_flag, names, object, shell::Command as Line};
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::{hub::duration, join};
+use super::join;
 use crate::{clock, kubeconfig::Target};
 
 /// Manage the tokens with which agents join the fleet
@@ -54,7 +54,7 @@ struct Create {
     #[arg(value_name = "CLUSTER", value_parser = join::name)]
     cluster: Option<String>,
     /// Lifetime of the token
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_flag)]
     ttl: Duration,
     /// Address of the hub as the agent reaches it [default: the one in the kubeconfig]
     #[arg(long, value_name = "URL")]

@@ -6,10 +6,11 @@
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::hint::black_box;
 
-use kogge_checks::{
-    Cluster, Exceptions, Packed, Rule, Snapshot, Target, kinds, output, text, trim,
+use kogge_checks::{Cluster, Exceptions, Packed, Rule, Snapshot, Target, kinds, output, trim};
+use kogge_model::{
+    json::text,
+    yaml::{Reading, documents},
 };
-use kogge_model::yaml::{Reading, documents};
 use serde_json::{Value, json};
 
 /// The allocator of the binary.

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use kogge_model::terminal::printable;
+use kogge_model::{terminal::printable, text::list};
 
-use crate::{Cluster, Kind, Snapshot, Target, Unread, prose::some};
+use crate::{Cluster, Kind, Snapshot, Target, Unread};
 
 /// The number of clusters that a cell names. JSON has all of them.
 const NAMED_CLUSTERS: usize = 4;
@@ -89,7 +89,7 @@ impl Answer {
         let clusters = match clusters.len() {
             0 => None,
             count @ 2.. if Some(count) == self.clusters => Some(format!("all {count} clusters")),
-            _ => Some(some(&clusters, NAMED_CLUSTERS)),
+            _ => Some(list(&clusters, NAMED_CLUSTERS)),
         };
         let hub = hub.first().map(|_| "hub".to_owned());
         hub.into_iter().chain(clusters).collect::<Vec<_>>().join(", ")
@@ -130,7 +130,16 @@ impl Answer {
                 cells.iter().chain([&self.places(places)]).map(|it| printable(it)).collect()
             });
             let rows: Vec<Vec<String>> = [header.collect()].into_iter().chain(rows).collect();
-            text += &format!("{}:\n{}\n", printable(&table.title), aligned(&rows));
+            text += &format!(
+                "{}:\n{}\n",
+                printable(&table.title),
+                kogge_model::text::Table {
+                    indent: 2,
+                    widest: 80,
+                    ..kogge_model::text::Table::KUBECTL
+                }
+                .format(&rows)
+            );
         }
         text += "Not assessable:\n";
         for line in self.not_assessable() {
@@ -145,20 +154,4 @@ fn add_place(places: &mut Places, cluster: &Cluster) {
     if places.last().is_none_or(|it| it != name) {
         places.push(name.to_owned());
     }
-}
-
-fn aligned(rows: &[Vec<String>]) -> String {
-    // A longer cell shifts only its own row.
-    const WIDEST: usize = 80;
-    let width = |at: usize| {
-        let lengths = rows.iter().map(|it| it[at].chars().count());
-        lengths.filter(|it| *it <= WIDEST).max().unwrap_or(0)
-    };
-    let widths: Vec<usize> = (0..rows.first().map_or(0, Vec::len)).map(width).collect();
-    let line = |row: &Vec<String>| {
-        let cells: Vec<String> =
-            row.iter().zip(&widths).map(|(it, width)| format!("{it:width$}")).collect();
-        ["  ", cells.join("   ").trim_end(), "\n"].concat()
-    };
-    rows.iter().map(line).collect()
 }

@@ -1,7 +1,10 @@
 //! Exceptions: findings that an owner accepts until a date.
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    glob::matches,
+    yaml::{self, Reading},
+};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -152,16 +155,6 @@ impl Exception {
 
 fn allows(pattern: Option<&str>, name: &str) -> bool {
     pattern.is_none_or(|it| matches(it, name))
-}
-
-/// Whether a name matches a pattern in which `*` stands for any text.
-pub fn matches(pattern: &str, name: &str) -> bool {
-    let Some((start, tail)) = pattern.split_once('*') else { return pattern == name };
-    let (middle, end) = tail.rsplit_once('*').unwrap_or(("", tail));
-    let rest = name.strip_prefix(start).and_then(|it| it.strip_suffix(end));
-    let skip =
-        |rest| middle.split('*').try_fold(rest, |rest, it| Some(str::split_once(rest, it)?.1));
-    rest.and_then(skip).is_some()
 }
 
 #[cfg(test)]

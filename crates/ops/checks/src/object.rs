@@ -3,6 +3,10 @@
 use std::fmt;
 use std::ops::Deref;
 
+use kogge_model::{
+    json::{items, text},
+    object::{group_of, pod_template_path},
+};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -31,21 +35,6 @@ pub struct Key {
     pub kind: String,
     pub namespace: String,
     pub name: String,
-}
-
-/// Returns a string, or an empty one for any other value.
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// Returns the items of a list, or none for any other value.
-pub fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// Returns the group of an `apiVersion`.
-pub fn group_of(api_version: &str) -> &str {
-    api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
 impl Object {
@@ -100,20 +89,8 @@ impl Object {
 
     /// Returns the pod template of a workload, with `metadata` and `spec`, or a Pod itself.
     pub fn pod_template(&self) -> Option<&Value> {
-        let path = template_path(self.group(), self.kind())?;
+        let path = pod_template_path(self.group(), self.kind())?;
         Some(path.iter().fold(&self.value, |value, field| &value[field]))
-    }
-}
-
-/// Returns the fields that lead to the pod template of a kind.
-pub(crate) fn template_path(group: &str, kind: &str) -> Option<&'static [&'static str]> {
-    match (group, kind) {
-        ("", "Pod") => Some(&[]),
-        ("batch", "CronJob") => Some(&["spec", "jobTemplate", "spec", "template"]),
-        ("apps" | "extensions", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
-        | ("batch", "Job")
-        | ("", "ReplicationController") => Some(&["spec", "template"]),
-        _ => None,
     }
 }
 

@@ -1,9 +1,9 @@
 //! Reduces an object before it enters a snapshot, so that no value of a Secret does.
 
+use kogge_model::json::text;
 use serde_json::{Value, json};
 
 use crate::conceal;
-use crate::object::text;
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 

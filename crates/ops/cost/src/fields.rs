@@ -17,10 +17,6 @@ pub(crate) fn text(value: &Value) -> String {
     printable(value.as_str().unwrap_or_default())
 }
 
-pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
 pub(crate) fn key(object: &Value) -> (String, String) {
     (text(&object["metadata"]["namespace"]), text(&object["metadata"]["name"]))
 }

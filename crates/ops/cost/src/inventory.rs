@@ -5,11 +5,11 @@ use std::{
     time::Duration,
 };
 
-use kogge_model::{Labels, PodSpec, Quantity, add_aliases, labels_of};
+use kogge_model::{Labels, PodSpec, Quantity, add_aliases, json::items, labels_of};
 use serde_json::{Value, json};
 
 use crate::{
-    fields::{Amounts, amounts, amounts_of, items, key, text},
+    fields::{Amounts, amounts, amounts_of, key, text},
     usage::Usage,
     workload::{Controller, Workload},
 };
@@ -145,11 +145,12 @@ fn holds_resources(pod: &Value) -> bool {
 
 fn pod(object: &Value) -> Pod {
     let (spec, status) = (&object["spec"], &object["status"]);
-    let sidecars = items(&spec["initContainers"]).filter(|it| it["restartPolicy"] == "Always");
+    let sidecars =
+        items(&spec["initContainers"]).iter().filter(|it| it["restartPolicy"] == "Always");
     let container = |it: &Value| Container {
         name: text(&it["name"]),
         requests: amounts(&it["resources"]["requests"]),
-        ran_out_of_memory: items(&status["containerStatuses"]).any(|state| {
+        ran_out_of_memory: items(&status["containerStatuses"]).iter().any(|state| {
             state["name"] == it["name"] && state["lastState"]["terminated"]["reason"] == "OOMKilled"
         }),
     };
@@ -157,16 +158,17 @@ fn pod(object: &Value) -> Pod {
         Some(name) => Some(text(name)),
         None => it.get("ephemeral").map(|_| format!("{}-{}", key(object).1, text(&it["name"]))),
     };
-    let is_ready =
-        items(&status["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True");
+    let is_ready = items(&status["conditions"])
+        .iter()
+        .any(|it| it["type"] == "Ready" && it["status"] == "True");
     let [requests, init_requests] = reservations(spec);
     Pod {
         workload: Workload::of_pod(object),
         node: text(&spec["nodeName"]),
         requests,
         init_requests,
-        containers: items(&spec["containers"]).chain(sidecars).map(container).collect(),
-        claims: items(&spec["volumes"]).filter_map(claim).collect(),
+        containers: items(&spec["containers"]).iter().chain(sidecars).map(container).collect(),
+        claims: items(&spec["volumes"]).iter().filter_map(claim).collect(),
         is_measurable: is_ready && spec["resources"]["requests"].is_null(),
     }
 }
@@ -177,7 +179,7 @@ fn reservations(spec: &Value) -> [Amounts; 2] {
     let reduced =
         |it: &Value| json!({"resources": it["resources"], "restartPolicy": it["restartPolicy"]});
     let [containers, init] = ["containers", "initContainers"]
-        .map(|list| items(&spec[list]).map(reduced).collect::<Value>());
+        .map(|list| items(&spec[list]).iter().map(reduced).collect::<Value>());
     let reserved = |it: &Value| amounts_of(&PodSpec::from_value(it).unwrap_or_default().requests);
     let mut parts = json!({"resources": spec["resources"], "overhead": spec["overhead"]});
     parts["initContainers"] = init;
@@ -200,5 +202,5 @@ fn volume(name: String, object: &Value) -> Volume {
 
 fn has_load_balancer(service: &Value) -> bool {
     service["spec"]["type"] == "LoadBalancer"
-        && items(&service["status"]["loadBalancer"]["ingress"]).next().is_some()
+        && items(&service["status"]["loadBalancer"]["ingress"]).iter().next().is_some()
 }

@@ -1,5 +1,7 @@
 //! A report as text, JSON and CSV. The console uses the same cells and sentences.
 
+use kogge_model::text::Table;
+
 use crate::{
     By, Cents, Cost, PARTS, Report, Row, Saving, Subject,
     words::{clusters, csv_cell},
@@ -81,21 +83,13 @@ impl Report {
     fn table(&self) -> String {
         let titles = self.columns().into_iter().map(|it| PARTS[it].1).chain(["Total"]);
         let titles = titles.map(|it| it.to_uppercase().replace(' ', "-")).collect();
-        let mut rows: Vec<(String, Vec<String>)> = vec![(self.by.name().to_uppercase(), titles)];
-        rows.extend(self.rows.iter().map(|it| (it.subject.label(), self.cells(it.cost.as_ref()))));
-        rows.push((self.total_label().to_owned(), self.cells(Some(&self.total))));
-        // One long name must not widen every line.
-        let lengths = rows.iter().map(|it| it.0.chars().count());
-        let first = lengths.filter(|it| *it <= 80).max().unwrap_or(0);
-        let width = |at: usize| rows.iter().map(|it| it.1[at].len()).max().unwrap_or(0);
-        let widths: Vec<usize> = (0..rows[0].1.len()).map(width).collect();
-        let mut text = String::new();
-        for (label, cells) in &rows {
-            text += &format!("{label:first$}");
-            text.extend(cells.iter().zip(&widths).map(|(it, width)| format!("   {it:>width$}")));
-            text.push('\n');
-        }
-        text
+        let row = |label: String, cells: Vec<String>| [vec![label], cells].concat();
+        let mut rows = vec![row(self.by.name().to_uppercase(), titles)];
+        rows.extend(
+            self.rows.iter().map(|it| row(it.subject.label(), self.cells(it.cost.as_ref()))),
+        );
+        rows.push(row(self.total_label().to_owned(), self.cells(Some(&self.total))));
+        Table { widest: 80, has_numbers: true, ..Table::KUBECTL }.format(&rows)
     }
 
     pub fn json(&self) -> String {

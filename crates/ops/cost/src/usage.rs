@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use kogge_model::json::items;
 use serde_json::Value;
 
 use crate::{
-    fields::{amounts, items, key, text},
+    fields::{amounts, key, text},
     workload::Workload,
 };
 

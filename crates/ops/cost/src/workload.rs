@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use kogge_model::json::items;
 use serde_json::Value;
 
-use crate::fields::{Amounts, amounts, items, key, text};
+use crate::fields::{Amounts, amounts, key, text};
 
 /// The object that pays for a pod, a volume or a load balancer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,7 +43,7 @@ impl Workload {
 }
 
 fn owner(object: &Value) -> Option<&Value> {
-    items(&object["metadata"]["ownerReferences"]).find(|it| it["controller"] == true)
+    items(&object["metadata"]["ownerReferences"]).iter().find(|it| it["controller"] == true)
 }
 
 /// A Deployment, a StatefulSet or a DaemonSet.
@@ -63,6 +64,7 @@ impl Controller {
             is_managed: object["metadata"]["labels"].get("kogge.dev/managed").is_some(),
             source: source(object),
             requests: containers
+                .iter()
                 .map(|it| (text(&it["name"]), amounts(&it["resources"]["requests"])))
                 .collect(),
         }

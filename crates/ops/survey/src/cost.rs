@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::Timestamp;
-use kogge_checks::{Kind, Snapshot, Unread, kinds, text};
+use kogge_checks::{Kind, Snapshot, Unread, kinds};
 use kogge_client::Client;
 use kogge_cost::{Cluster, Fleet, Gap, Sheet};
-use kogge_model::Resource;
+use kogge_model::{Resource, json::text};
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 

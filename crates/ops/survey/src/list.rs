@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use kogge_checks::{Kind, Packed, Unread, kinds, prose, text, trim};
+use kogge_checks::{Kind, Packed, Unread, kinds, trim};
 use kogge_client::{Client, encode};
-use kogge_model::Resource;
+use kogge_model::{Resource, json::text, text};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
@@ -68,7 +68,7 @@ impl Failure {
 
     /// Returns one reason for all kinds that have failed in this way.
     pub(crate) fn unread_all(&self, kinds: &[Kind]) -> Unread {
-        let resources = prose::some(&kinds.iter().map(Kind::resource).collect::<Vec<_>>(), 4);
+        let resources = text::list(kinds.iter().map(Kind::resource), 4);
         let ask = "Ask for that right.";
         let (reason, cure) = match self {
             Self::DeniedByHub => (format!("You may not list {resources} on the hub."), ask),

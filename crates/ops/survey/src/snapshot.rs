@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use kogge_checks::{
-    Cluster, Kind, Object, Packed, Rule, Snapshot, Target, Unread, items, kinds, matches, prose,
+use kogge_checks::{Cluster, Kind, Object, Packed, Rule, Snapshot, Target, Unread, kinds};
+use kogge_client::Client;
+use kogge_model::{
+    glob::matches,
+    json::{items, text},
     text,
 };
-use kogge_client::Client;
 
 use crate::list::{Failure, Source, list};
 use crate::view;
@@ -134,8 +136,7 @@ fn only_placed_clusters() -> Unread {
 fn select(mut all: Vec<Cluster>, patterns: &[String]) -> Result<Vec<Cluster>, Error> {
     let names: Vec<&str> = all.iter().map(|it| &*it.name).collect();
     if let Some(pattern) = patterns.iter().find(|it| !names.iter().any(|name| matches(it, name))) {
-        let known =
-            if names.is_empty() { "no cluster".to_owned() } else { prose::some(&names, 10) };
+        let known = if names.is_empty() { "no cluster".to_owned() } else { text::list(&names, 10) };
         let known = format!("you can read {known}");
         return Err(Error::NoSuchCluster { pattern: pattern.clone(), known });
     }

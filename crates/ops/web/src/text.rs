@@ -1,23 +1,8 @@
-//! Small conversions of text: counts, patterns, hashes, and commands for a shell.
+//! Small conversions of text: patterns, hashes, and commands for a shell.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use kogge_model::{command, shell::Command};
+use kogge_model::{command, glob, shell::Command};
 use ring::digest::{SHA256, digest};
-
-/// Returns `1 cluster` or `3 clusters`.
-pub fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
-
-/// Returns `a, b and 7 more`.
-pub fn name_some(names: &[&str], most: usize) -> String {
-    match names.split_at_checked(most) {
-        Some((first, rest)) if !rest.is_empty() => {
-            format!("{} and {} more", first.join(", "), rest.len())
-        }
-        _ => names.join(", "),
-    }
-}
 
 pub fn shorten(text: &str, most: usize) -> String {
     match text.char_indices().nth(most) {
@@ -33,13 +18,7 @@ pub fn natural(name: &str) -> (&str, usize, &str) {
 
 /// Whether a name matches one of the patterns in `eu-*,us-1`. An empty text matches all names.
 pub fn matches(patterns: &str, name: &str) -> bool {
-    let one = |pattern: &str| {
-        let mut parts = pattern.trim().split('*');
-        let rest = name.strip_prefix(parts.next()?)?;
-        let Some(last) = parts.next_back() else { return Some(rest.is_empty()) };
-        Some(parts.try_fold(rest, |rest, it| Some(rest.split_once(it)?.1))?.ends_with(last))
-    };
-    patterns.is_empty() || patterns.split(',').any(|it| one(it) == Some(true))
+    patterns.is_empty() || patterns.split(',').any(|it| glob::matches(it.trim(), name))
 }
 
 /// Whether each of the words is part of one of the fields, in upper or lower case.

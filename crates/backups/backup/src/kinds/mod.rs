@@ -38,7 +38,7 @@ pub use restore::{
     Restore, RestorePhase, RestoreProgress, RestoreSpec, RestoreStatus, StatusResources,
 };
 pub use schedule::{Keep, Schedule, SchedulePhase, ScheduleSpec, ScheduleStatus};
-pub use time::{GoDuration, parse_duration};
+pub use time::GoDuration;
 
 pub(crate) use object::deserialize;
 

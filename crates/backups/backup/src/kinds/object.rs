@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use jiff::Timestamp;
+use kogge_model::glob::Syntax;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 use serde_json::{Value, json};
 
@@ -103,7 +104,7 @@ impl<Spec, Status> Object<Spec, Status> {
     /// Whether the annotation [`names::CLUSTERS`] selects a cluster.
     pub fn selects_cluster(&self, name: &str) -> bool {
         let mut patterns = self.annotation(names::CLUSTERS).unwrap_or_default().split(',');
-        patterns.any(|it| crate::matches_glob(it.trim(), name))
+        patterns.any(|it| Syntax::Velero.matches(it.trim(), name))
     }
 }
 

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::terminal::printable;
+use kogge_model::{terminal::printable, text::count};
 use serde::{Deserialize, Serialize};
 
 use super::{Cause, Report, Section, text::object_list};
-use crate::text::count;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

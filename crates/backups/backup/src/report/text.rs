@@ -1,7 +1,8 @@
 //! The report as plain text.
 
+use kogge_model::text::{and_more, count};
+
 use super::{Cause, Report, Section};
-use crate::text::count;
 
 /// The run that a report describes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -112,10 +113,7 @@ pub(super) fn object_list(cause: &Cause) -> String {
         names.push(whole[repeated..].to_owned());
         previous = &at.resource;
     }
-    match unnamed(cause) {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
+    and_more(&names.join(", "), unnamed(cause))
 }
 
 fn unnamed(cause: &Cause) -> u64 {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
+use kogge_model::{json::text, object::label};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -12,7 +13,7 @@ use super::{
     skip::TOKEN_TYPE,
 };
 use crate::{
-    json::{is_empty, label, remove, set, text},
+    json::{is_empty, remove, set},
     names::{BACKUP_NAME_LABEL, LAST_APPLIED, RESTORE_NAME_LABEL},
     text::shorten,
 };

@@ -1,9 +1,8 @@
 //! Keeps the values of Secrets out of differences and messages.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_model::{json::text, object::label};
 use serde_json::Value;
-
-use crate::json::{label, text};
 
 pub(super) const CONCEALED: &str = "(concealed)";
 

@@ -1,10 +1,14 @@
 //! Decides on the write for one prepared object.
 
+use kogge_model::{
+    json::{items, text},
+    object::{annotation, label},
+};
 use serde_json::{Value, json};
 
 use super::{Difference, Prepared, RestoreRules, Skip, compare, marks::is_managed, skip};
 use crate::{
-    json::{annotation, items, label, set, text},
+    json::set,
     names::{BACKUP_NAME_LABEL, LAST_APPLIED, RESTORE_NAME_LABEL},
     resources::{BINDINGS, ROLE_BINDINGS, SERVICE_ACCOUNTS, VOLUMES},
 };

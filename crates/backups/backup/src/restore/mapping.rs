@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use kogge_model::{
+    json::{items, text},
+    object::namespace,
+};
 use serde_json::Value;
 
 use crate::{
     Problem,
-    json::{items, items_mut, namespace, text},
+    json::items_mut,
     names::LAST_APPLIED,
     resources::{
         BINDINGS, CLUSTER_OVERRIDES, CLUSTER_POLICIES, NAMESPACES, OVERRIDES, POLICIES,

@@ -2,9 +2,13 @@
 
 use std::borrow::Cow;
 
+use kogge_model::{
+    json::{items, text},
+    object::label,
+};
 use serde_json::Value;
 
-use crate::json::{items, label, remove, retain, text};
+use crate::json::{remove, retain};
 
 const MANAGED_LABEL: &str = "kogge.dev/managed";
 const ANNOTATIONS: [&str; 2] = ["kogge.dev/preserve-on-deletion", "kogge.dev/spec-hash"];

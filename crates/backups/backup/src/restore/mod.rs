@@ -34,13 +34,17 @@ pub use self::{
 };
 use crate::{
     ApiResource, Backup, FieldError, ObjectRef, Problem, Restore, Source,
-    json::{annotation, name, remove, set, text},
+    json::{remove, set},
     names::{BACKUP_NAME_LABEL, RESTORE_NAME_LABEL, label_value},
     resources::{
         CLAIMS, CLUSTER_OVERRIDES, CLUSTER_POLICIES, DEFINITIONS, NAMESPACES, PODS, REPLICA_SETS,
         VOLUMES,
     },
     select::NameFilter,
+};
+use kogge_model::{
+    json::text,
+    object::{annotation, name},
 };
 use mapping::Mapping;
 use selection::{Selection, controller, defined_resource};

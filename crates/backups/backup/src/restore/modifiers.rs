@@ -1,16 +1,19 @@
 //! Velero's resource modifiers: rules in a ConfigMap that patch objects before they are restored.
 
 use json_patch::{Patch, PatchErrorKind};
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    glob::Syntax,
+    json::text,
+    object::{name, namespace},
+    yaml::{self, Reading},
+};
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{
     FieldError,
-    json::{name, namespace, text},
     kinds::deserialize,
-    matches_glob,
     select::{LabelFilter, NameFilter},
 };
 
@@ -164,7 +167,7 @@ impl Rule {
     fn matches(&self, resource: &str, object: &Value) -> bool {
         // In Velero `*` matches no dot, and `**` matches any text.
         let dots = |it: &str| it.matches('.').count();
-        matches_glob(&self.resource, resource)
+        Syntax::Velero.matches(&self.resource, resource)
             && (self.resource.contains("**") || dots(&self.resource) == dots(resource))
             && (namespace(object).is_empty() || self.namespaces.selects(namespace(object)))
             && self.name.as_ref().is_none_or(|it| it.is_match(name(object)))

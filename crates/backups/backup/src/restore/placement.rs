@@ -3,12 +3,15 @@
 //! The template follows a new ResourceBinding with the policy and the placement of the saved one.
 //! The earlier clusters are only an annotation: the hub prefers them if the policy still allows them.
 
+use kogge_model::{
+    json::{items, text},
+    object::{annotation, name, namespace},
+};
 use serde_json::{Map, Value, json};
 
 use super::{Prepared, RestoreRules};
 use crate::{
     ObjectRef, Problem,
-    json::{annotation, items, name, namespace, text},
     names::{EARLIER_CLUSTERS, HANDED_OVER},
     resources::{CLUSTER_OVERRIDES, CLUSTER_POLICIES, DECISIONS, OVERRIDES, POLICIES},
 };

@@ -1,10 +1,14 @@
 //! Removes the fields that the source's API server and controllers have set.
 
+use kogge_model::{
+    json::{items, text},
+    object::{annotation, name},
+};
 use serde_json::Value;
 
 use super::skip::TOKEN_TYPE;
 use crate::{
-    json::{annotation, items, items_mut, name, remove, retain, set, text},
+    json::{items_mut, remove, retain, set},
     names::LAST_APPLIED,
     resources::{
         CLAIMS, DEFINITIONS, JOBS, MUTATING_WEBHOOKS, PODS, SERVICE_ACCOUNTS, VALIDATING_WEBHOOKS,

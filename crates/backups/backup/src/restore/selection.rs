@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_model::{
+    json::{items, text},
+    object::{name, namespace},
+};
 use serde_json::Value;
 
 use crate::{
     ApiResource, FieldError, ObjectRef, RestoreSpec,
-    json::{items, name, namespace, text},
     resources::{
         CLAIMS, DEFINITIONS, JOBS, NAMESPACES, PODS, PRIORITY_CLASSES, REPLICA_SETS, VOLUMES,
     },

@@ -2,11 +2,14 @@
 
 use std::fmt;
 
+use kogge_model::{
+    json::{items, text},
+    object::{annotation, label, name, namespace},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    json::{annotation, items, label, name, namespace, text},
     names::NAMESPACE,
     resources::{BINDINGS, CLUSTER_ROLES, DECISIONS, JOBS, NEVER_RESTORED, PODS, SNAPSHOTS, WORKS},
 };

@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use kogge_model::{
+    json::text,
+    object::{name, namespace},
+};
 use serde_json::Value;
 
 use crate::{
     FieldError,
-    json::{items_mut, name, namespace, text},
+    json::items_mut,
     resources::{CLAIMS, VOLUMES},
 };
 

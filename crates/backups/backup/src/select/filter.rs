@@ -1,9 +1,9 @@
 //! Lists of included and excluded names, and label selectors.
 
-use kogge_model::{Selector, labels_of};
+use kogge_model::{Selector, glob::Syntax, labels_of};
 use serde_json::Value;
 
-use crate::{ApiResource, FieldError, glob::is_glob, matches_glob};
+use crate::{ApiResource, FieldError};
 
 /// Selects names that match an included pattern and no excluded one. An empty list includes all.
 #[derive(Debug, Clone, Default)]
@@ -56,11 +56,11 @@ impl NameFilter {
     }
 
     pub fn includes(&self, name: &str) -> bool {
-        self.included.iter().any(|it| matches_glob(it, name))
+        self.included.iter().any(|it| Syntax::Velero.matches(it, name))
     }
 
     pub fn excludes(&self, name: &str) -> bool {
-        self.excluded.iter().any(|it| matches_glob(it, name))
+        self.excluded.iter().any(|it| Syntax::Velero.matches(it, name))
     }
 
     pub fn is_empty(&self) -> bool {
@@ -116,4 +116,8 @@ impl LabelFilter {
         });
         Some(equalities.collect::<Vec<_>>().join(",")).filter(|it| !it.is_empty())
     }
+}
+
+fn is_glob(text: &str) -> bool {
+    text.contains(['*', '?', '['])
 }

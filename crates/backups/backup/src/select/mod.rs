@@ -21,13 +21,16 @@ pub(crate) use self::{
 };
 use crate::{
     ApiResource, BackupSpec, FieldError, ObjectRef, Source,
-    json::{items, label, name, namespace, text},
     names::EXCLUDE_LABEL,
     resources::{
         BINDINGS, CLAIMS, CLUSTER_ROLES, DECISIONS, DEFINITIONS, NAMESPACES, PODS,
         PRIORITY_CLASSES, SERVICE_ACCOUNTS, SNAPSHOTS, VOLUMES, WORKS,
     },
     restore::is_agents_own,
+};
+use kogge_model::{
+    json::{items, text},
+    object::{label, name, namespace},
 };
 use scope::Scope;
 

@@ -1,10 +1,13 @@
 //! The objects that an object needs. Velero calls them additional items.
 
+use kogge_model::{
+    json::{items, text},
+    object::namespace,
+};
 use serde_json::Value;
 
 use crate::{
     ObjectRef,
-    json::{items, namespace, text},
     resources::{BINDINGS, CLAIMS, CLUSTER_ROLES, PODS, PRIORITY_CLASSES, VOLUMES},
 };
 

@@ -2,7 +2,7 @@
 
 use std::{fs, sync::Arc, time::Duration};
 
-use jiff::SignedDuration;
+use kogge_model::duration;
 use object_store::{
     BackoffConfig, RetryConfig, TagSet,
     aws::{AmazonS3Builder, Checksum},
@@ -102,11 +102,11 @@ impl Bucket<'_> {
             }
             (ca, _) => ca,
         };
-        let timeout = config.take(TIMEOUT).map_or(Some(DEFAULT_TIMEOUT), |it| duration(&it));
         let timeout =
-            timeout.filter(|it| !it.is_zero() && *it <= Duration::from_hours(1)).ok_or_else(
-                || config.invalid(TIMEOUT, "it must be a duration such as 30s, up to 1h"),
-            )?;
+            config.take(TIMEOUT).map_or(Some(DEFAULT_TIMEOUT), |it| duration::parse_flag(&it).ok());
+        let timeout = timeout.filter(|it| *it <= Duration::from_hours(1)).ok_or_else(|| {
+            config.invalid(TIMEOUT, "it must be a duration such as 30s, up to 1h")
+        })?;
         Http::new(ca, config.take_bool("insecureSkipTLSVerify")? == Some(true), timeout)
     }
 }
@@ -125,10 +125,6 @@ fn url(name: &str, server: &str, in_path: bool) -> Option<String> {
     }
     let url = url.as_str().trim_end_matches('/');
     url.parse::<http::Uri>().ok().map(|_| url.to_owned())
-}
-
-fn duration(text: &str) -> Option<Duration> {
-    text.parse::<SignedDuration>().ok()?.try_into().ok()
 }
 
 /// Four tries. The time limit is long, since it also ends the resumption of a long download.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Method, Request};
 use kogge_client::{Client, chain, forward::IMPERSONATE_USER, tunnel};
+use kogge_model::backoff::Backoff;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
@@ -26,8 +27,7 @@ pub const VIEWED: [(&str, &str); 9] = [
 ];
 
 /// The delay between attempts doubles, since a hub of an earlier release refuses all of them.
-const FIRST_RETRY: Duration = Duration::from_millis(200);
-const LONGEST_RETRY: Duration = Duration::from_secs(10);
+const RETRY: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(10));
 
 /// The time limit for the announcement of a handover, and the time that open requests get after it.
 const HANDOVER_TIME: Duration = Duration::from_secs(1);
@@ -44,17 +44,16 @@ impl RemoteLink {
 
     /// Forwards the hub's requests to the cluster whenever the hub is connected. Never returns.
     pub async fn serve_tunnel(&self, cluster: &Client) {
-        let (mut contact, mut delay) = (self.contact(), FIRST_RETRY);
+        let (mut contact, mut backoff) = (self.contact(), RETRY);
         while contact.wait_for(|it| *it == Some(HubContact::Connected)).await.is_ok() {
             let opened = Instant::now();
             if let Err(why) = self.serve_one_tunnel(cluster).await {
                 tracing::debug!(error = why, "the tunnel to the hub is closed");
             }
-            if LONGEST_RETRY < opened.elapsed() {
-                delay = FIRST_RETRY;
+            if RETRY.longest < opened.elapsed() {
+                backoff.reset();
             }
-            sleep(delay).await;
-            delay = (delay * 2).min(LONGEST_RETRY);
+            sleep(backoff.next_wait()).await;
         }
     }
 

@@ -3,13 +3,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::nodes::NodeGroup;
 use kogge_autoscale::{GROUP_LABEL, Group, Observed, Plan, selects};
 use kogge_client::{Fault, watch::WatchEvent};
-use kogge_model::{Labels, Node, Pod, Resource, ResourceName, object};
+use kogge_model::{Labels, Node, Pod, Resource, ResourceName, backoff::Backoff, object};
 use serde_json::{Value, json};
 
 use crate::{link::FreeCapacity, view::takes_any_pod};
@@ -23,10 +24,8 @@ const UNREADY_TIME: SignedDuration = SignedDuration::from_mins(20);
 /// Pods per node if the template has no limit. The kubelet's default.
 const MAX_PODS: i64 = 110;
 
-/// First wait before a group that failed gets another request. Each wait is twice the one before,
-/// up to [`LONGEST_RETRY`].
-const FIRST_RETRY: SignedDuration = SignedDuration::from_mins(5);
-const LONGEST_RETRY: SignedDuration = SignedDuration::from_mins(30);
+/// The times for which a group gets no new nodes after it has failed.
+const RETRY: Backoff = Backoff::new(Duration::from_mins(5), Duration::from_mins(30));
 
 pub(super) fn resource() -> Resource {
     Resource::new("kogge.dev", "v1alpha1", "NodeGroup", "nodegroups", false)
@@ -55,16 +54,17 @@ pub(super) struct History {
     /// Groups with fewer nodes than desired, and the start of that state.
     short_since: BTreeMap<String, Timestamp>,
     /// By group.
-    backoff: BTreeMap<String, Backoff>,
+    backoff: BTreeMap<String, Pause>,
     /// The time when each node appeared. `None` after the node was ready once.
     starting: BTreeMap<String, Option<Timestamp>>,
     /// Nodes that are not ready, and the start of that state.
     unready_since: BTreeMap<String, Timestamp>,
 }
 
-struct Backoff {
+struct Pause {
     until: Timestamp,
-    wait: SignedDuration,
+    wait: Duration,
+    backoff: Backoff,
 }
 
 /// The sources of nodes in one round.
@@ -182,11 +182,9 @@ impl History {
     }
 
     fn fail(&mut self, group: &str, now: Timestamp) {
-        let wait = match self.backoff.get(group) {
-            Some(before) => (before.wait * 2).min(LONGEST_RETRY),
-            None => FIRST_RETRY,
-        };
-        self.backoff.insert(group.to_owned(), Backoff { until: now + wait, wait });
+        let mut backoff = self.backoff.get(group).map_or(RETRY, |before| before.backoff);
+        let wait = backoff.next_wait();
+        self.backoff.insert(group.to_owned(), Pause { until: now + wait, wait, backoff });
         self.short_since.remove(group);
     }
 }

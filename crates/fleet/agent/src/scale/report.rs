@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::nodes::{ClusterAutoscalerSpec, ClusterNodeCounts};
 use kogge_autoscale::{Plan, Spec};
-use kogge_model::Node;
+use kogge_model::{Node, duration};
 use serde_json::{Value, json};
 
 use crate::{
@@ -76,7 +76,7 @@ impl LastReport {
 pub(super) fn spec(value: &Value) -> Result<Spec, String> {
     let spec: ClusterAutoscalerSpec =
         serde_json::from_value(value.clone()).map_err(|error| error.to_string())?;
-    let unneeded_time = kogge_api::parse_duration(&spec.scale_down_unneeded_time)
+    let unneeded_time = duration::parse_go(&spec.scale_down_unneeded_time)
         .and_then(|it| SignedDuration::try_from(it).ok())
         .ok_or_else(|| {
             let text = &spec.scale_down_unneeded_time;

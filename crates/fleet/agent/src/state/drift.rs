@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, text::list};
 use kogge_sync::drift::fields_taken;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -51,13 +51,12 @@ impl State {
 
     /// Reports fields that the cluster's admission has changed.
     pub(super) fn report_overruled(&self, key: &ObjectKey, paths: &[String]) {
-        let Some((first, others)) = paths.split_first() else { return };
-        let more = match others.len() {
-            0 => String::new(),
-            more => format!(" and {more} more"),
-        };
+        if paths.is_empty() {
+            return;
+        }
+        let fields = list(paths, 1);
         let what = format!(
-            "{first}{more} changed on admission: a webhook or a policy of the cluster sets another value"
+            "{fields} changed on admission: a webhook or a policy of the cluster sets another value"
         );
         self.report_drift(key, what, true);
     }

@@ -6,7 +6,7 @@ use kogge_apiserver::{
     AdmissionRequest, Operation, RequestInfo,
     status::{Cause, Failure},
 };
-use kogge_model::object;
+use kogge_model::object::{self, items};
 use serde_json::Value;
 
 use crate::state::{
@@ -108,10 +108,6 @@ fn impossible_changes(spec: &Value, old: &Value) -> Vec<String> {
         fields.extend(resized.map(|(index, _)| format!("{list}[{index}].resources")));
     }
     fields
-}
-
-fn items<'a>(spec: &'a Value, field: &str) -> &'a [Value] {
-    spec[field].as_array().map_or(&[], Vec::as_slice)
 }
 
 fn forbidden(field: &str, why: &str) -> Cause {

@@ -1,11 +1,8 @@
 //! Checks staged rollouts, and the requests in their annotations.
 
-use kogge_api::{
-    parse_duration,
-    rollout::{Phase, RolloutRequest, RolloutStatus},
-};
+use kogge_api::rollout::{Phase, RolloutRequest, RolloutStatus};
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, duration, object};
 use kogge_placement::{audit::Finding, stages::RolloutSpec};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -79,11 +76,11 @@ fn bad_request(
 fn bad_durations(spec: &RolloutSpec) -> Vec<Finding> {
     let mut found = Vec::new();
     for (i, it) in spec.stages.iter().enumerate() {
-        if parse_duration(&it.timeout).is_none_or(|it| it.is_zero()) {
+        if duration::parse_go(&it.timeout).is_none_or(|it| it.is_zero()) {
             let why = "must be a time above zero, such as 10m";
             found.push(Finding::new(format!("spec.stages[{i}].timeout"), why));
         }
-        if !it.soak.is_empty() && parse_duration(&it.soak).is_none() {
+        if !it.soak.is_empty() && duration::parse_go(&it.soak).is_none() {
             found.push(Finding::new(format!("spec.stages[{i}].soak"), "is too long"));
         }
     }

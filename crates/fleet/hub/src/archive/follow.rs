@@ -15,7 +15,7 @@ use kogge_client::{
     Client,
     watch::{Scope, WatchEvent, watch_as},
 };
-use kogge_model::locks::lock;
+use kogge_model::{backoff::Backoff, locks::lock};
 use serde_json::Value;
 use tokio::{
     sync::Notify,
@@ -28,8 +28,7 @@ use crate::{
 };
 
 /// The delays after a cluster has denied the access. Only a person can change that.
-const FIRST_RETRY: Duration = Duration::from_secs(5);
-const LONGEST_RETRY: Duration = Duration::from_mins(10);
+const RETRY: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_mins(10));
 
 /// The shortest time between two lists that bring dropped Events again.
 const RELIST_INTERVAL: Duration = Duration::from_secs(30);
@@ -75,7 +74,7 @@ pub(super) async fn clusters(
 
 /// Runs a feed. Pauses it while the cluster denies the access, and restarts it after a drop.
 async fn follow(feed: Feed<ArchiveSink>) {
-    let mut delay = FIRST_RETRY;
+    let mut backoff = RETRY;
     loop {
         let started = Instant::now();
         tokio::select! {
@@ -83,18 +82,17 @@ async fn follow(feed: Feed<ArchiveSink>) {
             () = needs_list(&feed.sink.source) => continue,
             () = feed.sink.denied.notified() => {}
         }
-        if LONGEST_RETRY < started.elapsed() {
-            delay = FIRST_RETRY;
+        if RETRY.longest < started.elapsed() {
+            backoff.reset();
         }
-        if delay == FIRST_RETRY {
+        if backoff == RETRY {
             tracing::warn!(
                 cluster = feed.api.name,
                 "could not archive the cluster's Events; allow kogge's account there to list and \
                  watch events in all namespaces"
             );
         }
-        let _ = timeout(delay, feed.api.changed()).await;
-        delay = (delay * 2).min(LONGEST_RETRY);
+        let _ = timeout(backoff.next_wait(), feed.api.changed()).await;
     }
 }
 

@@ -17,7 +17,7 @@ use kogge_agent::link::NOT_REACHABLE;
 use kogge_api::fleet::{AgentSummary, ApiServerAddress};
 use kogge_client::{Credentials, Dial, Stream};
 use kogge_gossip::Name;
-use kogge_model::{locks, names::is_hub};
+use kogge_model::{backoff::Backoff, locks, names::is_hub};
 use kogge_net::{Destination, RelayResponse, connect_elsewhere};
 use tokio::{
     sync::watch,
@@ -60,7 +60,8 @@ impl ApiProbe {
 
     /// Never returns.
     pub async fn run(self: Arc<Self>, reports: Reports, now: fn() -> Timestamp) {
-        let (started, mut survey_at, mut pause) = (now(), Instant::now(), FIRST_SURVEY);
+        let (started, mut survey_at, mut pauses) =
+            (now(), Instant::now(), Backoff::new(FIRST_SURVEY, SURVEY_INTERVAL));
         for round in 0.. {
             sleep(CHECK_INTERVAL).await;
             let contact = reports.last_contact(&self.cluster).unwrap_or(started);
@@ -80,8 +81,11 @@ impl ApiProbe {
                 let attempts = self.try_all(round).await;
                 let is_reached = attempts.iter().any(|it| it.1 == Attempt::Answered);
                 locks::lock(&self.observations).record_survey(attempts);
-                survey_at = Instant::now() + if is_reached { SURVEY_INTERVAL } else { pause };
-                pause = if is_reached { FIRST_SURVEY } else { (pause * 2).min(SURVEY_INTERVAL) };
+                survey_at =
+                    Instant::now() + if is_reached { SURVEY_INTERVAL } else { pauses.next_wait() };
+                if is_reached {
+                    pauses.reset();
+                }
             }
         }
     }

@@ -13,7 +13,7 @@ use std::{
 use futures::future::BoxFuture;
 use kogge_client::Fault;
 use kogge_metrics::{ControllerMetrics, Outcome, Reconcile, Registry};
-use kogge_model::{ObjectKey, locks};
+use kogge_model::{ObjectKey, backoff::Backoff, locks};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::{Id, JoinError, JoinSet},
@@ -22,9 +22,8 @@ use tokio::{
 
 use crate::state::{cache::Changed, causes::Causes, recovery::Recovering};
 
-/// The wait after the first failure. Each wait is twice the one before, up to [`LONGEST_RETRY`].
-const FIRST_RETRY: Duration = Duration::from_millis(200);
-const LONGEST_RETRY: Duration = Duration::from_mins(1);
+/// The waits after failures.
+const RETRY: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_mins(1));
 
 /// The longest sleep while no key is due.
 const IDLE: Duration = Duration::from_mins(1);
@@ -345,7 +344,7 @@ impl Queue {
             }
             Err(error) => {
                 let failures = self.failures.entry(key.clone()).or_default();
-                let wait = FIRST_RETRY.saturating_mul(1 << (*failures).min(10)).min(LONGEST_RETRY);
+                let wait = RETRY.after(*failures);
                 *failures += 1;
                 // A first conflict is normal with two writers.
                 if 1 < *failures || !error.is_conflict() {

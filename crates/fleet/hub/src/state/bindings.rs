@@ -162,9 +162,6 @@ pub(crate) fn replicas(template: &Value) -> Option<u32> {
 /// The objects that a template's pods name: ConfigMaps, Secrets, its ServiceAccount and the like.
 pub(crate) fn dependencies(template: &Value) -> Vec<ObjectKey> {
     kogge_placement::dependencies::of(template)
-        .into_iter()
-        .map(|it| ObjectKey::new(&it.group, &it.kind, &it.namespace, &it.name))
-        .collect()
 }
 
 #[cfg(test)]

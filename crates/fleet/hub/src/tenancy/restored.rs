@@ -6,7 +6,7 @@
 
 use kogge_api::{Condition, find_condition, flux::Kustomization};
 use kogge_client::{Client, Error};
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, text::list};
 use serde_json::Value;
 
 use crate::state::{flux, policies, recovery, reserved::Reserved};
@@ -104,13 +104,7 @@ fn is_released(it: &Value) -> bool {
 fn names<'a>(objects: impl Iterator<Item = &'a Value>) -> Option<String> {
     let all: Vec<String> =
         objects.map(|it| format!("{}/{}", object::namespace(it), object::name(it))).collect();
-    let (named, others) = all.split_at(all.len().min(MAX_NAMED));
-    let named = named.join(", ");
-    match others.len() {
-        _ if all.is_empty() => None,
-        0 => Some(named),
-        count => Some(format!("{named} and {count} more")),
-    }
+    (!all.is_empty()).then(|| list(&all, MAX_NAMED))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use futures::StreamExt as _;
 use http_body_util::BodyExt as _;
 use kogge_apiserver::{Resource, status::Failure};
 use kogge_client::{chain, encode};
-use kogge_model::object;
+use kogge_model::{backoff::Backoff, object};
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 use tokio::{
@@ -35,8 +35,7 @@ const PAGE_ITEMS: usize = 500;
 /// The cluster ends a watch after this time. A watch that lasts much longer has a dead connection.
 const WATCH_TIME: Duration = Duration::from_mins(4);
 
-const FIRST_RETRY: Duration = Duration::from_millis(250);
-const LONGEST_RETRY: Duration = Duration::from_secs(10);
+const RETRY: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10));
 
 /// The state of one cluster in a mirror.
 #[derive(Clone, Debug)]
@@ -103,7 +102,7 @@ impl<S: Sink> Feed<S> {
     pub async fn run(&self) {
         self.sink.report(Progress::Listing(Instant::now()));
         let mut version = self.list_until_done(Instant::now()).await;
-        let mut delay = FIRST_RETRY;
+        let mut backoff = RETRY;
         loop {
             self.sink.report(Progress::Live);
             let started = Instant::now();
@@ -113,10 +112,10 @@ impl<S: Sink> Feed<S> {
             if failure.code != 410 {
                 self.sink.report(Progress::Outdated(failure.message.clone()));
             }
-            if LONGEST_RETRY < started.elapsed() {
-                delay = FIRST_RETRY;
+            if RETRY.longest < started.elapsed() {
+                backoff.reset();
             }
-            self.back_off(&mut delay).await;
+            self.back_off(&mut backoff).await;
             let deadline = Instant::now() + GRACE;
             let mut listed = pin!(self.list_until_done(deadline));
             version = if let Ok(version) = timeout_at(deadline, &mut listed).await {
@@ -133,7 +132,7 @@ impl<S: Sink> Feed<S> {
     /// Lists until that succeeds. Returns the resourceVersion of the list.
     /// Earlier objects outlast failures until `keep_until`.
     async fn list_until_done(&self, keep_until: Instant) -> String {
-        let mut delay = FIRST_RETRY;
+        let mut backoff = RETRY;
         self.sink.mark_stale();
         loop {
             let failure = match self.list().await {
@@ -152,7 +151,7 @@ impl<S: Sink> Feed<S> {
                 self.lease.iter().for_each(Lease::clear);
                 self.sink.report(Progress::Missing(failure.message));
             }
-            self.back_off(&mut delay).await;
+            self.back_off(&mut backoff).await;
         }
     }
 
@@ -188,7 +187,7 @@ impl<S: Sink> Feed<S> {
                 .await
                 .map_err(|_| self.api.too_slow(limit))??;
             // A proxy may end every watch at once.
-            sleep_until(opened + FIRST_RETRY).await;
+            sleep_until(opened + RETRY.first).await;
         }
     }
 
@@ -261,9 +260,8 @@ impl<S: Sink> Feed<S> {
         converted
     }
 
-    /// Waits for the delay and doubles it. Returns early if the cluster may be back.
-    async fn back_off(&self, delay: &mut Duration) {
-        let _ = timeout(*delay, self.api.changed()).await;
-        *delay = (*delay * 2).min(LONGEST_RETRY);
+    /// Waits before the next attempt. Returns early if the cluster may be back.
+    async fn back_off(&self, backoff: &mut Backoff) {
+        let _ = timeout(backoff.next_wait(), self.api.changed()).await;
     }
 }

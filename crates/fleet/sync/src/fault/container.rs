@@ -1,8 +1,7 @@
 //! One container of a pod, with its status.
 
+use kogge_model::object::text;
 use serde_json::Value;
-
-use crate::json::text;
 
 #[derive(Clone, Copy)]
 pub struct Container<'a> {

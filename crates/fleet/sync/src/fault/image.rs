@@ -1,7 +1,8 @@
 //! The causes of a failed pull, by the runtime's message.
 
+use kogge_model::object::text;
+
 use super::Container;
-use crate::json::text;
 
 pub struct Cause {
     /// Parts of the messages of the kubelet, containerd and CRI-O, in lower case.

@@ -12,16 +12,18 @@ mod symptom;
 #[cfg(test)]
 mod tests;
 
-use kogge_model::terminal::is_control;
+use kogge_model::{
+    object::{condition_in, items, text},
+    terminal::is_control,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::{
     container::Container,
     sign::{Cause, Sign},
-    symptom::{Kind, PROVISION, SETTLE, START, Symptom, has_ended, is_ready, symptoms},
+    symptom::{Kind, PROVISION, SETTLE, START, Symptom, has_ended, symptoms},
 };
-use crate::json::{condition, list, text};
 
 /// The condition of a template whose pods have a lasting fault on a cluster.
 pub const POD_FAILURE: &str = "PodFailure";
@@ -42,14 +44,14 @@ pub struct Fault {
 
 /// Returns the message of a template's condition [`POD_FAILURE`].
 pub fn of_template(template: &Value) -> Option<&str> {
-    let found = condition(&template["status"], POD_FAILURE)?;
+    let found = condition_in(&template["status"], POD_FAILURE)?;
     (found["status"] == "True").then(|| text(found, "/message"))
 }
 
 /// Returns the kind and the name of a pod's controller, or of the Deployment of that. It needs no
 /// ReplicaSets.
 pub fn workload(pod: &Value) -> Option<(&str, &str)> {
-    let owners = list(pod, "/metadata/ownerReferences");
+    let owners = items(pod, "/metadata/ownerReferences");
     let owner = owners.iter().find(|it| it["controller"] == true)?;
     let (kind, name) = (text(owner, "/kind"), text(owner, "/name"));
     let hash = pod["metadata"]["labels"]["pod-template-hash"].as_str();

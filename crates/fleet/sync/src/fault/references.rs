@@ -1,5 +1,6 @@
 //! The ConfigMaps, Secrets and volume claims that a pod needs.
 
+use kogge_model::json::items;
 use serde_json::Value;
 
 /// Kubernetes adds this ConfigMap to each namespace and pod.
@@ -28,8 +29,4 @@ pub fn required<'a>(pod: &'a Value, kind: &str) -> impl Iterator<Item = &'a str>
         .filter(|it| it.0["optional"] != true)
         .filter_map(|(it, field)| it[field].as_str());
     names.filter(|it| *it != ROOT_CA)
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
 }

@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_model::object::text;
 use serde_json::Value;
 
 use super::{
     Container, Fault, Kind, PROVISION, START, Symptom, excerpt, filter_results, has_ended, image,
     references::required, symptoms, workload,
 };
-use crate::json::text;
 
 /// The time for a kubelet's first retry, for example after a ConfigMap has arrived late.
 const RETRY: SignedDuration = SignedDuration::from_secs(20);

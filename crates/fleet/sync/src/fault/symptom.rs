@@ -3,10 +3,10 @@
 //! The result does not depend on the present time. So a caller can drop the pod, and judge later.
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_model::object::{condition_in, number, text};
 use serde_json::Value;
 
 use super::Container;
-use crate::json::{condition, number, text};
 
 /// The time for objects that are applied together to appear, and for a retry.
 pub const SETTLE: SignedDuration = SignedDuration::from_mins(2);
@@ -56,13 +56,9 @@ pub fn has_ended(pod: &Value) -> bool {
     matches!(text(pod, "/status/phase"), "Succeeded" | "Failed")
 }
 
-pub fn is_ready(pod: &Value) -> bool {
-    condition(&pod["status"], "Ready").is_some_and(|it| it["status"] == "True")
-}
-
 /// Returns the symptoms of a pod that has not ended, the most specific one first.
 pub fn symptoms(pod: &Value) -> Vec<Symptom<'_>> {
-    let scheduled = condition(&pod["status"], "PodScheduled");
+    let scheduled = condition_in(&pod["status"], "PodScheduled");
     if let Some(it) = scheduled.filter(|it| it["status"] == "False") {
         // The scheduler reports an error if no provisioner creates the pod's volume.
         let has_failed = matches!(text(it, "/reason"), "Unschedulable" | "SchedulerError");
@@ -124,14 +120,14 @@ fn slow_start(pod: &Value) -> Option<Symptom<'_>> {
     if Container::all(pod).any(|it| it.is_running() && it.spec["restartPolicy"] != "Always") {
         return None;
     }
-    let scheduled = condition(&pod["status"], "PodScheduled");
+    let scheduled = condition_in(&pod["status"], "PodScheduled");
     let begun = scheduled.map_or_else(|| time(pod, "/metadata/creationTimestamp"), transition)?;
     let steps = Container::all(pod).filter_map(|it| time(it.last_exit(), "/finishedAt"));
     Some(Symptom::new(Kind::StuckStarting, steps.fold(begun, Timestamp::max)))
 }
 
 fn unready(pod: &Value) -> Option<Symptom<'_>> {
-    let ready = condition(&pod["status"], "Ready").filter(|it| it["status"] == "False")?;
+    let ready = condition_in(&pod["status"], "Ready").filter(|it| it["status"] == "False")?;
     // A startup probe has its own deadline. A container that has completed is never ready.
     let is_excused = |it: Container| {
         let has_completed = it.status["state"]["terminated"]["exitCode"] == 0;
@@ -141,7 +137,7 @@ fn unready(pod: &Value) -> Option<Symptom<'_>> {
         return None;
     }
     // The pod has not been ready since its first init container started.
-    let initialized = condition(&pod["status"], "Initialized").unwrap_or(ready);
+    let initialized = condition_in(&pod["status"], "Initialized").unwrap_or(ready);
     Some(Symptom::new(Kind::NotReady, transition(ready)?.max(transition(initialized)?)))
 }
 

@@ -2,10 +2,10 @@
 //!
 //! Each known condition or phase gives a state, and the worst one counts.
 
+use kogge_model::object::{condition_in, items, number, text};
 use serde_json::Value;
 
 use super::{Health, State, by_progress, holds};
-use crate::json::{condition, list, number, text};
 
 /// Conditions that are true for a healthy object.
 const GOOD: [&str; 12] = [
@@ -68,7 +68,7 @@ pub fn general(object: &Value) -> Option<Health> {
         return Some(found);
     }
     let is_ready = holds(status, "Ready").is_some();
-    let conditions = list(status, "/conditions").iter();
+    let conditions = items(status, "/conditions").iter();
     let conditions = conditions.filter(|it| !is_ready || BESIDE_READY.contains(&text(it, "/type")));
     let conditions = conditions.filter_map(|it| by_condition(it, generation.unwrap_or(0)));
     let phases = PHASE_FIELDS.iter().filter_map(|it| by_phase(status, it));
@@ -133,7 +133,7 @@ pub fn is_stale(it: &Value, generation: i64) -> bool {
 pub fn all_conditions(status: &Value) -> impl Iterator<Item = &Value> {
     let fields = status.as_object().into_iter().flat_map(|it| it.values());
     let parts = fields.filter_map(Value::as_array).flatten();
-    [status].into_iter().chain(parts).flat_map(|it| list(it, "/conditions"))
+    [status].into_iter().chain(parts).flat_map(|it| items(it, "/conditions"))
 }
 
 /// Explains an unhealthy status by its phase and its most telling message. May be empty.
@@ -144,7 +144,7 @@ pub fn cause(status: &Value) -> String {
         kind if GOOD.contains(&kind) => it["status"] != "True",
         kind => is_bad_sign(kind) && it["status"] == "True",
     };
-    let ready = condition(status, "Ready").filter(is_bad);
+    let ready = condition_in(status, "Ready").filter(is_bad);
     let message = status["message"].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
     let message = message.or_else(|| ready.or(all_conditions(status).find(is_bad)).map(describe));
     phase.into_iter().chain(message).collect::<Vec<_>>().join(": ")

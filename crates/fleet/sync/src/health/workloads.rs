@@ -1,12 +1,10 @@
 //! The health of workloads, from the counts of their pods.
 
+use kogge_model::object::{condition_in, group, number, text};
 use serde_json::Value;
 
 use super::{Health, State, holds};
-use crate::{
-    fault::{excerpt, refusal},
-    json::{condition, group, number, text},
-};
+use crate::fault::{excerpt, refusal};
 
 /// Reports the first count below `want`, such as "1 of 3 ready".
 fn short(status: &Value, want: i64, counts: &[(&str, &str)]) -> Option<Health> {
@@ -32,7 +30,7 @@ pub fn own_replicas(kind: &str, status: &Value) -> u32 {
     if updated < all {
         return updated;
     }
-    let reason = condition(status, "Progressing").map_or("", |it| text(it, "/reason"));
+    let reason = condition_in(status, "Progressing").map_or("", |it| text(it, "/reason"));
     let is_growing = reason.contains("ReplicaSet") && reason != "NewReplicaSetAvailable";
     let missing = count("unavailableReplicas").max(is_growing.into());
     updated.max(count("availableReplicas").saturating_add(missing))
@@ -56,7 +54,7 @@ pub(super) fn deployment(object: &Value) -> Health {
 
 fn rollout(object: &Value) -> Health {
     let (status, want) = (&object["status"], desired_replicas(object));
-    let progressing = condition(status, "Progressing");
+    let progressing = condition_in(status, "Progressing");
     if let Some(stuck) = progressing.filter(|it| it["reason"] == "ProgressDeadlineExceeded") {
         return Health::new(State::Failed, text(stuck, "/message"));
     }
@@ -71,7 +69,7 @@ fn rollout(object: &Value) -> Health {
         ("ready", "readyReplicas"),
     ];
     let unavailable = || {
-        let found = condition(status, "Available").filter(|it| it["status"] != "True")?;
+        let found = condition_in(status, "Available").filter(|it| it["status"] != "True")?;
         Some(Health::new(State::InProgress, text(found, "/message")))
     };
     let found = short(status, want, &counts).or_else(|| surplus(status, want));

@@ -1,16 +1,17 @@
 //! The conditions of a template, aggregated from its clusters. The messages list the counts of each
 //! cluster.
 
-use std::borrow::Borrow;
+use std::fmt::Display;
 
 use jiff::Timestamp;
+use kogge_model::{
+    object::{condition_in, text},
+    text::list,
+};
 use serde_json::{Map, Value, json};
 
 use super::{Report, Template};
-use crate::{
-    fault::{Fault, POD_FAILURE},
-    json::{condition, text},
-};
+use crate::fault::{Fault, POD_FAILURE};
 
 /// The number of different faults that a condition names.
 const MAX_FAULTS: usize = 3;
@@ -43,7 +44,7 @@ pub(super) fn keep_times(
 ) {
     let Some(Value::Array(all)) = status.get_mut("conditions") else { return };
     for it in all {
-        let before = condition(old, text(it, "/type"));
+        let before = condition_in(old, text(it, "/type"));
         let unchanged = before.filter(|before| before["status"] == it["status"]);
         let at = unchanged.and_then(|before| before.get("lastTransitionTime").cloned());
         it["lastTransitionTime"] = at.unwrap_or_else(|| json!(format!("{now:.0}")));
@@ -84,11 +85,8 @@ pub fn add_pod_failure(
 }
 
 /// Joins the first names of a list. A fleet may have thousands of clusters.
-pub fn listed<T: Borrow<str>>(names: &[T]) -> String {
-    match names.split_at_checked(MAX_CLUSTERS).filter(|it| !it.1.is_empty()) {
-        Some((first, rest)) => format!("{} and {} more", first.join(", "), rest.len()),
-        None => names.join(", "),
-    }
+pub fn listed(names: &[impl Display]) -> String {
+    list(names, MAX_CLUSTERS)
 }
 
 /// Lists a count for each cluster, such as `member1 2/2, member2 0/2`. A list that is cut starts
@@ -120,7 +118,7 @@ pub(super) fn of_deployment(
     }
     let has = |it: &&Report<'_>, kind: &str| {
         it.status
-            .and_then(|status| condition(status, kind))
+            .and_then(|status| condition_in(status, kind))
             .is_some_and(|found| found["status"] == "True")
     };
     let there = reports.iter().filter(|it| has(it, "Available")).count();
@@ -141,7 +139,7 @@ pub(super) fn of_deployment(
     }
 
     let late = |it: &&Report<'_>| {
-        let found = it.status.and_then(|status| condition(status, "Progressing"));
+        let found = it.status.and_then(|status| condition_in(status, "Progressing"));
         found.is_some_and(|condition| condition["reason"] == "ProgressDeadlineExceeded")
     };
     let stuck: Vec<&str> = reports.iter().filter(late).map(|it| it.cluster).collect();

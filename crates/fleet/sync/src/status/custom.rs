@@ -2,15 +2,13 @@
 //! that another cluster does not share.
 
 use jiff::Timestamp;
+use kogge_model::object::{condition_in, items, text};
 use serde_json::{Map, Value, json};
 
 use super::{Report, Template, guard};
-use crate::{
-    health::{
-        State,
-        general::{PHASE_FIELDS, is_bad_sign, is_stale, observed_generation},
-    },
-    json::{condition, list, text},
+use crate::health::{
+    State,
+    general::{PHASE_FIELDS, is_bad_sign, is_stale, observed_generation},
 };
 
 /// The reason of a condition that is true on one cluster, and not reported by another.
@@ -58,7 +56,7 @@ pub(super) fn furthest_behind(
             doubt(it, absent.cluster);
         }
     }
-    if !has_generation && condition(&status, "Ready").is_none() {
+    if !has_generation && condition_in(&status, "Ready").is_none() {
         show_silence(template, reports, &mut status, now);
     }
     Some(status)
@@ -78,7 +76,7 @@ fn show_silence(
     }
     guard::wait_for(&silent, fields);
     // Most schemas of conditions require the time.
-    let before = condition(template.status, "Reconciling").filter(|it| it["status"] == "True");
+    let before = condition_in(template.status, "Reconciling").filter(|it| it["status"] == "True");
     let since = before.and_then(|it| it.get("lastTransitionTime").cloned());
     if let Some(added) = conditions(status).last() {
         added["lastTransitionTime"] = since.unwrap_or_else(|| json!(format!("{now:.0}")));
@@ -114,7 +112,7 @@ fn combine(it: &mut Value, reports: &[Report<'_>]) -> bool {
     let kind = text(it, "/type").to_owned();
     let mut is_any_stale = false;
     for report in reports {
-        let own = report.status.and_then(|status| condition(status, &kind));
+        let own = report.status.and_then(|status| condition_in(status, &kind));
         let is_own_stale = own.is_some_and(|own| is_stale(own, report.generation));
         is_any_stale |= is_own_stale;
         match own {
@@ -131,10 +129,10 @@ fn combine(it: &mut Value, reports: &[Report<'_>]) -> bool {
 fn add_troubles(status: &mut Value, reports: &[Report<'_>]) {
     for (kind, is_bad) in [("Stalled", true), ("Reconciling", true), ("Ready", false)] {
         let is_trouble = |it: &&Value| (it["status"] == "True") == is_bad;
-        let mut others = reports.iter().filter_map(|it| condition(it.status?, kind));
-        let own = condition(status, kind).filter(is_trouble);
+        let mut others = reports.iter().filter_map(|it| condition_in(it.status?, kind));
+        let own = condition_in(status, kind).filter(is_trouble);
         let (None, Some(trouble)) = (own, others.find(is_trouble)) else { continue };
-        let mut all = list(status, "/conditions").to_vec();
+        let mut all = items(status, "/conditions").to_vec();
         match all.iter_mut().find(|it| it["type"] == kind) {
             Some(it) => it.clone_from(trouble),
             None => all.push(trouble.clone()),

@@ -3,13 +3,11 @@
 //! Counts cannot show everything: a silent cluster, a missing DaemonSet, or pods beside a share of
 //! zero. The template then has the `observedGeneration` before its own, for which every client waits.
 
+use kogge_model::object::number;
 use serde_json::{Map, Value};
 
 use super::{Report, Template, conditions};
-use crate::{
-    health::{State, WAITS_FOR_CLUSTERS},
-    json::number,
-};
+use crate::health::{State, WAITS_FOR_CLUSTERS};
 
 /// Whether the template has to hide that its generation is observed. Adds a condition with the
 /// reason, unless a controller is only about to observe a change.

@@ -19,6 +19,7 @@ mod pod;
 mod unscheduled;
 
 use jiff::Timestamp;
+use kogge_model::object::number;
 use serde_json::{Map, Value, json};
 
 pub use self::{
@@ -29,10 +30,7 @@ pub use self::{
     unscheduled::{Unscheduled, unscheduled},
 };
 pub use crate::end::{has_ended, is_finished, takes_end_back};
-use crate::{
-    health::{State, is_stale},
-    json::number,
-};
+use crate::health::{State, is_stale};
 
 /// The object on the hub that gets the status.
 #[derive(Clone, Copy, Debug)]

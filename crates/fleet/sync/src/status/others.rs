@@ -1,10 +1,10 @@
 //! The status of Jobs, load balancers, volumes, autoscalers and disruption budgets.
 
+use kogge_model::object::{condition_in, items, text};
 use serde_json::{Map, Value, json};
 
 use super::counts::{lowest, sum};
 use super::{Report, Template, conditions, guard};
-use crate::json::{condition, list, text};
 
 fn texts<'a>(reports: &'a [Report<'_>], pointer: &'a str) -> impl Iterator<Item = &'a str> {
     reports.iter().map(|it| it.status.map_or("", |status| text(status, pointer)))
@@ -30,7 +30,7 @@ pub(super) fn job(
     }
     let with = |kind: &str| -> Vec<&str> {
         let holds = |it: &&Report<'_>| {
-            let found = it.status.and_then(|status| condition(status, kind));
+            let found = it.status.and_then(|status| condition_in(status, kind));
             found.is_some_and(|condition| condition["status"] == "True")
         };
         reports.iter().filter(holds).map(|it| it.cluster).collect()
@@ -57,7 +57,7 @@ pub(super) fn job(
 /// Lists the running Jobs of all clusters and the time of the last start.
 pub(super) fn cron_job(_: &Template<'_>, reports: &[Report<'_>], status: &mut Map<String, Value>) {
     let active: Vec<&Value> =
-        reports.iter().filter_map(|it| it.status).flat_map(|it| list(it, "/active")).collect();
+        reports.iter().filter_map(|it| it.status).flat_map(|it| items(it, "/active")).collect();
     if !active.is_empty() {
         status.insert("active".to_owned(), json!(active));
     }
@@ -75,13 +75,13 @@ pub(super) fn load_balancer(
 ) {
     let mut all: Vec<Value> = Vec::new();
     for address in
-        reports.iter().filter_map(|it| it.status).flat_map(|it| list(it, "/loadBalancer/ingress"))
+        reports.iter().filter_map(|it| it.status).flat_map(|it| items(it, "/loadBalancer/ingress"))
     {
         if !all.contains(address) {
             all.push(address.clone());
         }
     }
-    let has_address = |status: &Value| !list(status, "/loadBalancer/ingress").is_empty();
+    let has_address = |status: &Value| !items(status, "/loadBalancer/ingress").is_empty();
     let is_complete = reports.iter().all(|it| it.is_lost() || it.status.is_some_and(has_address));
     let is_shown = !all.is_empty() && (is_complete || has_address(template.status));
     let balancer = if is_shown { json!({"ingress": all}) } else { json!({}) };

@@ -1,9 +1,9 @@
 //! The status of a Pod that is a template: that of the cluster that is furthest behind.
 
+use kogge_model::object::{condition_in, items, text};
 use serde_json::{Map, Value, json};
 
 use super::{Report, Template};
-use crate::json::{condition, list, text};
 
 /// A template ends only with its last copy, since users delete failed pods and failover skips them.
 const PHASES: [&str; 5] = ["Unknown", "Pending", "Running", "Failed", "Succeeded"];
@@ -31,7 +31,7 @@ pub(super) fn pod(
     if reports.len() == 1 {
         status.extend(select(worst, &ADDRESSES));
     }
-    let conditions = list(worst, "/conditions");
+    let conditions = items(worst, "/conditions");
     if !conditions.is_empty() {
         let failed = reports.iter().find(|it| it.status.is_some_and(|it| it["phase"] == "Failed"));
         let conditions = conditions.iter().map(|it| match failed {
@@ -48,7 +48,7 @@ pub(super) fn pod(
 }
 
 fn progress(status: &Value) -> (Option<usize>, bool, bool) {
-    let holds = |kind| condition(status, kind).is_some_and(|it| it["status"] == "True");
+    let holds = |kind| condition_in(status, kind).is_some_and(|it| it["status"] == "True");
     let phase = PHASES.iter().position(|it| *it == text(status, "/phase"));
     (phase, holds("PodScheduled"), holds("Ready"))
 }

@@ -1,12 +1,10 @@
 //! The rule "never greener than the worst cluster", against models of the clients that wait.
 
+use kogge_model::object::{self, condition_in, text};
 use proptest::{prelude::*, sample::select};
 
 use super::*;
-use crate::{
-    health::{general, health, own_replicas},
-    json::{condition, text},
-};
+use crate::health::{general, health, own_replicas};
 
 /// The generations of the template and of each copy.
 const GENERATIONS: (i64, i64) = (4, 7);
@@ -37,7 +35,7 @@ fn is_rolled_out(it: &Value) -> bool {
 
 /// The test of `kubectl wait --for=condition=KIND`.
 fn has_condition(it: &Value, kind: &str) -> bool {
-    condition(&it["status"], kind).is_some_and(|found| {
+    condition_in(&it["status"], kind).is_some_and(|found| {
         let observed = number(found, "/observedGeneration");
         let observed = observed.or(number(it, "/status/observedGeneration"));
         found["status"] == "True"
@@ -47,7 +45,7 @@ fn has_condition(it: &Value, kind: &str) -> bool {
 
 /// The test of Helm's wait, which is that of kstatus.
 fn is_current(it: &Value) -> bool {
-    let is = |kind| condition(&it["status"], kind).map(|it| it["status"] == "True");
+    let is = |kind| condition_in(&it["status"], kind).map(|it| it["status"] == "True");
     match text(it, "/kind") {
         _ if is("Reconciling") == Some(true) => false,
         "Job" => is("Failed") != Some(true) && !text(it, "/status/startTime").is_empty(),
@@ -147,7 +145,7 @@ fn on_hub(mut hub: Value, divided: bool, members: &[Member], copies: &[Value]) -
         },
     });
     let template = Template {
-        group: crate::json::group(&hub),
+        group: object::group(&hub),
         kind: text(&hub, "/kind"),
         generation: GENERATIONS.0,
         replicas: hub["spec"]["replicas"].as_u64().and_then(|it| it.try_into().ok()),

@@ -1,7 +1,7 @@
+use kogge_model::object::{condition_in, text};
 use proptest::prelude::*;
 
 use super::*;
-use crate::json::{condition, text};
 
 fn now() -> Timestamp {
     "2024-01-01T00:00:30Z".parse().unwrap()
@@ -39,7 +39,7 @@ fn report<'a>(cluster: &'a str, replicas: u32, status: Option<&'a Value>) -> Rep
 }
 
 fn message<'a>(status: &'a Value, kind: &str) -> &'a str {
-    text(condition(status, kind).unwrap(), "/message")
+    text(condition_in(status, kind).unwrap(), "/message")
 }
 
 #[test]
@@ -56,8 +56,11 @@ fn divided_replicas_are_summed_and_counted_by_cluster() {
     assert_eq!(got["availableReplicas"], 5);
     assert_eq!(got["observedGeneration"], 4);
     insta::assert_snapshot!(message(&got, "Available"), @"available on 3 of 3 clusters: member1 2/2, member2 2/2, member3 1/1");
-    assert_eq!(condition(&got, "Progressing").unwrap()["reason"], "NewReplicaSetAvailable");
-    assert_eq!(condition(&got, "Available").unwrap()["lastTransitionTime"], "2024-01-01T00:00:30Z");
+    assert_eq!(condition_in(&got, "Progressing").unwrap()["reason"], "NewReplicaSetAvailable");
+    assert_eq!(
+        condition_in(&got, "Available").unwrap()["lastTransitionTime"],
+        "2024-01-01T00:00:30Z"
+    );
 }
 
 #[test]
@@ -80,7 +83,7 @@ fn the_generation_is_observed_when_every_cluster_has_reported_it() {
     let reports = [report("a", 2, Some(&two)), report("b", 2, None)];
     let got = aggregate(&template("Deployment", true, 4, &before), &reports, now()).unwrap();
     assert_eq!(got["observedGeneration"], 3);
-    let available = condition(&got, "Available").unwrap();
+    let available = condition_in(&got, "Available").unwrap();
     assert_eq!(available["status"], "False");
     assert_eq!(available["lastTransitionTime"], "2024-01-01T00:00:00Z");
     insta::assert_snapshot!(message(&got, "Available"), @"available on 1 of 2 clusters: a 2/2, b 0/2");
@@ -140,7 +143,7 @@ fn a_job_is_complete_when_all_are_and_failed_when_one_is() {
     let got =
         aggregate(&job, &[report("a", 1, Some(&complete)), report("b", 1, Some(&failed))], now())
             .unwrap();
-    assert!(condition(&got, "Complete").is_none());
+    assert!(condition_in(&got, "Complete").is_none());
     insta::assert_snapshot!(message(&got, "Failed"), @"failed on b");
 }
 

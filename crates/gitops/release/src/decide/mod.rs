@@ -19,8 +19,8 @@ use jiff::Timestamp;
 use kogge_api::{
     ConditionStatus::Unknown,
     flux::{DriftMode, HelmRelease, HelmReleaseStatus},
-    format_duration, parse_duration,
 };
+use kogge_model::duration;
 
 pub use self::record::{Finished, record};
 use self::{
@@ -195,7 +195,7 @@ pub fn awaits_objects(status: &mut HelmReleaseStatus, reason: Option<&str>) {
 
 /// The time until a HelmRelease without a running action is checked again.
 pub fn next_check(it: &HelmRelease, wait: Option<Wait>, now: Timestamp) -> Duration {
-    let interval = parse_duration(&it.spec.interval).unwrap_or_default().max(SHORTEST_INTERVAL);
+    let interval = duration::parse_go(&it.spec.interval).unwrap_or_default().max(SHORTEST_INTERVAL);
     let rest = wait.map(|it| it.until.duration_since(now).try_into().unwrap_or_default());
     rest.map_or(interval, |it| interval.min(it))
 }
@@ -211,7 +211,7 @@ pub fn timeout(it: &HelmRelease, action: Action) -> Duration {
         Action::Uninstall | Action::UninstallFailed => &spec.uninstall.timeout,
         Action::Leave | Action::Unlock | Action::TakeOver | Action::CorrectDrift => &spec.timeout,
     };
-    parse_duration(own).or_else(|| parse_duration(&spec.timeout)).unwrap_or(DEFAULT_TIMEOUT)
+    duration::parse_go(own).or_else(|| duration::parse_go(&spec.timeout)).unwrap_or(DEFAULT_TIMEOUT)
 }
 
 fn annotation<'a>(it: &'a HelmRelease, key: &str) -> &'a str {
@@ -268,7 +268,7 @@ impl Draft<'_> {
 }
 
 fn start(draft: &mut Draft<'_>, action: Action, seen: &Observed<'_>) {
-    let timeout = format_duration(timeout(seen.release, action));
+    let timeout = duration::format_millis(timeout(seen.release, action));
     let message = format!("Running '{}' action with timeout of {timeout}", action.name());
     draft.remove(STALLED);
     draft.set(RECONCILING, true, "Progressing", &message);

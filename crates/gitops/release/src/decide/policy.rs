@@ -2,17 +2,14 @@
 
 use std::time::Duration;
 
-use kogge_api::{
-    flux::{self, HelmRelease, HelmReleaseStatus},
-    parse_duration,
-};
+use kogge_api::flux::{self, HelmRelease, HelmReleaseStatus};
+use kogge_model::{backoff::Backoff, duration};
 
 use super::Action;
 
 const DEFAULT_RETRY_INTERVAL: Duration = Duration::from_mins(5);
 /// The wait after the first failure. Each wait is twice the one before, up to the longest.
-const FIRST_BACKOFF: Duration = Duration::from_millis(750);
-const LONGEST_BACKOFF: Duration = Duration::from_mins(15);
+const RETRY: Backoff = Backoff::new(Duration::from_millis(750), Duration::from_mins(15));
 
 pub(super) struct Policy<'a> {
     /// `Install` or `Upgrade`.
@@ -54,14 +51,14 @@ impl<'a> Policy<'a> {
     pub fn retry_interval(&self) -> Option<Duration> {
         let strategy = &self.options.strategy;
         (strategy.name == "RetryOnFailure")
-            .then(|| parse_duration(&strategy.retry_interval).unwrap_or(DEFAULT_RETRY_INTERVAL))
+            .then(|| duration::parse_go(&strategy.retry_interval).unwrap_or(DEFAULT_RETRY_INTERVAL))
     }
 
     /// The time between a failure and the next attempt.
     pub fn backoff(&self, status: &HelmReleaseStatus) -> Duration {
         let doublings = u32::try_from(status.failures.clamp(1, 20) - 1).unwrap_or(0);
-        let backoff = (FIRST_BACKOFF * (1 << doublings)).min(LONGEST_BACKOFF);
-        self.retry_interval().map_or(backoff, |it| it.max(FIRST_BACKOFF))
+        let backoff = RETRY.after(doublings);
+        self.retry_interval().map_or(backoff, |it| it.max(RETRY.first))
     }
 
     pub fn ignores_tests(&self) -> bool {

@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_api::{
-    flux::{HelmRelease, ReleaseSnapshot},
-    format_duration,
-};
+use kogge_api::flux::{HelmRelease, ReleaseSnapshot};
+use kogge_model::duration;
 
 use super::{
     Action, Plan, Wait,
@@ -82,7 +80,7 @@ pub fn record(it: &HelmRelease, done: &Finished, storage: &Storage, now: Timesta
 fn released(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool {
     let (policy, name) = (Policy::of(draft.release, done.action), done.action.name());
     name.clone_into(&mut draft.status.last_attempted_release_action);
-    draft.status.last_attempted_release_action_duration = format_duration(done.duration);
+    draft.status.last_attempted_release_action_duration = duration::format_millis(done.duration);
     draft.remove(TEST_SUCCESS);
     draft.remove(REMEDIATED);
     if done.action == Action::Install {

@@ -4,8 +4,9 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition, ConditionStatus, find_condition,
     flux::{HelmRelease, HelmReleaseStatus, ReleaseSnapshot},
-    format_duration, set_condition, whole_seconds,
+    set_condition, whole_seconds,
 };
+use kogge_model::duration;
 
 use super::{Action, Event, Plan, policy::Policy};
 use crate::stored::Stored;
@@ -82,7 +83,7 @@ impl<'a> Draft<'a> {
     pub fn retry_later(&mut self) {
         self.summarize();
         let interval = Policy::active(self.release, &self.status).retry_interval();
-        let message = interval.map(|it| format!("retrying after {}", format_duration(it)));
+        let message = interval.map(|it| format!("retrying after {}", duration::format_millis(it)));
         let message = message.or_else(|| self.get(READY).map(|it| it.message.clone()));
         self.remove(STALLED);
         self.set(RECONCILING, true, "ProgressingWithRetry", message.unwrap_or_default());

@@ -1,6 +1,7 @@
 //! The command line of Helm for a job. A user's text is never an argument of its own before `--`.
 
-use kogge_api::{flux, format_duration};
+use kogge_api::flux;
+use kogge_model::duration;
 
 use super::{Job, post_render};
 use crate::{Action, Target, stored::INPUTS, timeout};
@@ -36,7 +37,7 @@ pub(super) fn arguments(job: &Job) -> Vec<String> {
         }
     };
     line.value("namespace", &target.namespace);
-    line.value("timeout", &format_duration(timeout(&job.release, job.action)));
+    line.value("timeout", &duration::format_millis(timeout(&job.release, job.action)));
     let names = ["--".to_owned(), target.name].into_iter().chain(last);
     [command.to_owned()].into_iter().chain(line.words).chain(names).collect()
 }

@@ -14,9 +14,10 @@ mod waiting;
 
 use std::{ffi::OsString, fs, io, os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
 
-use kogge_api::{flux::HelmRelease, format_duration};
+use kogge_api::flux::HelmRelease;
 use kogge_client::Client;
 use kogge_git::{Access, Confined};
+use kogge_model::duration;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -92,7 +93,7 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
     let limit = crate::timeout(&job.release, job.action).saturating_mul(MOST_STEPS);
     let limit = limit.saturating_add(RENDER_TIMEOUT);
     let mut helm = start(program, job, place, &gateway, limit).await.map_err(failed)?;
-    let too_long = |it| format!("helm took longer than {}", format_duration(it));
+    let too_long = |it| format!("helm took longer than {}", duration::format_millis(it));
     if job.renders() {
         let answered = timeout(RENDER_TIMEOUT, post_render::answer(&mut helm, place, job));
         answered.await.map_err(|_| too_long(RENDER_TIMEOUT) + " to render the chart")??;

@@ -2,7 +2,10 @@
 
 use anyhow::Context as _;
 use kogge_client::{Client, Credentials};
-use kogge_model::{command, object};
+use kogge_model::{
+    command,
+    object::{self, is_ready},
+};
 use serde_json::{Value, json};
 
 use super::requests::{find, merge, wait};
@@ -67,10 +70,6 @@ impl Cluster {
 
 pub fn is_joined(cluster: &Value) -> bool {
     cluster["spec"]["syncMode"] == "Pull" || is_ready(cluster)
-}
-
-fn is_ready(cluster: &Value) -> bool {
-    object::condition(cluster, "Ready").is_some_and(|it| it["status"] == "True")
 }
 
 /// Combines the properties by which policies select a cluster. Values on the hub win.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, text::Table};
 
 use super::{
     cluster::Cluster,
@@ -52,16 +52,13 @@ fn objects(plan: &Plan) -> Vec<String> {
             rows.entry(&step.key).or_default().1.entry(verb(step)).or_default().push(share);
         }
     }
-    let width = rows.keys().map(|it| it.to_string().len()).max().unwrap_or(0);
-    let line = |name: &str, hub: &str, clusters: &str| {
-        format!("{name:width$}  {hub:4}  {clusters}").trim_end().to_owned()
-    };
+    let line = |name: &str, hub: &str, clusters: &str| [name, hub, clusters].map(str::to_owned);
     let mut lines = vec![line("NAME", "HUB", "CLUSTERS (REPLICAS)")];
     for (key, (hub, actions)) in rows {
         let actions = actions.iter().map(|(verb, names)| format!("{verb} on {}", names.join(", ")));
         lines.push(line(&key.to_string(), hub, &actions.collect::<Vec<_>>().join("; ")));
     }
-    lines
+    Table::NARROW.format(&lines).lines().map(str::to_owned).collect()
 }
 
 fn verb(step: &Step) -> &'static str {

@@ -10,7 +10,7 @@ use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::{Error, Fault};
 use kogge_hub::pull::APPROVED_WITH_WARNING;
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, backoff::Backoff, object};
 use kube::Client;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
@@ -24,10 +24,8 @@ const TOTAL_TIMEOUT: Duration = Duration::from_mins(10);
 /// The time in which 401 is retried, since a busy hub may not have read a new token yet.
 const NEW_TOKEN_GRACE: Duration = Duration::from_secs(5);
 
-/// The first wait if the hub's response has no `Retry-After`. Each wait is twice the one before, up
-/// to [`LONGEST_RETRY`].
-const FIRST_RETRY: Duration = Duration::from_millis(250);
-const LONGEST_RETRY: Duration = Duration::from_secs(10);
+/// The waits between attempts, before their jitter.
+const RETRY: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10));
 
 /// The time limit of one HTTP request.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
@@ -131,7 +129,7 @@ fn requested_wait(error: &kube::Error) -> Option<Duration> {
 /// Returns the wait after an attempt, counted from 0. `random`, between 0 and 1, spreads the
 /// retries of agents that start at the same time.
 fn pause(attempt: u32, retry_after: Option<Duration>, random: f64) -> Duration {
-    let half = FIRST_RETRY.saturating_mul(1 << attempt.min(10)).min(LONGEST_RETRY) / 2;
+    let half = RETRY.after(attempt) / 2;
     retry_after.unwrap_or(half) + half.mul_f64(random)
 }
 

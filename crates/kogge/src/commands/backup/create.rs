@@ -4,12 +4,11 @@ use std::io::Write;
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_backup::{Backup, BackupPhase, BackupSummary, names};
-use kogge_model::{command, terminal::printable};
+use kogge_model::{command, terminal::printable, text::count};
 
 use super::{
     Output,
     access::hub::{Hub, Kind},
-    counted,
     follow::{ProgressLine, interruptible, until_done},
     list,
     request::Request,
@@ -90,7 +89,7 @@ fn progress_of(parts: &[Backup]) -> String {
     let (done, running): (Vec<_>, Vec<_>) =
         parts.iter().partition(|it| it.status.phase.is_finished());
     let objects = parts.iter().filter_map(|it| it.status.progress).map(|it| it.items_backed_up);
-    let objects = counted(objects.sum(), "object");
+    let objects = count(objects.sum(), "object");
     let waits = running.iter().map(|it| &it.status.message).find(|it| !it.is_empty());
     let waits = waits.map(|it| format!("; {it}")).unwrap_or_default();
     format!("{} of {} done, {objects}{waits}", done.len(), parts.len())
@@ -118,7 +117,7 @@ fn note(backup: &Backup) -> Option<String> {
     let warned = || {
         format!(
             "{}; see: {run}",
-            counted(warnings, "warning"),
+            count(warnings, "warning"),
             run = command!("kogge backup describe {}", name)
         )
     };

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use jiff::Timestamp;
 use kogge_backup::{Backup, BackupSummary, Results, names};
 use kogge_bucket::{File, Keys, Stored};
-use kogge_model::terminal::printable;
+use kogge_model::{terminal::printable, text::Table};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
     access::{Catalog, FromArgs},
     list,
 };
-use crate::{clock, commands::get::table::aligned, kubeconfig::Target};
+use crate::{clock, kubeconfig::Target};
 
 /// Show the state of a backup, its objects by kind, and its errors and warnings
 #[derive(Debug, clap::Args)]
@@ -84,7 +84,7 @@ impl Description {
                 rows.push(vec![printable(kind), names.len().to_string()]);
             }
         }
-        aligned(&rows)
+        Table::KUBECTL.format(&rows)
     }
 }
 
@@ -114,7 +114,7 @@ fn facts(backup: &Backup) -> String {
     let rows = facts.into_iter().filter_map(|(label, value)| {
         Some(vec![format!("{label}:"), printable(&value.filter(|it| !it.is_empty())?)])
     });
-    aligned(&rows.collect::<Vec<_>>())
+    Table::KUBECTL.format(&rows.collect::<Vec<_>>())
 }
 
 async fn json_of<T: DeserializeOwned + Default>(stored: &Stored, file: File) -> anyhow::Result<T> {

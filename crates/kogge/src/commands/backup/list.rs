@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use kogge_backup::{
     Backup, BackupSummary, Protection, ProtectionState, Schedule, newest_first, protection,
 };
-use kogge_model::terminal::printable;
+use kogge_model::{terminal::printable, text::Table};
 
 use super::{
     Output,
@@ -16,7 +16,6 @@ use super::{
 };
 use crate::{
     clock,
-    commands::get::table::aligned,
     kubeconfig::{Target, cluster_names},
 };
 
@@ -90,5 +89,5 @@ fn unprotected(sources: &[Protection], now: Timestamp) -> String {
 fn with_titles(titles: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = vec![titles.iter().map(|it| it.to_uppercase()).collect()];
     table.extend(rows.into_iter().map(|row| row.iter().map(|it| printable(it)).collect()));
-    aligned(&table)
+    Table::KUBECTL.format(&table)
 }

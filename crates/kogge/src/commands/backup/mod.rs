@@ -110,8 +110,3 @@ pub(super) fn name(text: &str) -> Result<String, String> {
             .to_owned()
     })
 }
-
-/// Returns a number with its noun: `1 object`, `2 objects`.
-pub(super) fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}

@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{bail, ensure};
-use kogge_backup::{BackupSpec, GoDuration, matches_glob, names};
+use kogge_backup::{BackupSpec, GoDuration, names};
 use kogge_client::Client;
-use kogge_model::object;
+use kogge_model::{duration::parse_flag, glob::Syntax, object};
 
 use super::{
     access::{
@@ -15,7 +15,7 @@ use super::{
     filters::Filters,
     grant, location,
 };
-use crate::{commands::hub::archive::age, kubeconfig::cluster_names};
+use crate::kubeconfig::cluster_names;
 
 #[derive(Debug, clap::Args)]
 #[group(skip)]
@@ -37,7 +37,7 @@ pub struct Request {
     #[arg(long, conflicts_with = "clusters")]
     hub_only: bool,
     /// Time after which the hub deletes a backup, such as 72h or 90d [default: 30d]
-    #[arg(long, value_name = "TIME", value_parser = age)]
+    #[arg(long, value_name = "TIME", value_parser = parse_flag)]
     ttl: Option<Duration>,
     /// Do not run `kogge backup grant` for the first backup of clusters
     #[arg(long)]
@@ -110,10 +110,12 @@ impl Request {
 pub async fn clusters(hub: &Client, patterns: &[String]) -> anyhow::Result<Vec<String>> {
     let mut names = cluster_names(hub).await?;
     for pattern in patterns {
-        let is_used = names.iter().any(|it| matches_glob(pattern, it));
+        let is_used = names.iter().any(|it| Syntax::Velero.matches(pattern, it));
         ensure!(is_used, "the fleet has no cluster {pattern}; see: kubectl get clusters");
     }
-    names.retain(|name| patterns.is_empty() || patterns.iter().any(|it| matches_glob(it, name)));
+    names.retain(|name| {
+        patterns.is_empty() || patterns.iter().any(|it| Syntax::Velero.matches(it, name))
+    });
     Ok(names)
 }
 

@@ -5,13 +5,12 @@ use std::{fmt, io::Write};
 use anyhow::bail;
 use kogge_backup::{Backup, BackupPhase, names::VERIFIED};
 use kogge_bucket::{Keys, Limits};
-use kogge_model::{command, terminal::printable};
+use kogge_model::{command, terminal::printable, text::count};
 use serde::Serialize;
 
 use super::{
     Output,
     access::{Catalog, FromArgs, KeyArgs},
-    counted,
 };
 use crate::{clock, commands::check::Failed, kubeconfig::Target};
 
@@ -110,7 +109,7 @@ pub fn gaps(backup: &Backup) -> Option<String> {
 pub fn judge(grades: &[Grade]) -> anyhow::Result<()> {
     let failed = grades.iter().filter(|it| Grade::NotTested <= **it).count();
     if 0 < failed {
-        bail!("{failed} of {} did not pass", counted(grades.len() as u64, "backup"));
+        bail!("{failed} of {} did not pass", count(grades.len() as u64, "backup"));
     }
     if grades.contains(&Grade::NotAssessable) {
         bail!(Failed::NotAssessable);
@@ -149,7 +148,7 @@ impl Verified {
     fn text(&self) -> String {
         let mut text = format!("{}: {}", printable(&self.backup), self.result);
         if self.result == Grade::Passed {
-            text += &format!(", {}", counted(self.objects, "object"));
+            text += &format!(", {}", count(self.objects, "object"));
         }
         let unchecked = self.not_checked.iter().map(|it| format!("not checked: {it}"));
         for line in self.problems.iter().cloned().chain(unchecked) {

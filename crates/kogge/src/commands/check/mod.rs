@@ -14,7 +14,7 @@ use std::{fs, io::Write, path::PathBuf, time::Duration};
 use anyhow::{Context as _, anyhow, ensure};
 use kogge_checks::{Cluster, Exceptions, Group, Report, Rule, Snapshot, output, security};
 use kogge_client::Client;
-use kogge_model::names;
+use kogge_model::{duration, names};
 use kogge_survey::Request;
 
 pub use self::verdict::Failed;
@@ -55,7 +55,7 @@ pub struct Args {
     namespace: Option<String>,
     /// Time to wait for each response
     #[arg(long, value_name = "DURATION", default_value = "30s", conflicts_with = "input",
-        value_parser = super::hub::duration)]
+        value_parser = duration::parse_flag)]
     timeout: Duration,
     #[command(flatten)]
     manifests: manifests::Flags,

@@ -14,8 +14,8 @@ use anyhow::ensure;
 use clap::ValueEnum;
 use futures::{StreamExt as _, stream};
 use kogge_client::Client;
-use kogge_model::terminal::printable;
 use kogge_model::{Selector, names};
+use kogge_model::{duration, terminal::printable};
 
 use self::fetch::{Listing, Query};
 use crate::{kubeconfig::Target, selection};
@@ -50,7 +50,7 @@ pub struct Args {
     #[arg(short, long, value_enum)]
     output: Option<Output>,
     /// Time to wait for each response of a cluster
-    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = super::hub::duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration::parse_flag)]
     timeout: Duration,
     #[command(flatten)]
     target: Target,

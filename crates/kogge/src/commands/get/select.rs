@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::ensure;
 use kogge_client::Client;
+use kogge_model::glob::matches;
 
 use crate::{kubeconfig::cluster_names, selection};
 
@@ -27,28 +28,4 @@ pub(super) async fn clusters(hub: &Client, patterns: &[String]) -> anyhow::Resul
     }
     names.retain(|name| patterns.is_empty() || patterns.iter().any(|it| matches(it, name)));
     Ok(names)
-}
-
-fn matches(pattern: &str, name: &str) -> bool {
-    let Some((first, rest)) = pattern.split_once('*') else { return pattern == name };
-    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let Some(inner) = name.strip_prefix(first).and_then(|it| it.strip_suffix(last)) else {
-        return false;
-    };
-    middle.split('*').try_fold(inner, |rest, part| Some(rest.split_once(part)?.1)).is_some()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn star_matches_any_text() {
-        for pattern in ["eu-1", "*", "eu-*", "*-1", "e*-*", "eu-1**"] {
-            assert!(matches(pattern, "eu-1"), "{pattern}");
-        }
-        for pattern in ["eu", "us-*", "*-2", "eu-*-1", "*1*u*"] {
-            assert!(!matches(pattern, "eu-1"), "{pattern}");
-        }
-    }
 }

@@ -4,16 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{object::text, terminal::printable};
+use kogge_model::{object::text, terminal::printable, text::Table};
 use serde_json::Value;
 
 use super::fetch::Listing;
-
-/// The spaces between columns, as in kubectl.
-const GAP: usize = 3;
-
-/// A longer cell does not widen its column. Otherwise one cell could inflate every line.
-const WIDEST: usize = 253;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Layout {
@@ -33,7 +27,7 @@ pub(super) fn tables(listings: &[Listing], layout: Layout) -> String {
     }
     let tables = kinds.iter().map(|(kind, listings)| {
         let (kind, table) =
-            (printable(kind.trim_end_matches('.')), aligned(&rows(listings, layout)));
+            (printable(kind.trim_end_matches('.')), Table::KUBECTL.format(&rows(listings, layout)));
         if kinds.len() == 1 { table } else { format!("{kind}:\n{table}") }
     });
     tables.collect::<Vec<_>>().join("\n")
@@ -89,19 +83,6 @@ fn cell(value: Option<&Value>) -> String {
         Some(Value::String(text)) => printable(text),
         Some(other) => printable(&other.to_string()),
     }
-}
-
-pub fn aligned(rows: &[Vec<String>]) -> String {
-    let width = |column: usize| {
-        let lengths = rows.iter().map(|it| it[column].chars().count());
-        lengths.filter(|it| *it <= WIDEST).max().unwrap_or(0)
-    };
-    let widths: Vec<usize> = (0..rows.first().map_or(0, Vec::len)).map(width).collect();
-    let line = |row: &Vec<String>| {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
-        cells.collect::<Vec<_>>().join(&" ".repeat(GAP)).trim_end().to_owned() + "\n"
-    };
-    rows.iter().map(line).collect()
 }
 
 #[cfg(test)]

@@ -1,7 +1,9 @@
 //! Formats a gossip report as a table.
 
-use kogge_checks::prose::count;
-use kogge_model::names::is_hub;
+use kogge_model::{
+    names::is_hub,
+    text::{self, count},
+};
 use kogge_net::{AmountReport, CapacityReport, FleetReport, MemberReport, ServicesReport};
 
 /// The fleet detects failed clusters only if others can connect to this many of its agents.
@@ -17,17 +19,7 @@ pub(super) fn table(report: &FleetReport, wide: bool) -> String {
     let head = NARROW.iter().chain(WIDE.iter().filter(|_| wide));
     rows.push(head.map(ToString::to_string).collect());
     rows.extend(report.members.iter().map(|it| row(it, report, wide)));
-    let columns = rows[0].len();
-    let widths: Vec<usize> = (0..columns)
-        .map(|at| rows.iter().map(|it| it[at].chars().count()).max().unwrap_or(0))
-        .collect();
-    let mut text = String::new();
-    for row in rows {
-        let cells = row.iter().zip(&widths).map(|(it, width)| format!("{it:width$}"));
-        text.push_str(cells.collect::<Vec<_>>().join("   ").trim_end());
-        text.push('\n');
-    }
-    text
+    text::table(&rows)
 }
 
 /// Returns the notes below the table, or an empty text.
@@ -130,19 +122,9 @@ fn describe(vote: &str) -> &str {
     }
 }
 
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "an age is positive, and is shown in whole units"
-)]
+#[expect(clippy::cast_possible_truncation, reason = "an age is shown in whole units")]
 fn age(seconds: f64) -> String {
-    match seconds {
-        s if s < 10.0 => format!("{s:.1}s"),
-        s if s < 120.0 => format!("{}s", s as u64),
-        s if s < 7_200.0 => format!("{}m", s as u64 / 60),
-        s if s < 172_800.0 => format!("{}h", s as u64 / 3_600),
-        s => format!("{}d", s as u64 / 86_400),
-    }
+    if seconds < 10.0 { format!("{seconds:.1}s") } else { text::age(seconds as i64) }
 }
 
 #[cfg(test)]

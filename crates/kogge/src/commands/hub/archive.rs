@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use jiff::{Span, SpanRelativeTo};
 use kogge_archive::Bounds;
 use kogge_hub::Hub;
-use kogge_model::Quantity;
+use kogge_model::{Quantity, duration::parse_flag};
 
 /// The directory of the archive in the data directory.
 pub const DIR: &str = "hub/events";
@@ -17,7 +17,7 @@ const MIN_BYTES: u64 = 1 << 20;
 #[command(next_help_heading = "Event archive")]
 pub struct ArchiveArgs {
     /// Time for which the hub keeps the Events of all clusters, for `kogge events`
-    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = age)]
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_flag)]
     event_archive_max_age: Duration,
     /// Disk space for these Events. Above it, the cluster with the most Events loses its oldest
     #[arg(long, value_name = "SIZE", default_value = "1Gi", value_parser = size)]
@@ -37,16 +37,6 @@ impl ArchiveArgs {
     }
 }
 
-/// Parses a duration above zero that may have days and weeks.
-pub fn age(text: &str) -> Result<Duration, String> {
-    let span = text.parse::<Span>().ok();
-    let duration = span.and_then(|it| it.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
-    match duration {
-        Some(it) if it.is_positive() => Ok(it.unsigned_abs()),
-        _ => Err("it must be a duration above 0, such as 30d or 12h".to_owned()),
-    }
-}
-
 fn size(text: &str) -> Result<u64, String> {
     let bytes = text.parse::<Quantity>().ok().and_then(|it| u64::try_from(it.units()).ok());
     let bytes = bytes.filter(|it| MIN_BYTES <= *it);
@@ -60,13 +50,13 @@ mod tests {
     #[test]
     fn defaults_of_the_flags_are_those_of_the_archive() {
         let Bounds { max_age, max_bytes } = Bounds::default();
-        assert_eq!((age("30d"), size("1Gi")), (Ok(max_age), Ok(max_bytes)));
+        assert_eq!((parse_flag("30d"), size("1Gi")), (Ok(max_age), Ok(max_bytes)));
     }
 
     #[test]
     fn bounds_without_room_are_refused() {
         for text in ["0s", "-1d", "30", "1 month"] {
-            assert!(age(text).is_err(), "{text}");
+            assert!(parse_flag(text).is_err(), "{text}");
         }
         for text in ["0", "-1Gi", "500m", "1Ki", "1GB"] {
             assert!(size(text).is_err(), "{text}");

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use kogge_apiserver::serve::Limits;
-
-use super::duration;
+use kogge_model::duration::parse_flag;
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 #[command(next_help_heading = "Request limits")]
@@ -17,7 +16,7 @@ pub struct LimitArgs {
         default_value_t = Limits::default().max_mutating_requests_inflight)]
     max_mutating_requests_inflight: usize,
     /// Time limit of a request, including the upload of its body. Watches are not limited
-    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = parse_flag)]
     request_timeout: Duration,
     /// Number of requests at the same time on one HTTP/2 connection; 0 for no limit
     #[arg(long, value_name = "NUMBER",

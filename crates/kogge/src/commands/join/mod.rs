@@ -24,12 +24,11 @@ use kogge_hub::{
     ENDPOINT, EndpointRecord,
     pull::{IDENTITY_PATH, set_location},
 };
-use kogge_model::{Resource, command, object::text};
+use kogge_model::{Resource, command, duration::parse_flag, object::text};
 use serde_json::{Value, json};
 
 use self::{changes::Changes, ready::Readiness};
 use crate::{
-    commands::hub::archive::age,
     kubeconfig::{Access, Loaded, Target},
     stop::Stop,
 };
@@ -78,7 +77,7 @@ pub struct Args {
     #[arg(long)]
     take_over: bool,
     /// Undo the join if the cluster is not Ready after this time
-    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = age)]
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_flag)]
     timeout: Duration,
     /// Neither try the hub's token nor wait until the cluster is Ready
     #[arg(long, conflicts_with = "timeout")]

@@ -5,12 +5,12 @@ use std::io::Write;
 use anyhow::{Context as _, bail, ensure};
 use kogge_backup::{Mode, Report, Restore, RestorePhase, RestoreStatus, Results, Source, names};
 use kogge_bucket::{File, read_restore_file};
+use kogge_model::text::count;
 use serde_json::json;
 
 use crate::commands::backup::{
     Output,
     access::hub::{Hub, Kind},
-    counted,
     follow::{ProgressLine, until_done},
 };
 
@@ -52,11 +52,7 @@ pub async fn run(
     let (phase, counts) = (status.phase, report.summary(Mode::Restore));
     let text = format!("{}Restore {name} is {phase}. {counts}\n", results.text());
     output.write(&json!({"restore": object, "results": results}), &text, out)?;
-    ensure!(
-        phase == RestorePhase::Completed,
-        "the restore had {}",
-        counted(status.errors, "error")
-    );
+    ensure!(phase == RestorePhase::Completed, "the restore had {}", count(status.errors, "error"));
     Ok(())
 }
 
@@ -84,7 +80,7 @@ fn progress(restore: &Restore) -> String {
     if !message.is_empty() {
         return message.clone();
     }
-    format!("{} of {}", progress.items_restored, counted(progress.total_items, "object"))
+    format!("{} of {}", progress.items_restored, count(progress.total_items, "object"))
 }
 
 /// A read-only location has no file of results, and the caller may lack the right to read it. The
@@ -95,8 +91,7 @@ async fn results(hub: &Hub, name: &str, status: &RestoreStatus) -> Results {
     stored.unwrap_or_else(|| {
         let mut results = Results::default();
         results.errors.velero.extend((0 < status.errors).then(|| status.message.clone()));
-        let warnings =
-            format!("{}, whose text cannot be read", counted(status.warnings, "warning"));
+        let warnings = format!("{}, whose text cannot be read", count(status.warnings, "warning"));
         results.warnings.velero.extend((0 < status.warnings).then_some(warnings));
         results
     })

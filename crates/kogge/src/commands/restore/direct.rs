@@ -12,15 +12,13 @@ use anyhow::ensure;
 use futures::{FutureExt as _, future};
 use kogge_backup::{Mode, Restore};
 use kogge_bucket::{Limits, Stored};
+use kogge_model::text::count;
 use kogge_transfer::{Checkpoint, Contents, Restoring};
 
 use super::{Args, Destination};
 use crate::{
     clock,
-    commands::backup::{
-        counted,
-        follow::{ProgressLine, interruptible},
-    },
+    commands::backup::follow::{ProgressLine, interruptible},
 };
 
 pub async fn run(
@@ -44,7 +42,7 @@ pub async fn run(
     };
     args.output.write(&report, &report.text(mode), out)?;
     let subject = if args.dry_run { "dry run" } else { "restore" };
-    ensure!(report.errors() == 0, "the {subject} had {}", counted(report.errors(), "error"));
+    ensure!(report.errors() == 0, "the {subject} had {}", count(report.errors(), "error"));
     Ok(())
 }
 
@@ -53,7 +51,7 @@ fn with_progress(mut options: Restoring) -> Restoring {
     options.save = Arc::new(move |checkpoint: Checkpoint| {
         let progress = checkpoint.progress();
         if let Ok(mut line) = line.lock() {
-            line.show(&format!("{} of {}", progress.done, counted(progress.total, "object")));
+            line.show(&format!("{} of {}", progress.done, count(progress.total, "object")));
         }
         future::ok(()).boxed()
     });

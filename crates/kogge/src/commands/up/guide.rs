@@ -78,16 +78,16 @@ fn quoted(path: &Path) -> Command {
 mod tests {
     use super::*;
 
-    const README: &str = include_str!("../../../../../README.md");
+    const TUTORIAL: &str = include_str!("../../../../../docs/tutorial.md");
 
     #[test]
-    fn readme_shows_the_printed_text() {
+    fn tutorial_shows_the_printed_text() {
         let (kubeconfig, mut shown) = (command!("~/.local/share/kogge/kubeconfig"), Vec::new());
         let lines = with_kubectl(&command!("kogge"), &kubeconfig, "member3");
         let repository = command!("~/.local/share/kogge/my-project");
         print(&lines, &kubeconfig, &repository, &mut shown).expect("written");
         let shown = String::from_utf8(shown).expect("text");
-        assert!(README.contains(&shown), "README.md does not have:\n{shown}");
+        assert!(TUTORIAL.contains(&shown), "docs/tutorial.md does not have:\n{shown}");
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::{io::Write, time::Duration};
 
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_client::Client;
+use kogge_model::object::{self, is_true};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -94,15 +95,7 @@ async fn wait_for(
     Ok(Ok(()))
 }
 
-fn find<'a>(object: &'a Value, condition: &str) -> Option<&'a Value> {
-    object.pointer("/status/conditions")?.as_array()?.iter().find(|it| it["type"] == condition)
-}
-
-fn is_true(object: &Value, condition: &str) -> bool {
-    find(object, condition).is_some_and(|it| it["status"] == "True")
-}
-
 fn message(object: &Value, condition: &str) -> String {
-    let message = find(object, condition).and_then(|it| it["message"].as_str());
+    let message = object::condition(object, condition).and_then(|it| it["message"].as_str());
     message.unwrap_or("no status yet").to_owned()
 }

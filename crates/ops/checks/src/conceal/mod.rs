@@ -5,11 +5,13 @@
 mod credentials;
 mod secret;
 
+use kogge_model::{
+    json::text,
+    object::{group_of, pod_template_path},
+};
 use serde_json::{Value, json};
 
 pub use secret::describe_secret;
-
-use crate::object::{group_of, template_path, text};
 
 const REDACTED: &str = "REDACTED";
 
@@ -18,7 +20,7 @@ const REDACTED: &str = "REDACTED";
 /// The object's field `credentials` then lists a clause for each, which names its place.
 pub fn redact_credentials(object: &mut Value) {
     let group = group_of(text(&object["apiVersion"]));
-    let found = if let Some(path) = template_path(group, text(&object["kind"])) {
+    let found = if let Some(path) = pod_template_path(group, text(&object["kind"])) {
         let template = path.iter().try_fold(&mut *object, |value, key| value.get_mut(key));
         template.and_then(|it| it.get_mut("spec")).map(redact_environment)
     } else if group.is_empty() && object["kind"] == "ConfigMap" {

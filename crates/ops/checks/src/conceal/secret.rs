@@ -2,10 +2,9 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use kogge_model::json::text;
 use serde_json::{Value, json};
 use x509_parser::pem::Pem;
-
-use crate::object::text;
 
 /// Endings of the keys that hold public data.
 const PUBLIC: [&str; 4] = [".crt", ".pub", "known_hosts", "username"];

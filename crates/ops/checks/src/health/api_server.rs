@@ -1,6 +1,7 @@
 //! Faults that block requests to a cluster's API: webhooks, aggregated APIs, stuck namespaces.
 
 use jiff::Timestamp;
+use kogge_model::json::{items, text};
 use serde_json::Value;
 
 use super::status::{
@@ -12,7 +13,7 @@ use crate::kinds::{
     API_SERVICE, DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, MUTATING_WEBHOOKS, NAMESPACE, NODE, POD,
     SERVICE, STATEFUL_SET, VALIDATING_WEBHOOKS,
 };
-use crate::{Cluster, Finding, Key, Mend, Object, Rule, Severity, Snapshot, items, text};
+use crate::{Cluster, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
 
 pub const WEBHOOK_DOWN: Rule = Rule {
     id: "webhook-unavailable",

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_model::json::text;
 
 use super::status::time;
-use crate::{Cluster, Object, kinds::EVENT, text};
+use crate::{Cluster, Object, kinds::EVENT};
 
 /// Controllers retry at least every 1,000 seconds, so an older Event is about a past fault.
 const MAX_AGE: SignedDuration = SignedDuration::from_mins(20);

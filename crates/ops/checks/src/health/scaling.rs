@@ -1,12 +1,14 @@
 //! HorizontalPodAutoscalers that cannot scale, and disruption budgets that block every drain.
 
+use kogge_model::{
+    json::{count, text},
+    object::group_of,
+};
 use serde_json::json;
 
-use super::status::{
-    BASE, PROVISION, START, condition_is, count, described, explanation, has_lasted,
-};
+use super::status::{BASE, PROVISION, START, condition_is, described, explanation, has_lasted};
 use crate::kinds::{API_SERVICE, DISRUPTION_BUDGET, HPA};
-use crate::{Cluster, Finding, Key, Mend, Object, Rule, Severity, Snapshot, group_of, text};
+use crate::{Cluster, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
 
 pub const HPA_INACTIVE: Rule = Rule {
     id: "hpa-inactive",

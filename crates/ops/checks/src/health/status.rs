@@ -1,10 +1,11 @@
 //! Conditions and times of objects, and the parts that all health rules share.
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_model::{json::text, object::condition};
 pub use kogge_sync::fault::{PROVISION, SETTLE, START, excerpt};
 use serde_json::Value;
 
-use crate::{Command, Finding, Group, Mend, Object, Rule, Severity, Target, items, text};
+use crate::{Command, Finding, Group, Mend, Object, Rule, Severity, Target};
 
 /// A fault that has passed is reported for this long.
 pub const RECENT: SignedDuration = SignedDuration::from_hours(1);
@@ -44,10 +45,6 @@ pub fn is_deleted(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }
 
-pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    items(&object["status"]["conditions"]).iter().find(|it| it["type"] == kind)
-}
-
 /// Returns a condition if it has this status.
 pub fn condition_is<'a>(object: &'a Value, kind: &str, status: &str) -> Option<&'a Value> {
     condition(object, kind).filter(|it| it["status"] == status)
@@ -56,11 +53,6 @@ pub fn condition_is<'a>(object: &'a Value, kind: &str, status: &str) -> Option<&
 /// Whether a condition has had its status for `span`.
 pub fn has_lasted(condition: &Value, span: SignedDuration, now: Timestamp) -> bool {
     has_passed(&condition["lastTransitionTime"], span, now)
-}
-
-/// Returns a count, which Kubernetes omits if it is zero.
-pub fn count(value: &Value) -> i64 {
-    value.as_i64().unwrap_or(0)
 }
 
 /// Returns the excerpt of a condition's or an Event's message, or else of its reason.

@@ -1,12 +1,13 @@
 //! Volume claims without a volume.
 
 use jiff::Timestamp;
+use kogge_model::json::text;
 use kogge_sync::fault::references::required;
 
 use super::events::Warnings;
 use super::status::{BASE, PROVISION, described, explanation, is_settled};
 use crate::kinds::{EVENT, POD, STORAGE_CLASS, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot, text};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot};
 
 pub const UNBOUND: Rule = Rule {
     id: "volume-claim-unbound",

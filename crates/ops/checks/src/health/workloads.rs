@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use kogge_model::json::{count, items, text};
 
 use super::events::Warnings;
 use super::pods::fault;
 use super::status::{
-    BASE, SETTLE, START, between, condition_is, count, described, excerpt, has_lasted, is_deleted,
+    BASE, SETTLE, START, between, condition_is, described, excerpt, has_lasted, is_deleted,
     is_settled, is_within,
 };
 use crate::kinds::{
     DAEMON_SET, DEPLOYMENT, EVENT, JOB, MUTATING_WEBHOOKS, NODE, POD, RESOURCE_QUOTA, STATEFUL_SET,
     VALIDATING_WEBHOOKS,
 };
-use crate::{Cluster, Command, Finding, Key, Mend, Object, Rule, Severity, Snapshot, items, text};
+use crate::{Cluster, Command, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
 
 pub const UNAVAILABLE: Rule = Rule {
     id: "workload-unavailable",

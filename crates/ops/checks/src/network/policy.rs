@@ -1,13 +1,13 @@
 //! Reads a NetworkPolicy, with the API server's defaults.
 
-use kogge_model::{Error, Selector};
+use kogge_model::{Error, Selector, json::items};
 use serde_json::Value;
 
 use super::{
     block::Block,
     ports::{Port, Protocol},
 };
-use crate::{Object, items};
+use crate::Object;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {

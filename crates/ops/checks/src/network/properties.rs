@@ -1,5 +1,6 @@
 //! Compares the evaluator with a naive model, which reads the JSON for one packet at a time.
 
+use kogge_model::json::{items, text};
 use proptest::{collection::vec, option, prelude::*, sample::select};
 use serde_json::{Value, json};
 
@@ -8,7 +9,7 @@ use super::{
     ports::{Ports, Protocol},
     workloads::Pods,
 };
-use crate::{Cluster, Object, Target, items, kinds, text};
+use crate::{Cluster, Object, Target, kinds};
 
 const NAMESPACES: [&str; 2] = ["a", "b"];
 

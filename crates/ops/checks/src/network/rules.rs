@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_model::text;
+
 use super::{
     flow::{Bound, Endpoint, KINDS, Network, allowed},
     policy::{Direction, Peer},
     ports::{Port, Ports, Protocol},
     workloads::Pods,
 };
-use crate::{
-    Cluster, Command, Finding, Group, Key, Mend, Rule, Severity, Snapshot, Target, kinds, prose,
-};
+use crate::{Cluster, Command, Finding, Group, Key, Mend, Rule, Severity, Snapshot, Target, kinds};
 
 /// The number of workloads that a message names.
 const NAMED: usize = 3;
@@ -75,7 +75,7 @@ fn unprotected(network: &Network<'_>) -> Vec<Finding> {
         }
     }
     let finding = |(namespace, names): (&str, BTreeSet<&str>)| {
-        let list = prose::some(&Vec::from_iter(names), NAMED);
+        let list = text::list(&Vec::from_iter(names), NAMED);
         Finding::about(Key::new(kinds::NAMESPACE, "", namespace), format!("No NetworkPolicy restricts ingress to {list}."))
             .cause("ingress")
             .show(Command::kubectl(["get", "networkpolicies", "-n", namespace]))

@@ -5,11 +5,15 @@ use std::{
     net::IpAddr,
 };
 
-use kogge_model::{Labels, labels_of};
+use kogge_model::{
+    Labels,
+    json::{items, text},
+    labels_of,
+};
 use serde_json::Value;
 
 use super::ports::Protocol;
-use crate::{Cluster, Key, Object, items, kinds, text};
+use crate::{Cluster, Key, Object, kinds};
 
 /// Equal pods of one workload. A workload without pods is represented by its template.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,10 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::terminal::printable;
+use kogge_model::{terminal::printable, text::list};
 
 use crate::finding::Severity;
-use crate::prose::some;
 use crate::report::{ExceptionUse, Gap, Problem, Report};
 use crate::rule::Rule;
 use crate::snapshot::Target;
@@ -66,7 +65,7 @@ pub(super) fn problem(it: &Problem, names: usize) -> Vec<String> {
         lines.push(format!("  {}", it.advice));
     }
     if it.clusters.len() > 1 {
-        lines.push(format!("  clusters: {}", some(&it.clusters, names)));
+        lines.push(format!("  clusters: {}", list(&it.clusters, names)));
     }
     let effects = it.effects.iter().take(names);
     lines.extend(effects.map(|it| format!("  causes: {}: {}", it.subject, it.title)));
@@ -97,9 +96,9 @@ pub(super) fn gap(it: &Gap, names: usize) -> Vec<String> {
     let place = if it.clusters.is_empty() {
         String::new()
     } else {
-        format!(" in {}", some(&it.clusters, names))
+        format!(" in {}", list(&it.clusters, names))
     };
-    let mut lines = vec![format!("not assessable{place}: {}", some(&it.rules, names))];
+    let mut lines = vec![format!("not assessable{place}: {}", list(&it.rules, names))];
     let sentences = [&it.reason, &it.cure].into_iter().filter(|it| !it.is_empty());
     lines.extend(sentences.map(|it| format!("  {it}")));
     lines

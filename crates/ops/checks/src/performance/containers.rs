@@ -1,10 +1,11 @@
 //! Containers whose requests or limits are too low for their load.
 
+use kogge_model::json::{items, text};
 use serde_json::{Value, json};
 
 use super::{BASE, Resource, percent_if_full};
 use crate::kinds::{POD, POD_METRICS};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot, items, text};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
 
 pub const AT_LIMIT: Rule = Rule {
     id: "cpu-throttled",

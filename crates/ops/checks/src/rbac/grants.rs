@@ -6,11 +6,15 @@ use std::{
     sync::LazyLock,
 };
 
-use kogge_model::{Selector, labels_of};
+use kogge_model::{
+    Selector,
+    json::{items, text},
+    labels_of,
+};
 use serde_json::{Value, json};
 
 use super::rule::{Request, Rule};
-use crate::{Cluster, Kind, Object, Target, items, kinds, text};
+use crate::{Cluster, Kind, Object, Target, kinds};
 
 /// The kinds that the evaluation needs.
 pub const KINDS: &[Kind] =

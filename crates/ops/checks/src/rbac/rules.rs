@@ -1,15 +1,13 @@
 //! The findings on roles and bindings. A binding gets only the finding of its worst risk.
 
-use kogge_model::rbac::TENANT_ROLE;
+use kogge_model::{json::items, rbac::TENANT_ROLE};
 
 use super::{
     grants::{Binding, Grants, KINDS, Subject, is_builtin},
     indirect::{APPROVAL, MUTATING_WEBHOOKS, enter_pods, run_pods, takes_any_object},
     rule::{Request, Rule as PolicyRule},
 };
-use crate::{
-    Cluster, Command, Finding, Group, Key, Mend, Rule, Severity, Snapshot, Target, items, kinds,
-};
+use crate::{Cluster, Command, Finding, Group, Key, Mend, Rule, Severity, Snapshot, Target, kinds};
 
 /// Namespaces with ServiceAccounts or Secrets that control the whole cluster.
 const PRIVILEGED_NAMESPACES: [&str; 2] = ["kube-system", "kogge-system"];

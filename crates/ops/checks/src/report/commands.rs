@@ -1,11 +1,12 @@
 //! The commands of a finding. A change goes to the place where nothing reverts it.
 
+use kogge_model::{json::text, object::pod_template_path};
 use serde_json::{Value, json};
 
 use super::origin::Origin;
 use crate::finding::{Command, Finding, Mend};
 use crate::kinds::KUSTOMIZATION;
-use crate::object::{Key, Object, template_path, text};
+use crate::object::{Key, Object};
 use crate::snapshot::{Cluster, Target};
 
 /// A finding with the facts that its commands depend on.
@@ -86,7 +87,7 @@ impl Site<'_> {
             Mend::PodSpec(spec) => json!({"spec": spec}),
             _ => return None,
         };
-        let path = template_path(&self.workload.group, &self.workload.kind)?;
+        let path = pod_template_path(&self.workload.group, &self.workload.kind)?;
         Some(path.iter().rev().fold(template, |inner, field| json!({*field: inner})))
     }
 

@@ -4,13 +4,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
+use kogge_model::text::{and_more, count, list};
+
 use super::commands::Site;
 use super::item::{self, Item};
 use super::model::{Effect, Occurrence, Problem};
 use super::origin::{self, Commit, Origin};
 use crate::finding::Cause;
 use crate::object::Key;
-use crate::prose::{count, some};
 use crate::snapshot::{Snapshot, Target};
 
 /// The rule, the workload and the cause. Objects with different origins stay apart, since they
@@ -141,7 +142,7 @@ impl<'a> Folded<'a> {
             ..self.problem
         };
         if !self.others.is_empty() {
-            problem.subject += &format!(" and {} more", self.others.len());
+            problem.subject = and_more(&problem.subject, self.others.len());
         }
         problem.clusters.sort();
         problem.occurrences.shrink_to_fit();
@@ -153,7 +154,7 @@ impl<'a> Folded<'a> {
         let places: Vec<String> =
             locations.collect::<BTreeSet<_>>().iter().map(ToString::to_string).collect();
         let mut text = match &self.problem.clusters[..] {
-            _ if !places.is_empty() => format!("in {}", some(&places, 3)),
+            _ if !places.is_empty() => format!("in {}", list(&places, 3)),
             [] if self.target == Target::Hub => "on the hub".to_owned(),
             [] => "in the manifests".to_owned(),
             [name] => format!("in {name}"),

@@ -1,11 +1,11 @@
 //! The result of a check, with the sentences that the command and the console show.
 
+use kogge_model::text::count;
 use serde::{Serialize, Serializer};
 
 use crate::exceptions::Exception;
 use crate::finding::Severity;
 use crate::object::{Key, Location};
-use crate::prose::count;
 use crate::rule::Rule;
 
 #[derive(Debug, Clone, Default)]

@@ -1,10 +1,14 @@
 //! Finds the workload of an object, the place where it is changed, and its commit.
 
 use jiff::Timestamp;
+use kogge_model::{
+    json::{items, text},
+    object,
+};
 use serde_json::Value;
 
 use crate::kinds::{DEPLOYMENT, HELM_RELEASE, KUSTOMIZATION, Kind, REPLICA_SET};
-use crate::object::{Key, Object, items, text};
+use crate::object::{Key, Object};
 use crate::rule::Rule;
 use crate::snapshot::{Cluster, Snapshot, Target};
 
@@ -131,7 +135,7 @@ pub(super) fn commit<'a>(
 
 /// With any other kind, a later change of that object may have caused the fault.
 fn has_pods(kind: &Kind) -> bool {
-    crate::object::template_path(kind.group, kind.name).is_some()
+    object::pod_template_path(kind.group, kind.name).is_some()
 }
 
 /// Returns the newest entry of the history that lists an object, and the verb of its change.

@@ -1,9 +1,10 @@
 use insta::assert_snapshot;
+use kogge_model::json::text;
 use serde_json::{Value, json};
 
 use super::*;
 use crate::kinds::{DEPLOYMENT, NODE, POD};
-use crate::{Group, Key, Mend, Severity, fixture, output, text};
+use crate::{Group, Key, Mend, Severity, fixture, output};
 
 /// It reports the annotation `fault` of a pod.
 static CRASH: Rule = Rule {

@@ -1,8 +1,12 @@
 //! The pod of a workload, and strategic merge patches for it.
 
+use kogge_model::{
+    json::{items, text},
+    object::pod_template_path,
+};
 use serde_json::{Map, Value, json};
 
-use crate::object::{Object, items, template_path, text};
+use crate::object::Object;
 
 /// A pod, or the pod template of a workload.
 #[derive(Clone, Copy)]
@@ -31,7 +35,7 @@ pub enum Part<'a> {
 impl<'a> Template<'a> {
     /// Returns `None` if objects of this kind have no pod.
     pub fn of(object: &'a Object) -> Option<Self> {
-        let path = template_path(object.group(), object.kind())?;
+        let path = pod_template_path(object.group(), object.kind())?;
         let pod = path.iter().fold(&object.value, |value, key| &value[key]);
         pod["spec"].is_object().then(|| Self {
             metadata: &pod["metadata"],
@@ -135,11 +139,6 @@ impl std::fmt::Display for Part<'_> {
             _ => write!(out, "container {name}"),
         }
     }
-}
-
-/// The entries of a map. Any other value has none.
-pub fn entries(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    map.as_object().into_iter().flatten()
 }
 
 fn nested<'k>(keys: impl DoubleEndedIterator<Item = &'k str>, value: Value) -> Value {

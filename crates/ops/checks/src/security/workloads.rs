@@ -1,11 +1,12 @@
 //! Selects the objects whose pods the rules check, so that each fault is reported once.
 
+use kogge_model::json::items;
 use serde_json::Value;
 
 use super::template::Template;
 use crate::finding::{Command, Finding, Mend};
 use crate::kinds::{self, Kind};
-use crate::object::{Object, items};
+use crate::object::Object;
 use crate::snapshot::{Cluster, Target};
 
 /// The kinds that have a pod or a pod template.

@@ -1,10 +1,10 @@
 //! The obstacle of a cluster without a recent backup, by the hub or by its own Velero.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::command;
+use kogge_model::{command, json::text};
 
 use super::plan::{Level, Obstacle};
-use crate::{Cluster, Command, Kind, Object, kinds, text};
+use crate::{Cluster, Command, Kind, Object, kinds};
 
 pub const BACKUP: Kind = Kind::namespaced("velero.io", "v1", "Backup", "backups");
 

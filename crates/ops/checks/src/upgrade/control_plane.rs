@@ -1,6 +1,7 @@
 //! The obstacles to any upgrade of a control plane: backups, webhooks and stored versions.
 
 use jiff::Timestamp;
+use kogge_model::json::{items, text};
 use serde_json::Value;
 
 use super::{
@@ -8,7 +9,7 @@ use super::{
     drain::{Check, assess},
     plan::{Level, Obstacle},
 };
-use crate::{Cluster, Command, Object, items, kinds, text};
+use crate::{Cluster, Command, Object, kinds};
 
 const WEBHOOKS: Check = ("webhook", "Webhooks");
 const STORED: Check = ("stored-version", "Stored versions");

@@ -3,7 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
-use kogge_model::Labels;
+use kogge_model::{
+    Labels,
+    json::{items, text},
+    object::group_of,
+};
 
 use super::{
     backup::BACKUP,
@@ -11,7 +15,7 @@ use super::{
     plan::{Level, Obstacle},
 };
 use crate::{
-    Cluster, Command, Key, Kind, Object, Snapshot, group_of, items, kinds, text,
+    Cluster, Command, Key, Kind, Object, Snapshot, kinds,
     versions::{self, ApiUse, Minor, Source, Tables, Usage},
 };
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::text::count;
 use serde::Serialize;
 
-use crate::{Command, Unread, prose::count, versions::Minor};
+use crate::{Command, Unread, versions::Minor};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Plan {

@@ -3,9 +3,10 @@
 use std::sync::LazyLock;
 
 use jiff::civil::Date;
+use kogge_model::json::text;
 
 use super::{Api, ApiUse, Input, Minor, Source};
-use crate::{Cluster, Finding, Group, Mend, Rule, Severity, Snapshot, Target, Unread, kinds, text};
+use crate::{Cluster, Finding, Group, Mend, Rule, Severity, Snapshot, Target, Unread, kinds};
 
 pub const OBJECTS: Rule = Rule {
     id: "old-api-in-object",

@@ -1,12 +1,13 @@
 //! Rules for the versions of control planes and kubelets.
 
+use kogge_model::json::text;
+
 use super::{
     Minor, Support,
     api_rules::{input, minor_of, not_assessable, today, unknown_version},
 };
 use crate::{
     Cluster, Command, Finding, Group, Key, Mend, Object, Rule, Severity, Snapshot, Target, kinds,
-    text,
 };
 
 /// kubectl supports one version older and one newer than its own.

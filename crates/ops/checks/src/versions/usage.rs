@@ -2,12 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::command;
+use kogge_model::{
+    command,
+    glob::matches,
+    json::{items, text},
+};
 
 use serde_json::Value;
 
 use super::{Api, Apis, Minor, Tables};
-use crate::{Command, Key, Object, Unread, items, kinds, matches, text};
+use crate::{Command, Key, Object, Unread, kinds};
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 const METRIC: &str = "apiserver_requested_deprecated_apis{";

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_checks::{
-    Object, Unread, text,
+    Object, Unread,
     versions::{ApiUse, Apis, Source, Usage, in_release},
 };
 use kogge_model::{
     Resource,
+    json::text,
     yaml::{self, Reading},
 };
 use serde_json::Value;

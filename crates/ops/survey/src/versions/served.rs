@@ -4,9 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use kogge_checks::{Unread, items, text, versions::Apis};
+use kogge_checks::{Unread, versions::Apis};
 use kogge_client::encode;
-use kogge_model::Resource;
+use kogge_model::{
+    Resource,
+    json::{items, text},
+};
 
 use super::server::Server;
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use kogge_checks::{Object, Unread, kinds, text};
+use kogge_checks::{Object, Unread, kinds};
 use kogge_client::{Client, encode};
-use kogge_model::Resource;
+use kogge_model::{Resource, json::text};
 use serde_json::Value;
 
 use crate::list::Failure;

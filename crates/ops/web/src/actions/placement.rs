@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use kogge_model::{
     Resource,
     object::{self, items, text},
+    text::{count, list},
 };
 use maud::{Markup, html};
 use serde_json::Value;
@@ -14,7 +15,7 @@ use crate::{
     data::{Query, api},
     problem::{Optional as _, Result},
     rows::{Binding, Tone},
-    text::{count, name_some, natural, shorten},
+    text::{natural, shorten},
     ui::parts,
 };
 
@@ -62,7 +63,7 @@ pub(super) fn effects(binding: &Value, decision: &Value) -> Markup {
                 td {
                     span.verb.(tone.class()) { (verb) }
                 }
-                td.message title=(names.join(", ")) { (name_some(names, 8)) }
+                td.message title=(names.join(", ")) { (list(names, 8)) }
                 @for it in sides {
                     td { (it.as_deref().unwrap_or("–")) }
                 }

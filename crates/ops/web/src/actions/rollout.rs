@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use kogge_model::{ObjectKey, Resource, command, object};
+use kogge_model::{ObjectKey, Resource, command, object, text::list};
 use kogge_sync::strip::REVISION;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -13,7 +13,6 @@ use crate::{
     kinds,
     problem::{Optional as _, Result},
     rows::{Binding, Share, workload},
-    text::name_some,
     ui::form,
 };
 
@@ -127,8 +126,7 @@ fn undo(workload: &Value, revision: &Revision) -> Value {
 async fn replacement(request: &Request<'_>) -> Result<String> {
     let binding = Binding::find(request.visit, request.key).await.optional()?.flatten();
     let names: Vec<&str> = binding.iter().flat_map(|it| &it.shares).map(Share::cluster).collect();
-    let clusters =
-        if names.is_empty() { "all its clusters".to_owned() } else { name_some(&names, 5) };
+    let clusters = if names.is_empty() { "all its clusters".to_owned() } else { list(&names, 5) };
     Ok(format!(
         "The workload replaces its pods by its update strategy, at the same time on {clusters}."
     ))

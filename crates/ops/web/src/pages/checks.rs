@@ -2,8 +2,11 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use kogge_checks::{Gap, Group, Problem as Finding, Report, Severity, prose::some};
-use kogge_model::command;
+use kogge_checks::{Gap, Group, Problem as Finding, Report, Severity};
+use kogge_model::{
+    command,
+    text::{count, list},
+};
 use maud::{Markup, html};
 
 use crate::{
@@ -11,7 +14,7 @@ use crate::{
     link,
     problem::{Problem, Result},
     rows::Tone,
-    text::{contains_all, count},
+    text::contains_all,
     ui::{Page, Paged, Section, form, parts, surveyed},
 };
 
@@ -171,7 +174,7 @@ fn finding(it: &Finding) -> Markup {
             dl {
                 @if 1 < it.clusters.len() {
                     dt { "Clusters" }
-                    dd { (some(&it.clusters, MAX_CLUSTERS)) }
+                    dd { (list(&it.clusters, MAX_CLUSTERS)) }
                 }
                 @for (label, command) in [("Show", &it.show), ("Mend", &it.mend)] {
                     @if let Some(command) = command {
@@ -221,7 +224,7 @@ fn gaps(visit: &Visit, title: &str, unit: &str, gaps: &[&Gap]) -> Markup {
                 dl {
                     @if !gap.clusters.is_empty() && !gap.manual {
                         dt { "Clusters" }
-                        dd { (some(&gap.clusters, MAX_CLUSTERS)) }
+                        dd { (list(&gap.clusters, MAX_CLUSTERS)) }
                     }
                     dt { "Rules" }
                     dd { code { (gap.rules.join(", ")) } }

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use kogge_model::{
     Resource, command,
     object::{items, text},
+    text::count,
 };
 use maud::{Markup, html};
 use serde_json::Value;
@@ -15,7 +16,6 @@ use crate::{
     kinds, link,
     problem::{Optional as _, Result},
     rows::{Cluster, Node, Pod, Usage},
-    text::count,
     ui::{
         Page, Section,
         parts::{self, card, figure},

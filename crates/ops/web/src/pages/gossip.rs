@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kogge_client::encode;
-use kogge_model::command;
+use kogge_model::{command, text::count};
 use kogge_net::{FleetReport, MemberReport};
 use maud::{Markup, html};
 
@@ -12,7 +12,7 @@ use crate::{
     link,
     problem::Result,
     rows::Tone,
-    text::{count, natural},
+    text::natural,
     ui::{
         Page, Paged, Section, graph,
         parts::{self, card},

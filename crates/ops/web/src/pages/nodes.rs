@@ -6,6 +6,7 @@ use kogge_client::encode;
 use kogge_model::{
     ObjectKey, Resource,
     object::{self, condition, items, number, text},
+    text,
 };
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -170,7 +171,7 @@ fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
                 &format!("Nodes of {name}, at most {most}"),
             ))
             p.axis {
-                span { (kogge_why::duration(seconds.end - seconds.start)) " ago" }
+                span { (text::span(seconds.end - seconds.start)) " ago" }
                 span { "peak " (most) }
                 span { "now" }
             }

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{ObjectKey, Resource, command, shell::Command};
+use kogge_model::{
+    ObjectKey, Resource, command,
+    shell::Command,
+    text::{count, list},
+};
 use maud::{Markup, html};
 
 use crate::{
@@ -13,7 +17,7 @@ use crate::{
     kinds, link,
     problem::{Optional as _, Result},
     rows::{Cluster, Tone},
-    text::{contains_all, count, matches, name_some},
+    text::{contains_all, matches},
     ui::{Page, form, parts},
 };
 
@@ -144,7 +148,7 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
                 Tone::Warn,
                 format!(
                     "could not search {}: {}",
-                    name_some(&names, 3),
+                    list(&names, 3),
                     problem.message,
                 ),
             ))

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_model::{Resource, command};
+use kogge_model::{Resource, command, text::count};
 use maud::{Markup, html};
 use tokio::time::timeout;
 
@@ -15,7 +15,7 @@ use crate::{
     link,
     problem::{Problem, Result},
     rows::{Pod, Share, Tone, Workload},
-    text::{self, contains_all, count, matches, natural},
+    text::{self, contains_all, matches, natural},
     ui::{
         Page, Paged, Section, form,
         parts::{self, short_image},

@@ -9,7 +9,7 @@ use futures::future::try_join_all;
 use jiff::Timestamp;
 use kogge_model::{
     ObjectKey,
-    object::{items, text},
+    object::{items, pod_template, text},
 };
 use kogge_sync::{
     fault,
@@ -99,12 +99,6 @@ impl Workload {
     pub fn on(&self, cluster: &str) -> Option<&Share> {
         self.binding.as_ref()?.on(cluster)
     }
-}
-
-/// Returns the pod template of a workload. A Pod is its own template.
-pub fn pod_template(workload: &Value) -> &Value {
-    let places = ["/spec/jobTemplate/spec/template", "/spec/template"];
-    places.iter().find_map(|it| workload.pointer(it)).unwrap_or(workload)
 }
 
 pub fn images(workload: &Value) -> Vec<String> {

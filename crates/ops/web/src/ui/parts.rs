@@ -1,7 +1,7 @@
 //! Small components.
 
 use jiff::Timestamp;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, text};
 use maud::{Markup, Render, html};
 use serde_json::Value;
 
@@ -135,7 +135,7 @@ pub fn object_cell(key: &ObjectKey) -> Markup {
 
 pub fn age(time: &str, now: Timestamp) -> Markup {
     html! {
-        time title=(time) { (kogge_why::age(time, now)) }
+        time title=(time) { (text::age_of(time, now)) }
     }
 }
 

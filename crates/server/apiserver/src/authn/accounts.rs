@@ -6,6 +6,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
+use kogge_model::json::text;
 use kogge_store::Store;
 use ring::hmac;
 use serde_json::{Value, json};
@@ -157,10 +158,6 @@ pub(crate) fn stored(store: &dyn Store, kind: &str, namespace: &str, name: &str)
         _ => format!("/core/{}s/{namespace}/{name}", kind.to_lowercase()),
     };
     Some(depth::read(&store.get(&key)?.value))
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -9,24 +9,24 @@ use std::{
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::graph::ObjectKey;
+use super::graph::StorageKey;
 use crate::object;
 
 /// Object keys, sorted by their expiry.
 #[derive(Debug, Default)]
 pub(super) struct Expiry {
-    due: BTreeSet<(Timestamp, ObjectKey)>,
-    by_key: BTreeMap<ObjectKey, Timestamp>,
+    due: BTreeSet<(Timestamp, StorageKey)>,
+    by_key: BTreeMap<StorageKey, Timestamp>,
 }
 
 impl Expiry {
-    pub fn put(&mut self, key: ObjectKey, due: Timestamp) {
+    pub fn put(&mut self, key: StorageKey, due: Timestamp) {
         self.remove(&key);
         self.due.insert((due, key.clone()));
         self.by_key.insert(key, due);
     }
 
-    pub fn remove(&mut self, key: &ObjectKey) {
+    pub fn remove(&mut self, key: &StorageKey) {
         if let Some(due) = self.by_key.remove(key) {
             self.due.remove(&(due, key.clone()));
         }
@@ -37,7 +37,7 @@ impl Expiry {
     }
 
     /// Removes and returns at most `max` expired keys.
-    pub fn take_expired(&mut self, now: Timestamp, max: usize) -> Vec<ObjectKey> {
+    pub fn take_expired(&mut self, now: Timestamp, max: usize) -> Vec<StorageKey> {
         let mut taken = Vec::new();
         while taken.len() < max {
             let Some((due, key)) = self.due.pop_first() else { break };
@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn keys_expire_once_and_in_order() {
-        let key = |name: &str| ObjectKey {
+        let key = |name: &str| StorageKey {
             kind: "/core/events/".into(),
             namespace: "ns".into(),
             name: name.into(),

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 /// The key of an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ObjectKey {
+pub struct StorageKey {
     /// The storage prefix of the kind, such as `/apps/deployments/`.
     pub kind: Arc<str>,
     /// Empty for cluster-wide kinds.
@@ -29,7 +29,7 @@ pub struct OwnerRef {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
-    pub key: ObjectKey,
+    pub key: StorageKey,
     pub uid: String,
     pub deleting: bool,
     pub finalizers: Vec<String>,
@@ -37,7 +37,7 @@ pub struct Item {
 }
 
 impl Item {
-    pub fn read(key: ObjectKey, object: &Value) -> Self {
+    pub fn read(key: StorageKey, object: &Value) -> Self {
         let meta = &object["metadata"];
         let text = |of: &Value, key: &str| of[key].as_str().unwrap_or_default().to_owned();
         let list = |key: &str| meta[key].as_array().into_iter().flatten();
@@ -66,10 +66,10 @@ impl Item {
 /// All items, indexed by key, uid, owner and namespace.
 #[derive(Debug, Default)]
 pub struct Graph {
-    items: BTreeMap<ObjectKey, Item>,
-    keys: BTreeMap<String, ObjectKey>,
-    dependents: BTreeMap<String, BTreeSet<ObjectKey>>,
-    by_namespace: BTreeMap<Arc<str>, BTreeSet<ObjectKey>>,
+    items: BTreeMap<StorageKey, Item>,
+    keys: BTreeMap<String, StorageKey>,
+    dependents: BTreeMap<String, BTreeSet<StorageKey>>,
+    by_namespace: BTreeMap<Arc<str>, BTreeSet<StorageKey>>,
 }
 
 impl Graph {
@@ -84,7 +84,7 @@ impl Graph {
         self.items.insert(item.key.clone(), item);
     }
 
-    pub fn remove(&mut self, key: &ObjectKey) -> Option<Item> {
+    pub fn remove(&mut self, key: &StorageKey) -> Option<Item> {
         let item = self.items.remove(key)?;
         self.keys.remove(&item.uid);
         remove_from(&mut self.by_namespace, &key.namespace, key);
@@ -94,7 +94,7 @@ impl Graph {
         Some(item)
     }
 
-    pub fn get(&self, key: &ObjectKey) -> Option<&Item> {
+    pub fn get(&self, key: &StorageKey) -> Option<&Item> {
         self.items.get(key)
     }
 
@@ -118,9 +118,9 @@ impl Graph {
 }
 
 fn remove_from<K: Ord + Clone>(
-    index: &mut BTreeMap<K, BTreeSet<ObjectKey>>,
+    index: &mut BTreeMap<K, BTreeSet<StorageKey>>,
     entry: &K,
-    key: &ObjectKey,
+    key: &StorageKey,
 ) {
     if let Some(keys) = index.get_mut(entry) {
         keys.remove(key);

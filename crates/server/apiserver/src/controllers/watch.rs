@@ -16,7 +16,7 @@ use super::{
     definitions,
     expiry::{self, Expiry},
     garbage,
-    graph::{Graph, Item, ObjectKey},
+    graph::{Graph, Item, StorageKey},
     namespace,
 };
 use crate::{
@@ -73,10 +73,10 @@ fn handle(server: &Weak<State>) -> Option<ApiServer> {
 }
 
 /// Runs a task for each item, [`CONCURRENCY`] at a time. Returns the objects to retry.
-async fn run_all<T, F: Future<Output = Option<ObjectKey>>>(
+async fn run_all<T, F: Future<Output = Option<StorageKey>>>(
     items: Vec<T>,
     task: impl Fn(T) -> F,
-) -> Vec<ObjectKey> {
+) -> Vec<StorageKey> {
     futures::stream::iter(items)
         .map(task)
         .buffer_unordered(CONCURRENCY)
@@ -107,7 +107,7 @@ struct Loop {
     kinds: Kinds,
     expiry: Expiry,
     /// Objects for the garbage collector to check.
-    to_check: BTreeSet<ObjectKey>,
+    to_check: BTreeSet<StorageKey>,
     /// Terminating namespaces.
     terminating: BTreeSet<Arc<str>>,
     dirty: BTreeSet<Arc<str>>,
@@ -163,7 +163,7 @@ impl Loop {
 
     fn record_object(&mut self, server: &ApiServer, change: &ObjectChange) {
         let kind: Arc<str> = change.resource.prefix.as_str().into();
-        let key = ObjectKey {
+        let key = StorageKey {
             kind: kind.clone(),
             namespace: change.namespace.clone().unwrap_or_else(|| "".into()),
             name: change.name.clone(),
@@ -183,7 +183,7 @@ impl Loop {
         }
     }
 
-    fn put(&mut self, server: &ApiServer, key: ObjectKey, object: &Value) {
+    fn put(&mut self, server: &ApiServer, key: StorageKey, object: &Value) {
         let item = Item::read(key.clone(), object);
         let event_ttl = server.state.config.event_ttl;
         match expiry::due(&key.kind, object, server.state.now(), event_ttl) {
@@ -201,7 +201,7 @@ impl Loop {
         self.graph.put(item);
     }
 
-    fn forget(&mut self, key: &ObjectKey) {
+    fn forget(&mut self, key: &StorageKey) {
         self.expiry.remove(key);
         self.to_check.remove(key);
         if &*key.kind == namespace::KIND {
@@ -281,7 +281,7 @@ impl Loop {
         let now = caller.server.state.now();
         let (kinds, graph) = (&self.kinds, &self.graph);
         let due = self.expiry.take_expired(now, MAX_PER_ROUND);
-        let run = |key: ObjectKey| async move {
+        let run = |key: StorageKey| async move {
             let uid = &graph.get(&key)?.uid;
             let path = kinds.get(&key.kind)?.path(Some(&key.namespace), &key.name);
             let options = expiry::options(&key.kind, uid);

@@ -4,7 +4,7 @@
 //! and deletion are not one transaction, so two concurrent evictions may both pass.
 
 use http::Response;
-use kogge_model::{IntOrPercent, Labels, Selector, labels_of};
+use kogge_model::{IntOrPercent, Labels, Selector, labels_of, object::is_ready};
 use kogge_store::RangeQuery;
 use serde_json::Value;
 
@@ -55,7 +55,7 @@ fn check_budgets(call: &Call, pod: &Value) -> Result<(), Failure> {
     let pods = all(call, &call.resource.range(Some(namespace)))?;
     let (healthy, required) = count(budget, &pods);
     let allows_unhealthy = budget["spec"]["unhealthyPodEvictionPolicy"] == "AlwaysAllow";
-    let unhealthy = !ready(pod);
+    let unhealthy = !is_ready(pod);
     if required < healthy || (unhealthy && (allows_unhealthy || required <= healthy)) {
         return Ok(());
     }
@@ -83,7 +83,7 @@ fn count(budget: &Value, pods: &[Value]) -> (i64, i64) {
         .collect();
     let number = |many: usize| i64::try_from(many).unwrap_or(i64::MAX);
     let total = number(covered.len());
-    let healthy = number(covered.iter().filter(|it| ready(it) && !is_terminating(it)).count());
+    let healthy = number(covered.iter().filter(|it| is_ready(it) && !is_terminating(it)).count());
     let spec = &budget["spec"];
     let amount =
         |field: &str| IntOrPercent::from_value(&spec[field]).map_or(0, |it| it.of(total, true));
@@ -101,11 +101,6 @@ fn count(budget: &Value, pods: &[Value]) -> (i64, i64) {
 fn covers(budget: &Value, labels: &Labels) -> bool {
     let selector = &budget["spec"]["selector"];
     selector.is_object() && Selector::from_value(selector).is_ok_and(|it| it.matches(labels))
-}
-
-fn ready(pod: &Value) -> bool {
-    let conditions = pod["status"]["conditions"].as_array();
-    conditions.into_iter().flatten().any(|it| it["type"] == "Ready" && it["status"] == "True")
 }
 
 fn all(call: &Call, prefix: &str) -> Result<Vec<Value>, Failure> {

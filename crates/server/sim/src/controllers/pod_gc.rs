@@ -2,14 +2,13 @@
 //! left to stop them.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object;
+use kogge_model::object::{self, condition};
 use serde_json::Value;
 
 use super::{
     Effect, Plan,
     cache::Cache,
     kind::{Key, Kind},
-    pods::condition,
 };
 
 /// A pod must be bound for this long before its node counts as gone. The watch may report a new

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object;
+use kogge_model::object::{self, condition, is_ready};
 use serde_json::{Value, json};
 
 use super::{
@@ -12,14 +12,6 @@ use super::{
 };
 
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
-
-pub(super) fn condition<'a>(it: &'a Value, kind: &str) -> Option<&'a Value> {
-    it["status"]["conditions"].as_array()?.iter().find(|it| it["type"] == kind)
-}
-
-pub(super) fn is_ready(pod: &Value) -> bool {
-    condition(pod, "Ready").is_some_and(|it| it["status"] == "True")
-}
 
 /// Whether the pod has been ready for its owner's `minReadySeconds`.
 pub(super) fn is_available(pod: &Value, owner: &Value, now: Timestamp) -> bool {

@@ -1,7 +1,7 @@
 //! ReplicaSet and ReplicationController: keeps the desired number of pods.
 
 use jiff::Timestamp;
-use kogge_model::object;
+use kogge_model::object::{self, is_ready};
 use serde_json::{Value, json};
 
 use super::{
@@ -10,8 +10,8 @@ use super::{
     claim::claim,
     kind::{Key, Kind},
     pods::{
-        count, from_template, is_active, is_available, is_ready, next_available, replicas,
-        status_patch, to_delete,
+        count, from_template, is_active, is_available, next_available, replicas, status_patch,
+        to_delete,
     },
 };
 

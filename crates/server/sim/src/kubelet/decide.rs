@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_model::object;
+use kogge_model::{
+    duration,
+    object::{self, is_ready},
+};
 use serde_json::Value;
 
 use super::failure::{Failure, Stage};
@@ -58,7 +61,7 @@ pub(super) fn decide(pod: &Value, start_delay: Duration, now: Timestamp) -> Opti
     }
     let owners = pod["metadata"]["ownerReferences"].as_array();
     let is_job = owners.into_iter().flatten().any(|it| it["kind"] == "Job");
-    let duration = object::annotation(pod, DURATION).and_then(kogge_api::parse_duration);
+    let duration = object::annotation(pod, DURATION).and_then(duration::parse_go);
     let code = object::annotation(pod, EXIT_CODE).and_then(|it| it.parse().ok());
     let may_end =
         pod["spec"]["restartPolicy"] == "Never" || pod["spec"]["restartPolicy"] == "OnFailure";
@@ -67,11 +70,6 @@ pub(super) fn decide(pod: &Value, start_delay: Duration, now: Timestamp) -> Opti
         return Some(Step::Finish { after, code });
     }
     (!is_ready(pod)).then_some(Step::MarkReady)
-}
-
-fn is_ready(pod: &Value) -> bool {
-    let conditions = pod["status"]["conditions"].as_array();
-    conditions.into_iter().flatten().any(|it| it["type"] == "Ready" && it["status"] == "True")
 }
 
 #[cfg(test)]

@@ -5,7 +5,11 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_model::object::{self, items, text};
+use kogge_model::{
+    backoff::Backoff,
+    duration,
+    object::{self, items, text},
+};
 use serde_json::Value;
 
 use super::decide::{DURATION, EXIT_CODE};
@@ -112,8 +116,8 @@ impl Failure {
             }
             (Fault::MissingImage, _) => (Stage::ErrImagePull, start_delay),
             (_, "CrashLoopBackOff") => {
-                let factor = 1 << restarts.saturating_sub(1).min(20);
-                (Stage::Running, limited(first.saturating_mul(factor)))
+                let earlier = restarts.saturating_sub(1).try_into().unwrap_or(0);
+                (Stage::Running, Backoff::new(first, LONGEST_BACK_OFF).after(earlier))
             }
             _ if state["running"].is_object() => (Stage::Exited, self.run),
             // A kubelet repeats the first start at once.
@@ -127,7 +131,7 @@ impl Failure {
 }
 
 fn duration(pod: &Value, annotation: &str) -> Option<Duration> {
-    object::annotation(pod, annotation).and_then(kogge_api::parse_duration)
+    object::annotation(pod, annotation).and_then(duration::parse_go)
 }
 
 fn age(pod: &Value, now: Timestamp) -> Duration {

@@ -6,7 +6,7 @@ use futures::{FutureExt as _, StreamExt as _, stream};
 use jiff::Timestamp;
 use kogge_api::{Condition, nodes::NodeGroupStatus, set_condition};
 use kogge_client::{DeleteOptions, Error};
-use kogge_model::object;
+use kogge_model::object::{self, is_ready};
 use serde_json::{Value, json};
 
 use super::{
@@ -348,11 +348,6 @@ fn desired(group: &Value) -> usize {
     let number = |path: &str| object::number(group, path).and_then(|it| usize::try_from(it).ok());
     let min = number("/spec/minSize").unwrap_or(0);
     number("/spec/desiredSize").unwrap_or(min).min(number("/spec/maxSize").unwrap_or(usize::MAX))
-}
-
-fn is_ready(node: &Value) -> bool {
-    let conditions = node["status"]["conditions"].as_array();
-    conditions.into_iter().flatten().any(|it| it["type"] == "Ready" && it["status"] == "True")
 }
 
 fn address(node: &Value) -> &str {

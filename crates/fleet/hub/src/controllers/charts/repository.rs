@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use kogge_api::{LocalReference, flux::HelmRepositorySpec, parse_duration};
+use kogge_api::{LocalReference, flux::HelmRepositorySpec};
 use kogge_charts::{Index, Repository, Settings};
 use kogge_client::Error;
 use kogge_fetch::{Options, Saved, SecretData, Tls};
-use kogge_model::{ObjectKey, locks, object};
+use kogge_model::{ObjectKey, duration, locks, object};
 
 use super::{
     Charts, GROUP, REPOSITORY, Stored,
@@ -75,7 +75,7 @@ impl Charts {
         // Flux once read the certificates from `secretRef`, and still accepts them there.
         options.tls =
             Tls::from_secret(if spec.cert_secret_ref.is_some() { &certificates } else { &secret })?;
-        if let Some(timeout) = spec.timeout.as_deref().and_then(parse_duration) {
+        if let Some(timeout) = spec.timeout.as_deref().and_then(duration::parse_go) {
             options.timeout = timeout.max(Duration::from_secs(1));
         }
         let artifact = it.typed.status.artifact.as_ref();

@@ -8,7 +8,7 @@ use kogge_api::{
     ConditionStatus::{self, False, True},
     find_condition, fleet, set_condition,
 };
-use kogge_model::command;
+use kogge_model::{command, duration};
 use kogge_placement::{
     cluster::Taint,
     failover::{
@@ -103,7 +103,7 @@ fn dead_after(cluster: &fleet::Cluster) -> Option<Millis> {
     if limit == "never" {
         return Some(Millis::MAX / 2);
     }
-    let limit = kogge_api::parse_duration(limit)?;
+    let limit = duration::parse_go(limit)?;
     Millis::try_from(limit.as_millis()).ok()
 }
 

@@ -8,7 +8,10 @@ use kogge_api::{
     fleet::{Cluster, Federation, FederationStatus, MemberState, MemberStatus},
     set_condition,
 };
-use kogge_model::command;
+use kogge_model::{
+    command,
+    text::{first_lines, list},
+};
 
 use super::decide::{
     APPROVE_REMOVAL, About, Effect, Membership, Observed, Remaining, RemovalStep, Sighting,
@@ -168,7 +171,7 @@ fn of_leaving(name: &str, step: RemovalStep<'_>) -> MemberStatus {
             ("Draining", format!("{count} objects are being deleted there"))
         }
         RemovalStep::Drains(Remaining::Placed(templates)) => {
-            let some = name_some(templates.iter().map(String::as_str));
+            let some = list(templates.iter().map(String::as_str), MAX_NAMED);
             (
                 "Draining",
                 format!(
@@ -194,11 +197,11 @@ fn condition(
 ) -> Condition {
     let not = |reason: &str, message: String| Condition::new("Ready", false, reason, message);
     if !twice.is_empty() {
-        let names = name_some(twice.iter().copied());
+        let names = list(twice.iter().copied(), MAX_NAMED);
         return not("DuplicateMember", format!("members lists these more than once: {names}"));
     }
     if !held.is_empty() {
-        let (names, name) = (name_some(held.iter().copied()), &federation.metadata.name);
+        let (names, name) = (list(held.iter().copied(), MAX_NAMED), &federation.metadata.name);
         return not(
             "RemovalHeld",
             format!(
@@ -230,27 +233,13 @@ fn condition(
     let leaving: Vec<&str> = leaving.map(|it| it.name.as_str()).collect();
     let mut message = format!("all {} members are ready", federation.members.len());
     if !leaving.is_empty() {
-        message.push_str(&format!("; leaving: {}", name_some(leaving.into_iter())));
+        message.push_str(&format!("; leaving: {}", list(leaving.into_iter(), MAX_NAMED)));
     }
     Condition::new("Ready", true, "MembersReady", message)
 }
 
 fn describe<'a>(members: impl Iterator<Item = &'a MemberStatus>) -> String {
-    let lines: Vec<String> = members.map(|it| format!("{}: {}", it.name, it.message)).collect();
-    let mut text = lines[..lines.len().min(MAX_NAMED)].join("; ");
-    if MAX_NAMED < lines.len() {
-        text.push_str(&format!("; and {} more", lines.len() - MAX_NAMED));
-    }
-    text
-}
-
-fn name_some<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    let names: Vec<&str> = names.collect();
-    let mut text = names[..names.len().min(MAX_NAMED)].join(", ");
-    if MAX_NAMED < names.len() {
-        text.push_str(&format!(" and {} more", names.len() - MAX_NAMED));
-    }
-    text
+    first_lines(members.map(|it| format!("{}: {}", it.name, it.message)), MAX_NAMED).join("; ")
 }
 
 /// Events about members since the last status, one for each change.

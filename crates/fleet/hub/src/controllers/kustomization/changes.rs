@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use kogge_model::{ObjectKey, locks};
+use kogge_model::{ObjectKey, locks, text::first_lines};
 use kogge_sync::{diff::changed_fields, inventory::Id};
 use serde_json::Value;
 
@@ -51,11 +51,7 @@ pub(super) fn summary(changes: &Changes) -> Option<String> {
         let scope = if namespace.is_empty() { kind } else { format!("{kind}/{namespace}") };
         Some(format!("{scope}/{name} {verb}"))
     };
-    let mut lines: Vec<String> = changes.iter().filter_map(line).collect();
-    if MAX_LINES < lines.len() {
-        let more = lines.drain(MAX_LINES..).count();
-        lines.push(format!("and {more} more"));
-    }
+    let lines = first_lines(changes.iter().filter_map(line), MAX_LINES);
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 

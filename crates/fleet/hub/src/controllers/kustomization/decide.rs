@@ -6,8 +6,9 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition, ConditionStatus, find_condition,
     flux::{Inventory, InventoryEntry, Kustomization, KustomizationSpec, KustomizationStatus},
-    parse_duration, set_condition,
+    set_condition,
 };
+use kogge_model::duration;
 
 use super::{
     history::{self, Details},
@@ -249,8 +250,8 @@ fn other_conditions(outcome: &Outcome) -> Vec<(&'static str, Holds)> {
 /// The time until the next attempt.
 pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Duration {
     let interval =
-        parse_duration(&spec.interval).unwrap_or(Duration::from_mins(1)).max(MIN_INTERVAL);
-    let retry = spec.retry_interval.as_deref().and_then(parse_duration);
+        duration::parse_go(&spec.interval).unwrap_or(Duration::from_mins(1)).max(MIN_INTERVAL);
+    let retry = spec.retry_interval.as_deref().and_then(duration::parse_go);
     match attempt.outcome {
         Outcome::Applied { .. } if attempt.prunes_later => interval.min(MAX_RETRY_INTERVAL),
         // Each change of a dependency starts an attempt.
@@ -267,8 +268,8 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
 
 /// The time that objects may take to become healthy, or to be deleted.
 pub(super) fn timeout(spec: &KustomizationSpec) -> Duration {
-    let timeout = spec.timeout.as_deref().and_then(parse_duration);
-    let interval = parse_duration(&spec.interval).unwrap_or_default();
+    let timeout = spec.timeout.as_deref().and_then(duration::parse_go);
+    let interval = duration::parse_go(&spec.interval).unwrap_or_default();
     timeout.unwrap_or(interval.saturating_sub(TIMEOUT_MARGIN).max(TIMEOUT_MARGIN))
 }
 

@@ -8,9 +8,9 @@ use jiff::Timestamp;
 use kogge_api::{
     find_condition,
     flux::{Kustomization, KustomizationStatus, Snapshot},
-    format_duration,
 };
 use kogge_git::Commit;
+use kogge_model::duration;
 use kogge_sync::canonical;
 use serde_json::json;
 
@@ -75,7 +75,7 @@ pub(super) fn record(
     let ready = find_condition(&status.conditions, "Ready");
     let entry = &mut status.history[0];
     entry.last_reconciled = now;
-    entry.last_reconciled_duration = format_duration(details.duration);
+    entry.last_reconciled_duration = duration::format_millis(details.duration);
     entry.last_reconciled_status = ready.map(|it| it.reason.clone()).unwrap_or_default();
     entry.total_reconciliations = entry.total_reconciliations.saturating_add(1);
     set(&mut entry.metadata, "revision", revision.to_owned());

@@ -3,12 +3,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kogge_agent::link::Outcome;
-use kogge_api::{
-    flux::{InventoryEntry, Kustomization},
-    format_duration,
-};
+use kogge_api::flux::{InventoryEntry, Kustomization};
 use kogge_client::{DeleteOptions, Error};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, duration, object};
 use kogge_sync::order;
 use serde_json::{Value, json};
 
@@ -192,8 +189,11 @@ impl KustomizationController {
         if Duration::try_from(now.duration_since(since)).unwrap_or_default() < longest {
             return true;
         }
-        let message =
-            format!("not deleted within {}: {}", format_duration(longest), remaining.join(", "));
+        let message = format!(
+            "not deleted within {}: {}",
+            duration::format_millis(longest),
+            remaining.join(", ")
+        );
         self.report(object, "", vec![(true, "TerminationTimeout", message)]);
         false
     }

@@ -7,10 +7,10 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition,
     flux::{Receiver, ReceiverStatus},
-    parse_duration, set_condition,
+    set_condition,
 };
 use kogge_client::Error;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, duration};
 use kogge_notify::{InvalidTrigger, Triggers, unsupported, webhook};
 use serde_json::json;
 
@@ -119,7 +119,7 @@ impl Controller for ReceiverController {
         }
         let status = decide(&it, &observed, (hub.now)());
         hub.replace_status(API_VERSION, key, &json!(status)).await?;
-        Ok(it.spec.interval.as_deref().and_then(parse_duration).map(|it| it.max(MIN_INTERVAL)))
+        Ok(it.spec.interval.as_deref().and_then(duration::parse_go).map(|it| it.max(MIN_INTERVAL)))
     }
 }
 

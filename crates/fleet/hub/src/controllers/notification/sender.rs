@@ -8,10 +8,9 @@ use http::StatusCode;
 use kogge_api::{
     Condition, LocalReference,
     flux::{Alert, Provider},
-    parse_duration,
 };
 use kogge_fetch::{Client, Options, Proxy, Retry, SecretData, Tls};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, duration};
 use kogge_notify::provider::{Destination, Notification, Request, Service};
 use tokio::time::Instant;
 
@@ -170,7 +169,7 @@ impl Connection {
         let certificates = read(&spec.cert_secret_ref)?;
         let tls = certificates.as_ref().or(is_git.then_some(&fields)).map(Tls::from_secret);
         let proxy = proxy(read(&spec.proxy_secret_ref)?.as_ref(), &fields, &spec.proxy);
-        let timeout = spec.timeout.as_deref().and_then(parse_duration).unwrap_or(TIMEOUT);
+        let timeout = spec.timeout.as_deref().and_then(duration::parse_go).unwrap_or(TIMEOUT);
         let options = Options {
             timeout: timeout.clamp(SHORTEST_TIMEOUT, LONGEST_TIMEOUT),
             tls: tls.transpose().map_err(|it| it.reason())?.unwrap_or_default(),

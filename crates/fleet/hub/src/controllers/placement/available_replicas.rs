@@ -3,17 +3,12 @@
 use std::collections::BTreeMap;
 
 use kogge_agent::link::FreeCapacity;
-use kogge_model::{PodSpec, ResourceName, Resources};
+use kogge_model::{PodSpec, ResourceName, Resources, object::pod_template};
 use serde_json::Value;
 
 /// The requests of one replica of a template. Empty for kinds without pods.
 pub(crate) fn requirements(template: &Value) -> Resources {
-    let pod = match template["kind"].as_str() {
-        Some("Pod") => template.get("spec"),
-        Some("CronJob") => template.pointer("/spec/jobTemplate/spec/template/spec"),
-        _ => template.pointer("/spec/template/spec"),
-    };
-    let spec = pod.and_then(|it| PodSpec::from_value(it).ok());
+    let spec = pod_template(template).get("spec").and_then(|it| PodSpec::from_value(it).ok());
     spec.map(|it| it.requests).unwrap_or_default()
 }
 

@@ -2,7 +2,7 @@
 
 use kogge_api::flux::{HelmRelease, Inventory, InventoryEntry};
 use kogge_client::{Apply, Client, Error};
-use kogge_model::{ObjectKey, Resource, object};
+use kogge_model::{ObjectKey, Resource, object, text::first_lines};
 use kogge_release::{GROUP, Stored, crds::Policy, origin};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
@@ -183,9 +183,6 @@ fn explain(it: &Value, error: &Error) -> String {
     error.chain()
 }
 
-pub(super) fn first_few(mut lines: Vec<String>) -> Vec<String> {
-    let more = lines.len().saturating_sub(MOST_NAMED);
-    lines.truncate(MOST_NAMED);
-    lines.extend((0 < more).then(|| format!("and {more} more")));
-    lines
+pub(super) fn first_few(lines: Vec<String>) -> Vec<String> {
+    first_lines(lines, MOST_NAMED)
 }

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, find_condition, format_duration, parse_duration,
+    Condition, find_condition,
     rollout::{Phase, Progress, RolloutRequest, RolloutStatus, StageStatus},
     set_condition,
 };
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, duration, text::first_lines};
 use kogge_placement::stages::Stage;
 
 use super::gate::{Gate, Rating};
@@ -70,11 +70,8 @@ impl Change {
         {
             return Some(Self::Proven);
         }
-        let changes = changes.unwrap_or_default();
-        let listed = changes.iter().take(MAX_LISTED_CHANGES);
-        let more = changes.len().saturating_sub(MAX_LISTED_CHANGES);
-        let more = (0 < more).then(|| format!("and {more} more"));
-        Some(Self::Untested(listed.map(|(key, how)| format!("{key} {how}")).chain(more).collect()))
+        let lines = changes.iter().flatten().map(|(key, how)| format!("{key} {how}"));
+        Some(Self::Untested(first_lines(lines, MAX_LISTED_CHANGES)))
     }
 }
 
@@ -213,7 +210,7 @@ fn gate_of(seen: &Observed<'_>, index: usize) -> Gate {
 /// Updates the progress of a stage. Returns `None` if the stage has passed.
 fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) -> Option<Step> {
     let (rating, why) = (gate.rating, &gate.reason);
-    let soak = parse_duration(&stage.soak).unwrap_or_default();
+    let soak = duration::parse_go(&stage.soak).unwrap_or_default();
     let age = |it| Duration::try_from(now.duration_since(it)).unwrap_or_default();
     let healthy = match rating {
         Rating::Empty => return None,
@@ -228,7 +225,7 @@ fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) ->
         (progress.healthy, progress.since) = (healthy, now);
     }
     let elapsed = age(progress.since);
-    let timeout = parse_duration(&stage.timeout).unwrap_or(DEFAULT_TIMEOUT);
+    let timeout = duration::parse_go(&stage.timeout).unwrap_or(DEFAULT_TIMEOUT);
     Some(match rating {
         Rating::Skipped | Rating::Unknown | Rating::Silent => {
             (Phase::Progressing, format!("waits: {why}"))
@@ -247,9 +244,10 @@ fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) ->
         Rating::Failed if FAILURE_GRACE.min(timeout) <= elapsed => {
             (Phase::Stopped, format!("has failed: {why}"))
         }
-        _ if !healthy && timeout <= elapsed => {
-            (Phase::Stopped, format!("is not healthy after {}: {why}", format_duration(timeout)))
-        }
+        _ if !healthy && timeout <= elapsed => (
+            Phase::Stopped,
+            format!("is not healthy after {}: {why}", duration::format_millis(timeout)),
+        ),
         _ => (Phase::Progressing, format!("waits: {why}")),
     })
 }

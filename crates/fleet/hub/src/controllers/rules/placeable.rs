@@ -4,7 +4,7 @@
 //! checked this: after an upgrade of kogge, or a takeover from Flux.
 
 use kogge_api::{Condition, find_condition, flux::InventoryEntry};
-use kogge_model::{ObjectKey, command};
+use kogge_model::{ObjectKey, command, text::first_lines};
 use kogge_sync::inventory::Id;
 
 use crate::state::{bindings, flux::is_flux};
@@ -59,9 +59,7 @@ pub(crate) fn check(
     }
     let is_new = lost.iter().any(|(id, _)| before.inventory.iter().all(|it| it.id != *id))
         || find_condition(before.conditions, PLACEABLE).is_some_and(|it| it.reason == NEVER_PLACED);
-    let mut names: Vec<String> = lost.iter().take(MOST_NAMED).map(|it| it.1.to_string()).collect();
-    names
-        .extend((MOST_NAMED < lost.len()).then(|| format!("and {} more", lost.len() - MOST_NAMED)));
+    let names = first_lines(lost.iter().map(|it| it.1.to_string()), MOST_NAMED);
     let message = format!(
         "no cluster can get {}. The hub keeps the objects in kogge-system and kube-*, APIServices, \
          roles named system:* and the kinds that each API server manages itself",

@@ -6,9 +6,10 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition, ConditionStatus, ObjectMeta, find_condition,
     flux::{Artifact, SourceStatus, VerificationMode},
-    parse_duration, set_condition,
+    set_condition,
 };
 use kogge_fetch::Retry;
+use kogge_model::duration;
 
 use super::{
     failure::{FETCH_FAILED, Failure, INCLUDE_UNAVAILABLE, SOURCE_VERIFIED, STORAGE_FAILED},
@@ -176,7 +177,7 @@ pub(crate) fn time_until_fetch(
     (metadata, conditions): (&ObjectMeta, &[Condition]),
     now: Timestamp,
 ) -> Duration {
-    let interval = interval.and_then(parse_duration).unwrap_or(Duration::from_mins(1));
+    let interval = interval.and_then(duration::parse_go).unwrap_or(Duration::from_mins(1));
     let interval = interval.max(MIN_INTERVAL);
     let failed = find_condition(conditions, READY).filter(|it| it.status == ConditionStatus::False);
     let since = failed.and_then(|it| it.last_transition_time).unwrap_or(now);

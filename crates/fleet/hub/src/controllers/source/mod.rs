@@ -22,9 +22,9 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{Object, flux::SourceStatus, parse_duration};
+use kogge_api::{Object, flux::SourceStatus};
 use kogge_client::Error;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, duration, object};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
@@ -220,7 +220,7 @@ fn remove_others(patch: &mut Value, old: &Value) {
 
 /// The limit of a request, for `spec.timeout`. The default is Flux's.
 fn timeout(given: Option<&str>) -> Duration {
-    given.and_then(parse_duration).unwrap_or(Duration::from_mins(1)).max(Duration::from_secs(1))
+    given.and_then(duration::parse_go).unwrap_or(Duration::from_mins(1)).max(Duration::from_secs(1))
 }
 
 impl Controller for SourceController {

@@ -2,8 +2,7 @@
 //! that its alerts and tables work. Pure.
 
 use jiff::Timestamp;
-use kogge_api::parse_duration;
-use kogge_model::object;
+use kogge_model::{duration, object};
 use serde_json::Value;
 
 use super::series::{Family, Series};
@@ -65,7 +64,7 @@ pub(super) fn add(series: &mut Series, labels: &[(&'static str, &str)], object: 
     }
     let durations =
         ["/status/history/0/lastReconciledDuration", "/status/lastAttemptedReleaseActionDuration"];
-    if let Some(duration) = durations.into_iter().find_map(|it| parse_duration(text(it))) {
+    if let Some(duration) = durations.into_iter().find_map(|it| duration::parse_go(text(it))) {
         series.add(DURATION, labels, duration.as_secs_f64());
     }
 }

@@ -12,7 +12,8 @@ use jiff::Timestamp;
 use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_cel::{Checks, Outcome};
 use kogge_model::{
-    ObjectKey, locks, object,
+    ObjectKey, locks,
+    object::{self, group_of},
     yaml::{self, Reading},
 };
 use kogge_sync::{
@@ -243,10 +244,6 @@ fn try_evaluate(checks: &Checks, live: &Value) -> Result<Health, kogge_cel::Erro
 
 fn shipped(key: &ObjectKey) -> Option<&'static Shipped> {
     SHIPPED.iter().find(|it| it.group == key.group && it.kinds.contains(&key.kind))
-}
-
-fn group_of(api_version: &str) -> &str {
-    api_version.split_once('/').map_or("", |it| it.0)
 }
 
 fn read_yaml(text: &str) -> Result<Value, String> {

@@ -11,6 +11,7 @@ use std::{io::Write, time::Duration};
 
 use kogge_backup::{Backup, Restore, RestoreSpec, names::DRILLED};
 use kogge_bucket::Limits;
+use kogge_model::duration::parse_flag;
 use kogge_transfer::{Contents, Restoring};
 use tokio::time::Instant;
 
@@ -24,7 +25,7 @@ use super::{
     follow::ProgressLine,
     verify::{self, Grade},
 };
-use crate::{clock, commands::hub::archive::age, kubeconfig::Target};
+use crate::{clock, kubeconfig::Target};
 
 /// Restore a backup into a simulated cluster, and compare each object with the backup
 ///
@@ -40,7 +41,7 @@ pub struct Args {
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     exclude_resources: Vec<String>,
     /// Time to wait for the next workload to become ready
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = age)]
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_flag)]
     ready_timeout: Duration,
     #[command(flatten)]
     key: KeyArgs,

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use kogge_backup::{Mode, Report, Section};
-use kogge_model::terminal::printable;
+use kogge_model::{terminal::printable, text::count};
 use serde::Serialize;
 
 use super::workloads::Workloads;
-use crate::commands::backup::{counted, verify::Grade};
+use crate::commands::backup::verify::Grade;
 
 pub const LIMITS: &str = "\
 A drill cannot show that images can be pulled, that programs start, that webhooks accept the
@@ -79,7 +79,7 @@ impl Drilled {
 
     fn gaps(&self, compared: &Report) -> Vec<String> {
         let lacking = self.not_assessable.iter().map(|(resource, count)| {
-            let (objects, resource) = (counted(*count, "object"), printable(resource));
+            let (objects, resource) = (count(*count, "object"), printable(resource));
             format!(
                 "Not assessable: {objects} of {resource}. Neither the simulation nor the backup \
                  defines this kind."
@@ -121,7 +121,7 @@ fn readiness(workloads: &Workloads) -> Vec<String> {
     if total == 0 {
         return Vec::new();
     }
-    let mut lines = vec![format!("{ready} of {} became ready.", counted(total as u64, "workload"))];
+    let mut lines = vec![format!("{ready} of {} became ready.", count(total as u64, "workload"))];
     lines.extend(not_ready.iter().take(MOST_LINES).map(|it| format!("  {}", printable(it))));
     if MOST_LINES < not_ready.len() {
         lines.push(format!("  and {} more; see -o json", not_ready.len() - MOST_LINES));

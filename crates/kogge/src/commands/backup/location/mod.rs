@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use kogge_model::{command, object, terminal::printable};
+use kogge_model::{command, object, terminal::printable, text::Table};
 use serde_json::{Value, json};
 
 pub use self::setup::Settings;
@@ -20,7 +20,7 @@ use super::{
         store,
     },
 };
-use crate::{commands::get::table::aligned, kubeconfig::Target};
+use crate::kubeconfig::Target;
 
 /// Add and list the directories and buckets that store backups
 #[derive(Debug, clap::Args)]
@@ -167,7 +167,7 @@ fn table(locations: &[Value]) -> String {
         ];
         rows.push(cells.map(printable).to_vec());
     }
-    aligned(&rows)
+    Table::KUBECTL.format(&rows)
 }
 
 fn keygen(file: &Path, out: &mut dyn Write) -> anyhow::Result<()> {

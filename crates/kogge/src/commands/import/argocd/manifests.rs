@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use kogge_git::KUSTOMIZATIONS;
+use kogge_model::glob;
 use serde_json::{Value, json};
 
 use super::{
     app::{Context, Part},
     fields::{Fields, is_set, put},
-    glob,
     source::Origin,
 };
 

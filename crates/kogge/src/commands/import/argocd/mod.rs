@@ -8,7 +8,6 @@
 mod app;
 mod convert;
 mod fields;
-mod glob;
 mod helm;
 mod input;
 mod manifests;

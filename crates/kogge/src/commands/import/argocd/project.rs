@@ -4,12 +4,14 @@
 
 use std::collections::BTreeSet;
 
-use kogge_model::object::{self, items, text};
+use kogge_model::{
+    glob::Syntax,
+    object::{self, items, text},
+};
 use serde_json::{Value, json};
 
 use super::{
     fields::{Fields, is_set, scalar},
-    glob,
     input::{Input, normalized},
 };
 
@@ -37,7 +39,7 @@ pub fn check(
     let sources = items(app, "/spec/sources").iter().chain(app["spec"].get("source"));
     for url in sources.map(|it| normalized(text(it, "/repoURL"))) {
         let patterns = items(project, "/spec/sourceRepos").iter().map(|it| normalized(&scalar(it)));
-        let is_match = |it: &str| it == "*" || glob::matches_path(it, &url);
+        let is_match = |it: &str| it == "*" || Syntax::ArgoPath.matches(it, &url);
         if !is_allowed(&patterns.collect::<Vec<_>>(), is_match) {
             return Err(format!("spec.project: {name} does not allow the repository"));
         }
@@ -46,14 +48,16 @@ pub fn check(
         cluster.is_none_or(|(server, name)| {
             let matches = |field, given: &str| match text(rule, field) {
                 "" => false,
-                it => glob::matches(it.trim_start_matches('!'), given) != it.starts_with('!'),
+                it => {
+                    Syntax::Argo.matches(it.trim_start_matches('!'), given) != it.starts_with('!')
+                }
             };
             matches("/server", server) || matches("/name", name)
         })
     };
     let rules = items(project, "/spec/destinations").iter().filter(is_on_cluster);
     let patterns: Vec<String> = rules.map(|it| scalar(&it["namespace"])).collect();
-    if !is_allowed(&patterns, |it| glob::matches(it, namespace)) {
+    if !is_allowed(&patterns, |it| Syntax::Argo.matches(it, namespace)) {
         return Err(format!("spec.project: {name} does not allow the destination"));
     }
     Ok(())

@@ -3,9 +3,14 @@
 use std::path::PathBuf;
 
 use jiff::Timestamp;
-use kogge_backup::{Backup, age};
+use kogge_backup::Backup;
 use kogge_hub::{RECOVERED, SavedHub};
-use kogge_model::{command, shell::Command, terminal::printable};
+use kogge_model::{
+    command,
+    shell::Command,
+    terminal::printable,
+    text::{ago, list},
+};
 
 use super::entries::Totals;
 
@@ -64,7 +69,7 @@ impl Report {
     fn summary(&self, now: Timestamp) -> Vec<String> {
         let Self { backup, saved, totals, .. } = self;
         let verb = if self.dry_run { "Would restore" } else { "Restored" };
-        let taken = backup.started().map(|it| format!(", taken {it:.0} ({})", age(now, it)));
+        let taken = backup.started().map(|it| format!(", taken {it:.0} ({})", ago(now, it)));
         let identity = match self.identity {
             IdentitySource::Backup => "from the backup",
             IdentitySource::File => "from --identity",
@@ -149,12 +154,7 @@ impl Report {
 fn names(clusters: &[String]) -> String {
     let mut sorted = clusters.to_vec();
     sorted.sort();
-    let (named, others) = sorted.split_at(sorted.len().min(MAX_NAMED));
-    match (named.len(), others.len()) {
-        (0, _) => "none".to_owned(),
-        (_, 0) => named.join(", "),
-        (_, more) => format!("{} and {more} more", named.join(", ")),
-    }
+    if sorted.is_empty() { "none".to_owned() } else { list(&sorted, MAX_NAMED) }
 }
 
 #[cfg(test)]

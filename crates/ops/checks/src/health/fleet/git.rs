@@ -1,15 +1,14 @@
 //! Sources, Kustomizations and HelmReleases that fail. A suspended one has no finding.
 
 use jiff::Timestamp;
+use kogge_model::json::{items, text};
 use serde_json::Value;
 
 use crate::health::status::{
     BASE, SETTLE, START, condition_is, described, explanation, has_lasted, is_deleted,
 };
 use crate::kinds::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION};
-use crate::{
-    Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Snapshot, Target, items, text,
-};
+use crate::{Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Snapshot, Target};
 
 const SOURCE_GROUP: &str = GIT_REPOSITORY.group;
 const SOURCES: [Kind; 3] = [

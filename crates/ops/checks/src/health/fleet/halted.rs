@@ -1,8 +1,10 @@
 //! States in which the clusters do not get the hub's objects until a person acts.
 
-use crate::health::status::{BASE, condition, condition_is, explanation};
+use kogge_model::{json::text, object::condition};
+
+use crate::health::status::{BASE, condition_is, explanation};
 use crate::kinds::CLUSTER;
-use crate::{Cluster, Command, Finding, Kind, Mend, Object, Rule, Severity, Target, text};
+use crate::{Cluster, Command, Finding, Kind, Mend, Object, Rule, Severity, Target};
 
 const ROLLOUT: Kind = Kind::namespaced("kogge.dev", "v1alpha1", "StagedRollout", "stagedrollouts");
 const CLUSTER_ROLLOUT: Kind =

@@ -1,9 +1,11 @@
 //! Objects that the conditions of Clusters name: data that was left, deletions that hang, and
 //! contested fields.
 
+use kogge_model::json::text;
+
 use crate::health::status::{BASE, condition_is};
 use crate::kinds::CLUSTER;
-use crate::{Cluster, Command, Finding, Key, Mend, Rule, Severity, Target, text};
+use crate::{Cluster, Command, Finding, Key, Mend, Rule, Severity, Target};
 
 /// The words before the command in a line of a condition.
 const REMOVAL: &str = "; to remove it, run: ";

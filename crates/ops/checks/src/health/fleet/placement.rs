@@ -1,18 +1,19 @@
 //! Clusters that are not ready, and templates that the hub cannot place or apply.
 
-use kogge_model::command;
+use kogge_model::{
+    command,
+    json::{items, text},
+    object::{condition, group_of},
+};
 use serde_json::Value;
 
 use crate::health::status::{
-    BASE, SETTLE, condition, condition_is, excerpt, explanation, is_deleted, is_settled,
+    BASE, SETTLE, condition_is, excerpt, explanation, is_deleted, is_settled,
 };
 use crate::kinds::{
     BINDING, CLUSTER, DAEMON_SET, DEPLOYMENT, HELM_RELEASE, JOB, KUSTOMIZATION, STATEFUL_SET,
 };
-use crate::{
-    Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Severity, Snapshot, Target, group_of,
-    items, text,
-};
+use crate::{Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Severity, Snapshot, Target};
 
 const CLUSTER_BINDING: Kind = Kind::global(
     "work.karmada.io",

@@ -1,14 +1,17 @@
 //! Containers that crash, run out of memory, or cannot start.
 
-use kogge_model::Quantity;
+use kogge_model::{
+    Quantity,
+    json::{count, text},
+};
 use serde_json::json;
 
 use super::fault::{self, Container, Fault};
 use super::{probes, references};
 use crate::health::events::Warnings;
-use crate::health::status::{BASE, RECENT, count, described, explanation, is_deleted, is_within};
+use crate::health::status::{BASE, RECENT, described, explanation, is_deleted, is_within};
 use crate::kinds::{CONFIG_MAP, EVENT, NODE, POD, SECRET};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot, text};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
 
 pub const CRASH_LOOP: Rule = Rule {
     id: "pod-crash-loop",

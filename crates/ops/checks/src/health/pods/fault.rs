@@ -1,15 +1,20 @@
 //! The fault of a pod. Rules for workloads and Services use it to find their cause.
 
 use jiff::{SignedDuration, Timestamp};
-pub use kogge_sync::fault::{Container, has_ended, is_ready};
+pub use kogge_model::object::is_ready;
+use kogge_model::{
+    json::{items, text},
+    object::condition,
+};
+pub use kogge_sync::fault::{Container, has_ended};
 use kogge_sync::fault::{Kind, symptoms};
 use serde_json::Value;
 
 use crate::health::status::{
-    PROVISION, SETTLE, START, condition, has_lasted, has_passed, is_deleted, is_settled,
+    PROVISION, SETTLE, START, has_lasted, has_passed, is_deleted, is_settled,
 };
 use crate::kinds::{DEPLOYMENT, NODE, POD};
-use crate::{Cluster, Key, Object, items, text};
+use crate::{Cluster, Key, Object};
 
 #[derive(Clone, Copy)]
 pub enum Fault<'a> {

@@ -1,12 +1,13 @@
 //! Images that nodes cannot pull, by the cause in the runtime's message.
 
+use kogge_model::json::text;
 use kogge_sync::fault::image;
 
 use super::fault::{self, Container, Fault};
 use crate::health::events::Warnings;
 use crate::health::status::{BASE, described};
 use crate::kinds::{EVENT, NODE, POD};
-use crate::{Cluster, Finding, Mend, Object, Rule, Snapshot, text};
+use crate::{Cluster, Finding, Mend, Object, Rule, Snapshot};
 
 pub const PULL: Rule = Rule {
     id: "pod-image-pull",

@@ -1,15 +1,17 @@
 //! Pods that are stuck at their start or end, have lost their node, or have failed.
 
+use kogge_model::{
+    json::{count, items, text},
+    object::condition,
+};
 use serde_json::json;
 
 use super::fault::{self, Container, Fault};
 use super::references;
 use crate::health::events::Warnings;
-use crate::health::status::{
-    BASE, RECENT, condition, count, described, explanation, is_deleted, is_within,
-};
+use crate::health::status::{BASE, RECENT, described, explanation, is_deleted, is_within};
 use crate::kinds::{CONFIG_MAP, EVENT, NODE, POD, SECRET, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Key, Mend, Object, Rule, Severity, Snapshot, items, text};
+use crate::{Cluster, Command, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
 
 pub const STUCK_STARTING: Rule = Rule {
     id: "pod-stuck-starting",

@@ -1,12 +1,13 @@
 //! Probes that fail. No finding quotes a probe's output, since that may contain secrets.
 
+use kogge_model::json::{count, text};
 use serde_json::{Value, json};
 
 use super::fault::{self, Container, Fault};
 use crate::health::events::Warnings;
-use crate::health::status::{BASE, between, count, described};
+use crate::health::status::{BASE, between, described};
 use crate::kinds::{EVENT, NODE, POD};
-use crate::{Cluster, Finding, Mend, Object, Rule, Snapshot, text};
+use crate::{Cluster, Finding, Mend, Object, Rule, Snapshot};
 
 pub const KILLED: Rule = Rule {
     id: "pod-killed-by-probe",

@@ -1,13 +1,13 @@
 //! Pods that fit on no node, by the reasons in the scheduler's message.
 
-use kogge_model::{Pod, Quantity, ResourceName};
+use kogge_model::{Pod, Quantity, ResourceName, json::text};
 use kogge_sync::fault::filter_results;
 
 use super::fault::{self, Fault};
 use super::references;
 use crate::health::status::{BASE, between, described, excerpt};
 use crate::kinds::{NODE, POD, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot, text};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot};
 
 pub const UNSCHEDULABLE: Rule = Rule {
     id: "pod-unschedulable",

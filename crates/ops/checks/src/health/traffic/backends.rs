@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_model::json::{items, text};
 use serde_json::Value;
 
 use crate::health::pods::fault;
 use crate::health::status::{SETTLE, is_deleted, is_settled};
 use crate::kinds::{DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, POD, STATEFUL_SET, WORKLOADS};
-use crate::{Cluster, Key, Object, Snapshot, items, text};
+use crate::{Cluster, Key, Object, Snapshot};
 
 /// The name of an EndpointSlice starts with up to this many characters of its Service's name.
 const MAX_PREFIX: usize = 58;

@@ -1,5 +1,6 @@
 //! Ingresses whose backend, class or certificate is missing.
 
+use kogge_model::json::{items, text};
 use serde_json::Value;
 
 use super::backends::{Backends, Outage, routes};
@@ -9,7 +10,7 @@ use crate::kinds::{
     DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, INGRESS, INGRESS_CLASS, POD, SECRET, SERVICE,
     STATEFUL_SET,
 };
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot, items, text};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
 
 pub const BACKEND: Rule = Rule {
     id: "ingress-backend",

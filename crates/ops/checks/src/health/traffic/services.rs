@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::json::{items, text};
 use serde_json::{Value, json};
 
 use super::backends::{Backends, LabelIndex, Outage, pairs, routes};
@@ -11,9 +12,7 @@ use crate::kinds::{
     CRON_JOB, DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, EVENT, INGRESS, JOB, NODE, POD, SERVICE,
     STATEFUL_SET,
 };
-use crate::{
-    Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot, Target, items, text,
-};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot, Target};
 
 pub const NO_ENDPOINTS: Rule = Rule {
     id: "service-no-endpoints",

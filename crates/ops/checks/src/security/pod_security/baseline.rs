@@ -1,11 +1,11 @@
 //! The controls of the baseline level, which forbid known privilege escalations.
 
+use kogge_model::json::{entries, items, text};
 use serde_json::{Value, json};
 
 use super::breach::Breach;
-use crate::object::{items, text};
 use crate::security::policy::Version;
-use crate::security::template::{Part, Template, entries};
+use crate::security::template::{Part, Template};
 
 const CAPABILITIES: &[&str] = &[
     "AUDIT_WRITE",

@@ -1,12 +1,12 @@
 //! The controls that the restricted level adds to the baseline.
 
+use kogge_model::json::{entries, items};
 use serde_json::{Value, json};
 
 use super::baseline::{added_capabilities, forbidden_volume, has_user_namespace, unconfined};
 use super::breach::Breach;
-use crate::object::items;
 use crate::security::policy::Version;
-use crate::security::template::{Part, Template, entries};
+use crate::security::template::{Part, Template};
 
 const VOLUME_TYPES: &[&str] = &[
     "configMap",

@@ -6,13 +6,14 @@
 pub mod unused;
 
 use jiff::Timestamp;
+use kogge_model::json::{items, text};
 use serde_json::Value;
 
 use super::template::Part;
 use super::workloads::{self, Workload, sentences};
 use crate::finding::{Command, Finding, Mend, Severity};
 use crate::kinds::{CONFIG_MAP, SECRET};
-use crate::object::{Object, items, text};
+use crate::object::Object;
 use crate::snapshot::{Cluster, Snapshot};
 
 const DAY: i64 = 24 * 60 * 60;

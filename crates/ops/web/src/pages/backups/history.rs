@@ -4,16 +4,20 @@ use std::cmp::Reverse;
 
 use jiff::Timestamp;
 use kogge_backup::{
-    Backup, BackupPhase, BackupSummary, Restore, RestorePhase, age, names, newest_first,
+    Backup, BackupPhase, BackupSummary, Restore, RestorePhase, names, newest_first,
 };
-use kogge_model::{command, shell::Command};
+use kogge_model::{
+    command,
+    shell::Command,
+    text::{ago, count},
+};
 use maud::{Markup, html};
 
 use super::{link, matches, table_card};
 use crate::{
     data::Visit,
     rows::Tone,
-    text::{count, shorten},
+    text::shorten,
     ui::{Paged, parts},
 };
 
@@ -72,7 +76,7 @@ fn last_test(annotation: Option<&str>, now: Timestamp) -> Markup {
     };
     html! {
         (parts::status(tone, shorten(result, 20)))
-        small { (age(now.max(time), time)) }
+        small { (ago(now.max(time), time)) }
     }
 }
 
@@ -111,7 +115,7 @@ fn restore_cells(it: &Restore, now: Timestamp) -> [String; 6] {
         target.unwrap_or("-").to_owned(),
         status.phase.to_string(),
         format!("{} of {}", progress.items_restored, progress.total_items),
-        status.start_timestamp.map_or("-".to_owned(), |it| age(now.max(it), it)),
+        status.start_timestamp.map_or("-".to_owned(), |it| ago(now.max(it), it)),
     ]
 }
 

@@ -1,8 +1,8 @@
 //! The tables of schedules and of locations.
 
 use jiff::Timestamp;
-use kogge_backup::{GoDuration, Location, LocationPhase, Schedule, SchedulePhase, age, names};
-use kogge_model::command;
+use kogge_backup::{GoDuration, Location, LocationPhase, Schedule, SchedulePhase, names};
+use kogge_model::{command, text::ago};
 use maud::{Markup, html};
 
 use super::{link, table_card};
@@ -49,7 +49,7 @@ fn schedule(it: &Schedule, now: Timestamp) -> Markup {
             td { code { (it.spec.schedule) } }
             td { (it.annotation(names::KEEP).unwrap_or(&ttl)) }
             @for time in [it.status.last_backup, it.status.next_backup] {
-                td { (time.map_or("-".to_owned(), |it| age(now, it))) }
+                td { (time.map_or("-".to_owned(), |it| ago(now, it))) }
             }
         }
     }

@@ -5,6 +5,7 @@ mod table;
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
+use kogge_model::text::count;
 use maud::{Markup, html};
 
 use super::{holds, workloads};
@@ -13,7 +14,7 @@ use crate::{
     kinds,
     problem::{Optional as _, Result},
     rows::{Cluster, Event, GitObject, Hold, Status, Tone, Usage, Workload, all_holds},
-    text::{count, shorten},
+    text::shorten,
     ui::{
         Page, Section,
         parts::{self, card, figure, tone_bar},

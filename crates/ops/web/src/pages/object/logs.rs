@@ -6,7 +6,11 @@ use std::{
 };
 
 use futures::future::try_join_all;
-use kogge_model::{command, object::annotation};
+use kogge_model::{
+    command,
+    object::{self, annotation},
+    text::count,
+};
 use maud::{Markup, html};
 
 use super::Subject;
@@ -18,7 +22,7 @@ use crate::{
     link,
     problem::Result,
     rows::{Pod, Tone, workload},
-    text::{self, contains_all, count, natural},
+    text::{self, contains_all, natural},
     ui::{Paged, form, parts},
 };
 
@@ -35,8 +39,8 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
         if it.is_workload() { it.pods(visit).await? } else { vec![Arc::new(Pod::of(&it.object))] };
     let pods = round_robin(&pods);
     let page = Paged::of(&visit.params, "pods", &pods, MAX_PODS);
-    let template = workload::pod_template(&it.object);
-    let first = kogge_model::object::text(template, "/spec/containers/0/name");
+    let template = object::pod_template(&it.object);
+    let first = text(template, "/spec/containers/0/name");
     let chosen = Some(visit.param("container")).filter(|it| !it.is_empty());
     let container = chosen.or(annotation(template, DEFAULT_CONTAINER)).unwrap_or(first);
     let previous = visit.param("run") == "previous";

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, text::count};
 use maud::{Markup, html};
 
 use super::Subject;
@@ -10,7 +10,7 @@ use crate::{
     data::Visit,
     link,
     rows::{Pod, Share, Tone},
-    text::{count, natural},
+    text::natural,
     ui::{
         Paged,
         parts::{self, short_image},

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{ObjectKey, command};
+use kogge_model::{
+    ObjectKey, command,
+    text::{count, list},
+};
 use kogge_why::{Explanation, Observed, VolumeClaim};
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -13,7 +16,7 @@ use crate::{
     kinds, link,
     problem::{Optional as _, Result},
     rows::{Binding, Cluster, Event, Share, Status, Tone, omission, workload},
-    text::{count, name_some, natural, shorten},
+    text::{natural, shorten},
     ui::{parts, tree::Branch},
 };
 
@@ -190,5 +193,5 @@ fn omitted(reasons: &str) -> Markup {
 
 fn of_clusters(preposition: &str, names: &[&str]) -> Branch {
     let clusters = if names.len() == 1 { "cluster".into() } else { count(names.len(), "cluster") };
-    Branch::new(&format!("{preposition} {clusters}"), &name_some(names, 3))
+    Branch::new(&format!("{preposition} {clusters}"), &list(names, 3))
 }

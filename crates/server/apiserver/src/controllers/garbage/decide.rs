@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::controllers::graph::{Item, ObjectKey, OwnerRef};
+use crate::controllers::graph::{Item, OwnerRef, StorageKey};
 
 pub(crate) const FOREGROUND: &str = "foregroundDeletion";
 pub(crate) const ORPHAN: &str = "orphan";
@@ -37,23 +37,23 @@ pub(crate) enum Propagation {
 pub(crate) enum Effect {
     /// Remove these owner references from an object.
     DropOwners {
-        from: ObjectKey,
+        from: StorageKey,
         uid: String,
         owners: BTreeSet<String>,
     },
     /// Stop the object from blocking the deletion of its owners.
     Unblock {
-        key: ObjectKey,
+        key: StorageKey,
         uid: String,
     },
     Delete {
-        key: ObjectKey,
+        key: StorageKey,
         uid: String,
         propagation: Propagation,
     },
     /// Always the last effect.
     RemoveFinalizer {
-        key: ObjectKey,
+        key: StorageKey,
         uid: String,
         finalizer: &'static str,
     },

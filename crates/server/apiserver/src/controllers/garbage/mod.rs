@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use self::decide::{Effect, FOREGROUND, Observed, OwnerState, Propagation};
 use super::{
     caller::{Caller, ResponseError},
-    graph::{Graph, Item, ObjectKey, OwnerRef},
+    graph::{Graph, Item, OwnerRef, StorageKey},
     watch::Kinds,
 };
 use crate::{object, registry::Registry, server::ApiServer};
@@ -43,7 +43,7 @@ fn state(
         return OwnerState::Unknown;
     };
     let namespace = if kind.is_namespaced() { item.key.namespace.clone() } else { "".into() };
-    let key = ObjectKey {
+    let key = StorageKey {
         kind: kind.prefix.as_str().into(),
         namespace,
         name: owner.name.as_str().into(),
@@ -131,7 +131,7 @@ pub(super) async fn apply(
 async fn edit(
     caller: &Caller,
     kinds: &Kinds,
-    key: &ObjectKey,
+    key: &StorageKey,
     uid: &str,
     change: impl FnOnce(&Value) -> Value,
 ) -> Result<(), ResponseError> {

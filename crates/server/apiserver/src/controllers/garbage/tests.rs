@@ -3,10 +3,10 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::decide::{Effect, FOREGROUND, ORPHAN, Observed, OwnerState, Propagation, decide};
-use crate::controllers::graph::{Graph, Item, ObjectKey, OwnerRef};
+use crate::controllers::graph::{Graph, Item, OwnerRef, StorageKey};
 
-fn key(name: &str) -> ObjectKey {
-    ObjectKey { kind: "/core/configmaps/".into(), namespace: "ns".into(), name: name.into() }
+fn key(name: &str) -> StorageKey {
+    StorageKey { kind: "/core/configmaps/".into(), namespace: "ns".into(), name: name.into() }
 }
 
 fn owner(uid: &str) -> OwnerRef {

@@ -6,6 +6,7 @@ pub(super) mod decide;
 #[cfg(test)]
 mod tests;
 
+use kogge_model::json::strings;
 use serde_json::{Value, json};
 
 use self::decide::{Effect, Observed};
@@ -31,7 +32,7 @@ pub(super) fn observe(
     let namespace: Value = serde_json::from_slice(&entry.value).ok()?;
     let mut seen = Observed {
         terminating: object::is_terminating(&namespace),
-        finalizers: texts(&namespace["spec"]["finalizers"]),
+        finalizers: strings(&namespace["spec"]["finalizers"]),
         conditions: namespace["status"]["conditions"].as_array().cloned().unwrap_or_default(),
         now: object::time(caller.server.state.now()),
         failure,
@@ -85,9 +86,4 @@ fn ignore_missing(answer: Result<Value, ResponseError>) -> Result<(), ResponseEr
         Ok(_) | Err(ResponseError { code: 404, .. }) => Ok(()),
         Err(error) => Err(error),
     }
-}
-
-fn texts(list: &Value) -> Vec<String> {
-    let items = list.as_array().into_iter().flatten();
-    items.filter_map(Value::as_str).map(str::to_owned).collect()
 }

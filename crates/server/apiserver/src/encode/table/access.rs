@@ -1,11 +1,12 @@
 //! Roles, bindings, webhooks and admission policies.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::age,
-    cells::{NONE, UNSET, list, name, or, text},
+    cells::{NONE, UNSET, name, or},
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -31,7 +32,7 @@ static BINDING: Printer = Printer {
     cells: |object, now| {
         let role = &object["roleRef"];
         let of = |kind: &str, show: fn(&Value) -> String| -> Value {
-            let subjects = list(object, "subjects").iter().filter(|it| it["kind"] == kind);
+            let subjects = items(object, "subjects").iter().filter(|it| it["kind"] == kind);
             subjects.map(show).collect::<Vec<_>>().join(", ").into()
         };
         let plain = |it: &Value| text(it, "name").to_owned();
@@ -49,7 +50,7 @@ static BINDING: Printer = Printer {
 static WEBHOOKS: Printer = Printer {
     columns: &[("Name", "string", 0), ("Webhooks", "integer", 0), ("Age", "string", 0)],
     cells: |object, now| {
-        vec![name(object), list(object, "webhooks").len().into(), age(object, now)]
+        vec![name(object), items(object, "webhooks").len().into(), age(object, now)]
     },
 };
 
@@ -70,7 +71,7 @@ static VALIDATING: Printer = Printer {
     ],
     cells: |object, now| {
         let spec = &object["spec"];
-        let count = list(spec, "validations").len();
+        let count = items(spec, "validations").len();
         vec![name(object), count.into(), parameters(spec), age(object, now)]
     },
 };
@@ -84,7 +85,7 @@ static MUTATING: Printer = Printer {
     ],
     cells: |object, now| {
         let spec = &object["spec"];
-        let count = list(spec, "mutations").len();
+        let count = items(spec, "mutations").len();
         vec![name(object), count.into(), parameters(spec), age(object, now)]
     },
 };

@@ -1,12 +1,13 @@
 //! The apps group.
 
 use jiff::Timestamp;
+use kogge_model::object::{count, items, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::age,
-    cells::{containers, labels, list, name, number, selector, text},
+    cells::{containers, labels, name, selector},
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -33,13 +34,13 @@ static DEPLOYMENT: Printer = Printer {
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
-        let ready = format!("{}/{}", number(status, "readyReplicas"), number(spec, "replicas"));
+        let ready = format!("{}/{}", count(status, "readyReplicas"), count(spec, "replicas"));
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![
             name(object),
             ready.into(),
-            number(status, "updatedReplicas").into(),
-            number(status, "availableReplicas").into(),
+            count(status, "updatedReplicas").into(),
+            count(status, "availableReplicas").into(),
             age(object, now),
             names,
             images,
@@ -71,9 +72,9 @@ fn replica_set(object: &Value, now: Timestamp) -> Vec<Value> {
     };
     vec![
         name(object),
-        number(spec, "replicas").into(),
-        number(status, "replicas").into(),
-        number(status, "readyReplicas").into(),
+        count(spec, "replicas").into(),
+        count(status, "replicas").into(),
+        count(status, "readyReplicas").into(),
         age(object, now),
         names,
         images,
@@ -91,7 +92,7 @@ static STATEFUL_SET: Printer = Printer {
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
-        let ready = format!("{}/{}", number(status, "readyReplicas"), number(spec, "replicas"));
+        let ready = format!("{}/{}", count(status, "readyReplicas"), count(spec, "replicas"));
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![name(object), ready.into(), age(object, now), names, images]
     },
@@ -116,11 +117,11 @@ static DAEMON_SET: Printer = Printer {
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![
             name(object),
-            number(status, "desiredNumberScheduled").into(),
-            number(status, "currentNumberScheduled").into(),
-            number(status, "numberReady").into(),
-            number(status, "updatedNumberScheduled").into(),
-            number(status, "numberAvailable").into(),
+            count(status, "desiredNumberScheduled").into(),
+            count(status, "currentNumberScheduled").into(),
+            count(status, "numberReady").into(),
+            count(status, "updatedNumberScheduled").into(),
+            count(status, "numberAvailable").into(),
             labels(&spec["template"]["spec"]["nodeSelector"]).into(),
             age(object, now),
             names,
@@ -138,7 +139,7 @@ static CONTROLLER_REVISION: Printer = Printer {
         ("Age", "string", 0),
     ],
     cells: |object, now| {
-        let owners = list(&object["metadata"], "ownerReferences");
+        let owners = items(&object["metadata"], "ownerReferences");
         let owner = owners.iter().find(|it| it["controller"] == true);
         let controller = owner.map_or_else(
             || "<none>".to_owned(),

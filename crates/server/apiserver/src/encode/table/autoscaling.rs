@@ -1,11 +1,12 @@
 //! Pod autoscalers and disruption budgets.
 
+use kogge_model::object::{count, items, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::age,
-    cells::{NONE, UNSET, list, name, number, plain, some, text},
+    cells::{NONE, UNSET, name, plain, some},
 };
 
 const UNKNOWN: &str = "<unknown>";
@@ -36,19 +37,19 @@ static AUTOSCALER: Printer = Printer {
             format!("{}/{}", text(target, "kind"), text(target, "name")).into(),
             targets(spec, status).into(),
             plain(&spec["minReplicas"], UNSET).into(),
-            number(spec, "maxReplicas").into(),
-            number(status, "currentReplicas").into(),
+            count(spec, "maxReplicas").into(),
+            count(status, "currentReplicas").into(),
             age(object, now),
         ]
     },
 };
 
 fn targets(spec: &Value, status: &Value) -> String {
-    let metrics = list(spec, "metrics");
+    let metrics = items(spec, "metrics");
     if metrics.is_empty() {
         return old_target(spec, status);
     }
-    let current = list(status, "currentMetrics");
+    let current = items(status, "currentMetrics");
     let shown = metrics.iter().enumerate().map(|(at, it)| metric(it, current.get(at)));
     some(&shown.collect::<Vec<_>>(), 2, ", ")
 }
@@ -101,7 +102,7 @@ static BUDGET: Printer = Printer {
             name(object),
             plain(&spec["minAvailable"], "N/A").into(),
             plain(&spec["maxUnavailable"], "N/A").into(),
-            number(status, "disruptionsAllowed").into(),
+            count(status, "disruptionsAllowed").into(),
             age(object, now),
         ]
     },

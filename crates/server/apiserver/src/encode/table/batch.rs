@@ -1,12 +1,13 @@
 //! Jobs and CronJobs.
 
 use jiff::Timestamp;
+use kogge_model::object::{count, items, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::{age, human_duration, since},
-    cells::{NONE, boolean, condition, containers, list, name, number, or, selector, text},
+    cells::{NONE, boolean, condition, containers, name, or, selector},
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -64,8 +65,8 @@ fn job_status(job: &Value) -> &'static str {
 }
 
 fn completions(job: &Value) -> String {
-    let done = number(&job["status"], "succeeded");
-    match (job["spec"]["completions"].as_i64(), number(&job["spec"], "parallelism")) {
+    let done = count(&job["status"], "succeeded");
+    match (job["spec"]["completions"].as_i64(), count(&job["spec"], "parallelism")) {
         (Some(wanted), _) => format!("{done}/{wanted}"),
         (None, parallel) if parallel > 1 => format!("{done}/1 of {parallel}"),
         (None, _) => format!("{done}/1"),
@@ -103,7 +104,7 @@ static CRON_JOB: Printer = Printer {
             text(spec, "schedule").into(),
             or(text(spec, "timeZone"), NONE).into(),
             boolean(&spec["suspend"], "<unset>").into(),
-            list(status, "active").len().into(),
+            items(status, "active").len().into(),
             last.unwrap_or_else(|| NONE.into()).into(),
             age(object, now),
             names,

@@ -2,22 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 pub const NONE: &str = "<none>";
 pub const UNSET: &str = "<unset>";
-
-pub fn text<'a>(object: &'a Value, field: &str) -> &'a str {
-    object.get(field).and_then(Value::as_str).unwrap_or_default()
-}
-
-pub fn number(object: &Value, field: &str) -> i64 {
-    object.get(field).and_then(Value::as_i64).unwrap_or(0)
-}
-
-pub fn list<'a>(object: &'a Value, field: &str) -> &'a [Value] {
-    object.get(field).and_then(Value::as_array).map_or(&[], Vec::as_slice)
-}
 
 pub fn name(object: &Value) -> Value {
     text(&object["metadata"], "name").into()
@@ -52,7 +41,7 @@ pub fn joined(items: &[Value], field: &str, with: &str) -> String {
 
 /// The names and the images of a pod's containers.
 pub fn containers(pod_spec: &Value) -> [Value; 2] {
-    let containers = list(pod_spec, "containers");
+    let containers = items(pod_spec, "containers");
     [joined(containers, "name", ",").into(), joined(containers, "image", ",").into()]
 }
 
@@ -73,9 +62,10 @@ pub fn selector(selector: &Value) -> String {
             .or_insert_with(Vec::new)
             .push(format!("{key}={}", plain(value, "")));
     }
-    for term in list(selector, "matchExpressions") {
+    for term in items(selector, "matchExpressions") {
         let key = text(term, "key");
-        let mut values: Vec<&str> = list(term, "values").iter().filter_map(Value::as_str).collect();
+        let mut values: Vec<&str> =
+            items(term, "values").iter().filter_map(Value::as_str).collect();
         values.sort_unstable();
         let values = values.join(",");
         let said = match text(term, "operator") {
@@ -112,6 +102,6 @@ pub fn access_modes(modes: &[Value]) -> String {
 
 /// The status of the condition of that type. Empty if it is missing.
 pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a str {
-    let conditions = list(&object["status"], "conditions");
+    let conditions = items(&object["status"], "conditions");
     conditions.iter().find(|it| it["type"] == kind).map_or("", |it| text(it, "status"))
 }

@@ -1,11 +1,12 @@
 //! CustomResourceDefinitions, APIServices, Leases, PriorityClasses and similar kinds.
 
+use kogge_model::object::{count, items, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::{age, human_duration},
-    cells::{NONE, condition, list, name, number, text},
+    cells::{NONE, condition, name},
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -47,9 +48,9 @@ static DEFINITION: Printer = Printer {
             let name = text(it, "name");
             if marks.is_empty() { name.to_owned() } else { format!("{name}({})", marks.join(",")) }
         };
-        let versions: Vec<String> = list(spec, "versions").iter().map(version).collect();
+        let versions: Vec<String> = items(spec, "versions").iter().map(version).collect();
         let shorts: Vec<&str> =
-            list(&spec["names"], "shortNames").iter().filter_map(Value::as_str).collect();
+            items(&spec["names"], "shortNames").iter().filter_map(Value::as_str).collect();
         vec![
             name(object),
             text(spec, "scope").into(),
@@ -77,7 +78,7 @@ static API_SERVICE: Printer = Printer {
         } else {
             "Local".into()
         };
-        let conditions = list(&object["status"], "conditions");
+        let conditions = items(&object["status"], "conditions");
         let available = conditions.iter().find(|it| it["type"] == "Available");
         let available = match available.map(|it| (text(it, "status"), text(it, "reason"))) {
             None => "Unknown".into(),
@@ -111,7 +112,7 @@ static PRIORITY_CLASS: Printer = Printer {
     cells: |object, now| {
         vec![
             name(object),
-            number(object, "value").into(),
+            count(object, "value").into(),
             (object["globalDefault"] == true).into(),
             age(object, now),
             text(object, "preemptionPolicy").into(),
@@ -133,7 +134,7 @@ static SIGNING: Printer = Printer {
         let duration = spec["expirationSeconds"].as_i64().map(jiff::SignedDuration::from_secs);
         let mut said: Vec<&str> = ["Approved", "Denied", "Failed"]
             .into_iter()
-            .filter(|kind| list(status, "conditions").iter().any(|it| it["type"] == *kind))
+            .filter(|kind| items(status, "conditions").iter().any(|it| it["type"] == *kind))
             .collect();
         if said.is_empty() {
             said.push("Pending");

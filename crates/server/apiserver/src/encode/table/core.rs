@@ -1,14 +1,13 @@
 //! The core group, except pods and events.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::age,
     apps::REPLICA_SET,
-    cells::{
-        NONE, UNSET, access_modes, condition, containers, labels, list, name, or, plain, some, text,
-    },
+    cells::{NONE, UNSET, access_modes, condition, containers, labels, name, or, plain, some},
     networking::{balancer, service_ports},
 };
 
@@ -57,7 +56,7 @@ static SERVICE: Printer = Printer {
 
 fn external(service: &Value) -> String {
     let spec = &service["spec"];
-    let listed: Vec<String> = list(spec, "externalIPs").iter().map(|it| plain(it, "")).collect();
+    let listed: Vec<String> = items(spec, "externalIPs").iter().map(|it| plain(it, "")).collect();
     match text(spec, "type") {
         "ExternalName" => text(spec, "externalName").to_owned(),
         "LoadBalancer" => {
@@ -77,9 +76,9 @@ static ENDPOINTS: Printer = Printer {
 
 fn endpoints(object: &Value) -> String {
     let mut all = Vec::new();
-    for subset in list(object, "subsets") {
-        let ports = list(subset, "ports");
-        let addresses = list(subset, "addresses");
+    for subset in items(object, "subsets") {
+        let ports = items(subset, "ports");
+        let addresses = items(subset, "addresses");
         if ports.is_empty() {
             all.extend(addresses.iter().map(|it| text(it, "ip").to_owned()));
         }
@@ -187,7 +186,7 @@ fn roles(node: &Value) -> String {
 }
 
 fn address<'a>(node: &'a Value, kind: &str) -> &'a str {
-    let all = list(&node["status"], "addresses");
+    let all = items(&node["status"], "addresses");
     all.iter().find(|it| it["type"] == kind).map_or(NONE, |it| text(it, "address"))
 }
 
@@ -225,7 +224,7 @@ static VOLUME: Printer = Printer {
         vec![
             name(object),
             plain(&spec["capacity"]["storage"], "").into(),
-            access_modes(list(spec, "accessModes")).into(),
+            access_modes(items(spec, "accessModes")).into(),
             text(spec, "persistentVolumeReclaimPolicy").into(),
             phase(object),
             claimed.into(),
@@ -256,7 +255,7 @@ static CLAIM: Printer = Printer {
         let bound = !text(spec, "volumeName").is_empty() || status["phase"] == "Bound";
         let capacity =
             if bound { plain(&status["capacity"]["storage"], "") } else { String::new() };
-        let modes = if bound { access_modes(list(status, "accessModes")) } else { String::new() };
+        let modes = if bound { access_modes(items(status, "accessModes")) } else { String::new() };
         vec![
             name(object),
             phase(object),

@@ -1,12 +1,13 @@
 //! Events of both API groups.
 
 use jiff::Timestamp;
+use kogge_model::object::{count, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::since,
-    cells::{name, number, or, text},
+    cells::{name, or},
 };
 
 pub static EVENT: Printer = Printer {
@@ -36,12 +37,12 @@ fn cells(event: &Value, now: Timestamp) -> Vec<Value> {
     let first = at("firstTimestamp", "deprecatedFirstTimestamp");
     let first = first.or_else(|| since(&event["eventTime"], now)).unwrap_or_else(unknown);
     let last = at("lastTimestamp", "deprecatedLastTimestamp").unwrap_or_else(|| first.clone());
-    let count = either(event, "count", "deprecatedCount").as_i64().unwrap_or(0).max(1);
+    let times = either(event, "count", "deprecatedCount").as_i64().unwrap_or(0).max(1);
     let series = &event["series"];
     let (last, count) = if series.is_object() {
-        (since(&series["lastObservedTime"], now).unwrap_or_else(unknown), number(series, "count"))
+        (since(&series["lastObservedTime"], now).unwrap_or_else(unknown), count(series, "count"))
     } else {
-        (last, count)
+        (last, times)
     };
     let about = either(event, "involvedObject", "regarding");
     let kind = text(about, "kind").to_lowercase();

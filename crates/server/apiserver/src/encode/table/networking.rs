@@ -1,11 +1,12 @@
 //! Ingresses, policies and endpoint slices.
 
+use kogge_model::object::{count, items, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::age,
-    cells::{NONE, UNSET, list, name, number, or, plain, selector, some, text},
+    cells::{NONE, UNSET, name, or, plain, selector, some},
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -31,13 +32,13 @@ static INGRESS: Printer = Printer {
     ],
     cells: |object, now| {
         let spec = &object["spec"];
-        let rules = list(spec, "rules");
+        let rules = items(spec, "rules");
         let hosts: Vec<String> = rules
             .iter()
             .map(|it| text(it, "host").to_owned())
             .filter(|it| !it.is_empty())
             .collect();
-        let ports = if list(spec, "tls").is_empty() { "80" } else { "80, 443" };
+        let ports = if items(spec, "tls").is_empty() { "80" } else { "80, 443" };
         vec![
             name(object),
             or(text(spec, "ingressClassName"), NONE).into(),
@@ -51,7 +52,7 @@ static INGRESS: Printer = Printer {
 
 /// The addresses of a load balancer.
 pub fn balancer(status: &Value) -> String {
-    let points = list(&status["loadBalancer"], "ingress");
+    let points = items(&status["loadBalancer"], "ingress");
     let shown = points.iter().map(|it| or(text(it, "ip"), text(it, "hostname")));
     shown.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(",")
 }
@@ -96,8 +97,8 @@ static SLICE: Printer = Printer {
             Some(port) => port.to_string(),
             None => or(text(it, "name"), "*").to_owned(),
         };
-        let ports: Vec<String> = list(object, "ports").iter().map(port).collect();
-        let points = list(object, "endpoints").iter().flat_map(|it| list(it, "addresses"));
+        let ports: Vec<String> = items(object, "ports").iter().map(port).collect();
+        let points = items(object, "endpoints").iter().flat_map(|it| items(it, "addresses"));
         let points: Vec<String> = points.map(|it| plain(it, "")).collect();
         vec![
             name(object),
@@ -128,7 +129,7 @@ static ADDRESS: Printer = Printer {
 static CIDR: Printer = Printer {
     columns: &[("Name", "string", 0), ("CIDRs", "string", 0), ("Age", "string", 0)],
     cells: |object, now| {
-        let ranges = list(&object["spec"], "cidrs").iter().map(|it| plain(it, ""));
+        let ranges = items(&object["spec"], "cidrs").iter().map(|it| plain(it, ""));
         let ranges = ranges.collect::<Vec<_>>().join(",");
         vec![name(object), ranges.into(), age(object, now)]
     },
@@ -137,13 +138,13 @@ static CIDR: Printer = Printer {
 /// `80:30080/TCP,53/UDP`.
 pub fn service_ports(spec: &Value) -> String {
     let port = |it: &Value| {
-        let (number, node) = (number(it, "port"), number(it, "nodePort"));
+        let (number, node) = (count(it, "port"), count(it, "nodePort"));
         let protocol = or(text(it, "protocol"), "TCP");
         match node {
             0 => format!("{number}/{protocol}"),
             node => format!("{number}:{node}/{protocol}"),
         }
     };
-    let ports: Vec<String> = list(spec, "ports").iter().map(port).collect();
+    let ports: Vec<String> = items(spec, "ports").iter().map(port).collect();
     or(&ports.join(","), NONE).to_owned()
 }

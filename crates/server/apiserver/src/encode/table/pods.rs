@@ -1,12 +1,13 @@
 //! Pods. Their status summarizes the states of all containers.
 
 use jiff::Timestamp;
+use kogge_model::object::{count, items, text};
 use serde_json::{Value, json};
 
 use super::{
     Printer,
     age::{age, human_duration},
-    cells::{NONE, condition as condition_of, list, name, number, or, text},
+    cells::{NONE, condition as condition_of, name, or},
 };
 use crate::registry::Resource;
 
@@ -49,7 +50,7 @@ struct State {
 
 impl State {
     fn restarted(&mut self, status: &Value) {
-        self.restarts += number(status, "restartCount");
+        self.restarts += count(status, "restartCount");
         let finished = text(&status["lastState"]["terminated"], "finishedAt").parse().ok();
         self.last_restart = self.last_restart.max(finished);
     }
@@ -58,8 +59,8 @@ impl State {
 fn cells(pod: &Value, now: Timestamp) -> Vec<Value> {
     let (spec, status) = (&pod["spec"], &pod["status"]);
     let state = state(pod);
-    let sidecars = list(spec, "initContainers").iter().filter(|it| is_sidecar(it)).count();
-    let total = list(spec, "containers").len() + sidecars;
+    let sidecars = items(spec, "initContainers").iter().filter(|it| is_sidecar(it)).count();
+    let total = items(spec, "containers").len() + sidecars;
     let restarts = match state.last_restart {
         Some(at) if state.restarts > 0 => {
             format!("{} ({} ago)", state.restarts, human_duration(now.duration_since(at)))
@@ -81,7 +82,7 @@ fn cells(pod: &Value, now: Timestamp) -> Vec<Value> {
 }
 
 fn gates(pod: &Value) -> String {
-    let gates = list(&pod["spec"], "readinessGates");
+    let gates = items(&pod["spec"], "readinessGates");
     if gates.is_empty() {
         return NONE.into();
     }
@@ -98,7 +99,7 @@ fn state(pod: &Value) -> State {
     let phase = text(status, "phase");
     let mut state =
         State { reason: or(text(status, "reason"), phase).to_owned(), ..State::default() };
-    let scheduled = list(status, "conditions").iter().find(|it| it["type"] == "PodScheduled");
+    let scheduled = items(status, "conditions").iter().find(|it| it["type"] == "PodScheduled");
     if scheduled.is_some_and(|it| it["reason"] == "SchedulingGated") {
         state.reason = "SchedulingGated".into();
     }
@@ -124,9 +125,9 @@ fn state(pod: &Value) -> State {
 
 /// Summarizes the init containers. Returns the restarts of sidecars when all are done.
 fn initializing(pod: &Value, state: &mut State) -> Option<State> {
-    let all = list(&pod["spec"], "initContainers");
+    let all = items(&pod["spec"], "initContainers");
     let mut sidecars = State::default();
-    for (index, status) in list(&pod["status"], "initContainerStatuses").iter().enumerate() {
+    for (index, status) in items(&pod["status"], "initContainerStatuses").iter().enumerate() {
         state.restarted(status);
         let spec = all.iter().find(|it| it["name"] == status["name"]);
         let sidecar = spec.is_some_and(is_sidecar);
@@ -134,7 +135,7 @@ fn initializing(pod: &Value, state: &mut State) -> Option<State> {
             sidecars.restarted(status);
         }
         let (terminated, waiting) = (&status["state"]["terminated"], &status["state"]["waiting"]);
-        if terminated.is_object() && number(terminated, "exitCode") == 0 {
+        if terminated.is_object() && count(terminated, "exitCode") == 0 {
             continue;
         }
         if sidecar && status["started"] == true {
@@ -155,9 +156,9 @@ fn initializing(pod: &Value, state: &mut State) -> Option<State> {
 }
 
 fn ended(terminated: &Value) -> String {
-    let (reason, signal) = (text(terminated, "reason"), number(terminated, "signal"));
+    let (reason, signal) = (text(terminated, "reason"), count(terminated, "signal"));
     match (reason, signal) {
-        ("", 0) => format!("ExitCode:{}", number(terminated, "exitCode")),
+        ("", 0) => format!("ExitCode:{}", count(terminated, "exitCode")),
         ("", signal) => format!("Signal:{signal}"),
         (reason, _) => reason.to_owned(),
     }
@@ -165,7 +166,7 @@ fn ended(terminated: &Value) -> String {
 
 fn running(pod: &Value, state: &mut State) {
     let mut runs = false;
-    for status in list(&pod["status"], "containerStatuses").iter().rev() {
+    for status in items(&pod["status"], "containerStatuses").iter().rev() {
         state.restarted(status);
         let (terminated, waiting) = (&status["state"]["terminated"], &status["state"]["waiting"]);
         if !text(waiting, "reason").is_empty() {

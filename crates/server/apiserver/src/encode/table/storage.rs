@@ -1,11 +1,12 @@
 //! The storage group.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
     Printer,
     age::age,
-    cells::{UNSET, list, name, plain, text},
+    cells::{UNSET, name, plain},
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -62,10 +63,10 @@ static DRIVER: Printer = Printer {
     cells: |object, now| {
         let spec = &object["spec"];
         let tokens: Vec<&str> =
-            list(spec, "tokenRequests").iter().map(|it| text(it, "audience")).collect();
+            items(spec, "tokenRequests").iter().map(|it| text(it, "audience")).collect();
         let tokens = if tokens.is_empty() { UNSET.to_owned() } else { tokens.join(",") };
         let modes: Vec<String> =
-            list(spec, "volumeLifecycleModes").iter().map(|it| plain(it, "")).collect();
+            items(spec, "volumeLifecycleModes").iter().map(|it| plain(it, "")).collect();
         vec![
             name(object),
             (spec["attachRequired"] != false).into(),
@@ -82,7 +83,7 @@ static DRIVER: Printer = Printer {
 static NODE: Printer = Printer {
     columns: &[("Name", "string", 0), ("Drivers", "integer", 0), ("Age", "string", 0)],
     cells: |object, now| {
-        vec![name(object), list(&object["spec"], "drivers").len().into(), age(object, now)]
+        vec![name(object), items(&object["spec"], "drivers").len().into(), age(object, now)]
     },
 };
 

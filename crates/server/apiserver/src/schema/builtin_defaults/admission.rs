@@ -1,8 +1,9 @@
 //! Webhooks, admission policies, APIServices and CustomResourceDefinitions.
 
+use kogge_model::object::text;
 use serde_json::{Value, json};
 
-use super::{empty, inner, items, set, set_text, text};
+use super::{empty, inner, items, set, set_text};
 
 pub fn apply(kind: &str, object: &mut Value) {
     match kind {

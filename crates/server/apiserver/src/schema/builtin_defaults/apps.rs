@@ -1,8 +1,9 @@
 //! The apps group.
 
+use kogge_model::object::text;
 use serde_json::{Value, json};
 
-use super::{empty, inner, items, pod, set, set_text, text, volumes};
+use super::{empty, inner, items, pod, set, set_text, volumes};
 
 pub fn apply(kind: &str, object: &mut Value) {
     if let Some(spec) = inner(object, &["spec", "template", "spec"]) {

@@ -1,9 +1,10 @@
 //! The core group, except pods and services.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_model::object::text;
 use serde_json::{Map, Value};
 
-use super::{empty, has, inner, items, pod, service, set, set_text, text, volumes};
+use super::{empty, has, inner, items, pod, service, set, set_text, volumes};
 
 pub fn apply(kind: &str, object: &mut Value) {
     match kind {

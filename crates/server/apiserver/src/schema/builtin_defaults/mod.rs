@@ -18,6 +18,7 @@ mod storage;
 mod tests;
 mod volumes;
 
+use kogge_model::object::text;
 use serde_json::{Value, json};
 
 /// Sets the defaults of `kind`. Idempotent.
@@ -61,10 +62,6 @@ fn set_text(object: &mut Value, field: &str, value: &str) {
         let Some(map) = object.as_object_mut() else { return };
         map.insert(field.to_owned(), value.into());
     }
-}
-
-fn text<'a>(object: &'a Value, field: &str) -> &'a str {
-    object.get(field).and_then(Value::as_str).unwrap_or_default()
 }
 
 fn has(object: &Value, field: &str) -> bool {

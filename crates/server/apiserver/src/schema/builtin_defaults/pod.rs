@@ -1,8 +1,9 @@
 //! Pods and pod templates.
 
+use kogge_model::object::text;
 use serde_json::Value;
 
-use super::{empty, has, inner, items, set, set_text, text, volumes};
+use super::{empty, has, inner, items, set, set_text, volumes};
 
 /// Sets the defaults of the spec of a pod.
 pub fn pod(spec: &mut Value) {

@@ -1,8 +1,9 @@
 //! Role bindings.
 
+use kogge_model::object::text;
 use serde_json::Value;
 
-use super::{inner, items, set_text, text};
+use super::{inner, items, set_text};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 

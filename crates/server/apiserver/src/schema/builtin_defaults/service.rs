@@ -1,8 +1,9 @@
 //! Services, except their addresses, which the clusters assign.
 
+use kogge_model::object::text;
 use serde_json::{Value, json};
 
-use super::{has, inner, items, set, set_text, text};
+use super::{has, inner, items, set, set_text};
 
 pub fn service(object: &mut Value) {
     let Some(spec) = inner(object, &["spec"]) else { return };

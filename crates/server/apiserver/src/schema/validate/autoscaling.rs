@@ -1,9 +1,10 @@
 //! Pod autoscalers and disruption budgets.
 
+use kogge_model::object::{items, text};
 use serde_json::{Map, Value};
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     labels,
 };
 use crate::schema::path::Path;
@@ -29,7 +30,7 @@ fn autoscaler(spec: &Value, path: &Path, causes: &mut Causes) {
     }
     causes.not_negative(spec, path, "minReplicas");
     let scales_to_zero = |it: &Value| matches!(text(it, "type"), "Object" | "External");
-    if least == 0 && !list(spec, "metrics").iter().any(scales_to_zero) {
+    if least == 0 && !items(spec, "metrics").iter().any(scales_to_zero) {
         let why = "must specify at least one Object or External metric to support scaling to zero \
                    replicas";
         causes.forbidden(&path.field("metrics"), why);
@@ -59,7 +60,7 @@ const SOURCES: [(&str, &str); 5] = [
 /// The metrics of an autoscaler.
 fn metrics(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("metrics");
-    for (index, metric) in list(spec, "metrics").iter().enumerate() {
+    for (index, metric) in items(spec, "metrics").iter().enumerate() {
         let (path, kind) = (path.index(index), text(metric, "type"));
         if kind.is_empty() {
             causes.required(&path.field("type"), "must specify a metric source type");

@@ -126,15 +126,6 @@ fn percent(text: &str) -> Option<u64> {
     is_number.then(|| digits.parse().unwrap_or(u64::MAX))
 }
 
-/// The text of `field`. Empty if it is missing.
-pub fn text<'a>(holder: &'a Value, field: &str) -> &'a str {
-    holder.get(field).and_then(Value::as_str).unwrap_or_default()
-}
-
-pub fn list<'a>(holder: &'a Value, field: &str) -> &'a [Value] {
-    holder.get(field).and_then(Value::as_array).map_or(&[], Vec::as_slice)
-}
-
 /// The keys and values of a map. None if it is missing.
 pub fn entries<'a>(holder: &'a Value, field: &str) -> impl Iterator<Item = (&'a str, &'a Value)> {
     let map = holder.get(field).and_then(Value::as_object);

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     environment, resources,
     volumes::{self, Volumes},
 };
@@ -18,14 +19,14 @@ const PROBES: [&str; 3] = ["livenessProbe", "readinessProbe", "startupProbe"];
 
 /// Validates all containers of the pod spec at `path`.
 pub fn all(spec: &Value, volumes: &Volumes, is_pod: bool, path: &Path, causes: &mut Causes) {
-    if list(spec, "containers").is_empty() {
+    if items(spec, "containers").is_empty() {
         causes.required(&path.field("containers"), "");
     }
     let mut names = BTreeSet::new();
     let mut host_ports = BTreeSet::new();
     for kind in ["containers", "initContainers", "ephemeralContainers"] {
         let path = path.field(kind);
-        for (index, container) in list(spec, kind).iter().enumerate() {
+        for (index, container) in items(spec, kind).iter().enumerate() {
             let path = path.index(index);
             common(container, volumes, &path, causes);
             let (name, image) = (text(container, "name"), text(container, "image"));
@@ -93,7 +94,7 @@ pub fn ids(security: &Value, path: &Path, causes: &mut Causes) {
 fn ports(container: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("ports");
     let mut names = BTreeSet::new();
-    for (index, port) in list(container, "ports").iter().enumerate() {
+    for (index, port) in items(container, "ports").iter().enumerate() {
         let path = path.index(index);
         let name = text(port, "name");
         if !name.is_empty() {
@@ -121,7 +122,7 @@ fn ports(container: &Value, path: &Path, causes: &mut Causes) {
 /// `taken` has the host ports of other containers that run at the same time.
 fn host_ports(container: &Value, taken: &mut BTreeSet<String>, path: &Path, causes: &mut Causes) {
     let path = path.field("ports");
-    for (index, port) in list(container, "ports").iter().enumerate() {
+    for (index, port) in items(container, "ports").iter().enumerate() {
         let number = port["hostPort"].as_i64().unwrap_or(0);
         let address = format!("{}/{}/{number}", text(port, "protocol"), text(port, "hostIP"));
         if number != 0 && !taken.insert(address.clone()) {
@@ -200,7 +201,7 @@ fn handler(asked: &Value, known: &[&str], path: &Path, causes: &mut Causes) {
     let mut found = known.iter().copied().filter(|it| has(asked, it));
     match found.next() {
         None => causes.required(path, "must specify a handler type"),
-        Some("exec") if list(&asked["exec"], "command").is_empty() => {
+        Some("exec") if items(&asked["exec"], "command").is_empty() => {
             causes.required(&path.field("exec").field("command"), "");
         }
         Some(handler @ ("httpGet" | "tcpSocket" | "grpc")) => {

@@ -1,8 +1,9 @@
 //! Environment variables of a container and the sources of their values.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
-use super::causes::{Causes, entries, has, list, text};
+use super::causes::{Causes, entries, has};
 use crate::{names, schema::path::Path};
 
 /// Pod fields that `fieldRef` supports.
@@ -37,7 +38,7 @@ const AMOUNTS: [&str; 6] = [
 
 pub fn variables(container: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("env");
-    for (index, variable) in list(container, "env").iter().enumerate() {
+    for (index, variable) in items(container, "env").iter().enumerate() {
         let path = path.index(index);
         let name = text(variable, "name");
         if name.is_empty() {
@@ -131,7 +132,7 @@ fn object_name(reference: &Value, path: &Path, causes: &mut Causes) {
 /// `envFrom`: whole ConfigMaps and Secrets.
 pub fn sources(container: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("envFrom");
-    for (index, source) in list(container, "envFrom").iter().enumerate() {
+    for (index, source) in items(container, "envFrom").iter().enumerate() {
         let here = path.index(index);
         let given: Vec<&str> =
             ["configMapRef", "secretRef"].into_iter().filter(|it| has(source, it)).collect();

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::{Timestamp, civil::Date};
+use kogge_model::duration::parse_go;
 
 /// Whether `text` has this format. Any text has an unknown format.
 pub fn fits(format: &str, text: &str) -> bool {
@@ -30,7 +31,7 @@ pub fn fits(format: &str, text: &str) -> bool {
                 })
         }
         "uri" | "url" => text.parse::<http::Uri>().is_ok_and(|it| it.scheme().is_some()),
-        "duration" => is_duration(text),
+        "duration" => parse_go(text.strip_prefix('-').unwrap_or(text)).is_some(),
         _ => true,
     }
 }
@@ -49,30 +50,6 @@ fn is_mac(text: &str) -> bool {
     let parts: Vec<&str> = text.split([':', '-']).collect();
     matches!(parts.len(), 6 | 8 | 20)
         && parts.iter().all(|it| it.len() == 2 && u8::from_str_radix(it, 16).is_ok())
-}
-
-/// Go's durations: `1h30m`, `-1.5s`, `0`.
-fn is_duration(text: &str) -> bool {
-    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
-    if rest == "0" {
-        return true;
-    }
-    if rest.is_empty() {
-        return false;
-    }
-    while !rest.is_empty() {
-        let number = rest.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(rest.len());
-        if number == 0 || rest[..number].parse::<f64>().is_err() {
-            return false;
-        }
-        rest = &rest[number..];
-        let units = ["ns", "us", "µs", "ms", "s", "m", "h"];
-        let unit =
-            units.into_iter().filter_map(|it| rest.strip_prefix(it)).min_by_key(|it| it.len());
-        let Some(remaining) = unit else { return false };
-        rest = remaining;
-    }
-    true
 }
 
 #[cfg(test)]

@@ -1,9 +1,10 @@
 //! Jobs and CronJobs.
 
+use kogge_model::object::{items, text};
 use serde_json::{Value, json};
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     pods::{self, PodContext},
     schedule,
 };
@@ -80,7 +81,7 @@ fn spec(spec: &Value, path: &Path, causes: &mut Causes) {
 fn replacement(spec: &Value, path: &Path, causes: &mut Causes) {
     let (policy, at) = (&spec["podFailurePolicy"], path.field("podFailurePolicy"));
     let rules = at.field("rules");
-    for (index, rule) in list(policy, "rules").iter().enumerate() {
+    for (index, rule) in items(policy, "rules").iter().enumerate() {
         let actions = ["Count", "FailIndex", "FailJob", "Ignore"];
         causes.one_of(rule, &rules.index(index), "action", &actions);
     }

@@ -1,8 +1,9 @@
 //! Labels, and selectors over them.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
-use super::causes::{Causes, entries, list, text};
+use super::causes::{Causes, entries};
 use crate::{names, schema::path::Path};
 
 /// Validates the labels in `field` of `holder`. `path` is the path of the labels.
@@ -20,10 +21,10 @@ pub fn labels(holder: &Value, field: &str, path: &Path, causes: &mut Causes) {
 pub fn selector(selector: &Value, path: &Path, causes: &mut Causes) {
     labels(selector, "matchLabels", &path.field("matchLabels"), causes);
     let expressions = path.field("matchExpressions");
-    for (index, expression) in list(selector, "matchExpressions").iter().enumerate() {
+    for (index, expression) in items(selector, "matchExpressions").iter().enumerate() {
         let path = expressions.index(index);
         let values = path.field("values");
-        match (text(expression, "operator"), list(expression, "values").is_empty()) {
+        match (text(expression, "operator"), items(expression, "values").is_empty()) {
             ("In" | "NotIn", true) => {
                 causes.required(&values, "must be specified when `operator` is 'In' or 'NotIn'");
             }
@@ -42,7 +43,7 @@ pub fn selector(selector: &Value, path: &Path, causes: &mut Causes) {
 
 pub fn is_empty(selector: &Value) -> bool {
     entries(selector, "matchLabels").next().is_none()
-        && list(selector, "matchExpressions").is_empty()
+        && items(selector, "matchExpressions").is_empty()
 }
 
 /// Whether a selector matches these labels. An unknown operator matches nothing.
@@ -50,9 +51,9 @@ pub fn matches(selector: &Value, labels: &Value) -> bool {
     let label = |key: &str| labels.get(key).and_then(Value::as_str);
     let exact = entries(selector, "matchLabels").all(|(key, value)| label(key) == value.as_str());
     exact
-        && list(selector, "matchExpressions").iter().all(|it| {
+        && items(selector, "matchExpressions").iter().all(|it| {
             let value = label(text(it, "key"));
-            let listed = || list(it, "values").iter().any(|listed| listed.as_str() == value);
+            let listed = || items(it, "values").iter().any(|listed| listed.as_str() == value);
             match text(it, "operator") {
                 "In" => value.is_some() && listed(),
                 "NotIn" => value.is_none() || !listed(),

@@ -1,9 +1,10 @@
 //! Labels, annotations and owners of any object.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    causes::{Causes, entries, list, text},
+    causes::{Causes, entries},
     labels,
 };
 use crate::{names, schema::path::Path};
@@ -33,7 +34,7 @@ pub fn annotations(meta: &Value, path: &Path, causes: &mut Causes) {
 
 fn owners(meta: &Value, path: &Path, causes: &mut Causes) {
     let mut controller: Option<String> = None;
-    let all = list(meta, "ownerReferences");
+    let all = items(meta, "ownerReferences");
     for (index, owner) in all.iter().enumerate() {
         self::owner(owner, &path.index(index), causes);
         if owner["controller"] != true {

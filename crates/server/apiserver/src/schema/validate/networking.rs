@@ -2,10 +2,11 @@
 
 use std::net::IpAddr;
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     containers, formats, labels,
 };
 use crate::{names::NameRule, schema::path::Path};
@@ -21,7 +22,7 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
 }
 
 fn ingress(spec: &Value, path: &Path, causes: &mut Causes) {
-    if list(spec, "rules").is_empty() && !has(spec, "defaultBackend") {
+    if items(spec, "rules").is_empty() && !has(spec, "defaultBackend") {
         let why = "either `defaultBackend` or `rules` must be specified";
         causes.invalid(path, &Value::Null, why);
     }
@@ -33,15 +34,15 @@ fn ingress(spec: &Value, path: &Path, causes: &mut Causes) {
         causes.invalid(&path.field("ingressClassName"), &class.into(), why);
     }
     let secured = path.field("tls");
-    for (index, tls) in list(spec, "tls").iter().enumerate() {
+    for (index, tls) in items(spec, "tls").iter().enumerate() {
         let path = secured.index(index);
         let hosts = path.field("hosts");
-        for (index, it) in list(tls, "hosts").iter().enumerate() {
+        for (index, it) in items(tls, "hosts").iter().enumerate() {
             host(it.as_str().unwrap_or_default(), &hosts.index(index), causes);
         }
     }
     let rules = path.field("rules");
-    for (index, rule) in list(spec, "rules").iter().enumerate() {
+    for (index, rule) in items(spec, "rules").iter().enumerate() {
         let path = rules.index(index);
         let name = text(rule, "host");
         if name.parse::<IpAddr>().is_ok() {
@@ -51,10 +52,10 @@ fn ingress(spec: &Value, path: &Path, causes: &mut Causes) {
         host(name, &path.field("host"), causes);
         let http = path.field("http");
         let paths = http.field("paths");
-        if has(rule, "http") && list(&rule["http"], "paths").is_empty() {
+        if has(rule, "http") && items(&rule["http"], "paths").is_empty() {
             causes.required(&paths, "");
         }
-        for (index, it) in list(&rule["http"], "paths").iter().enumerate() {
+        for (index, it) in items(&rule["http"], "paths").iter().enumerate() {
             self::path(it, &paths.index(index), causes);
         }
     }
@@ -129,19 +130,19 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
     labels::selector(&spec["podSelector"], &path.field("podSelector"), causes);
     for (direction, others) in [("ingress", "from"), ("egress", "to")] {
         let rules = path.field(direction);
-        for (index, rule) in list(spec, direction).iter().enumerate() {
+        for (index, rule) in items(spec, direction).iter().enumerate() {
             let path = rules.index(index);
             let (ports, peers) = (path.field("ports"), path.field(others));
-            for (index, it) in list(rule, "ports").iter().enumerate() {
+            for (index, it) in items(rule, "ports").iter().enumerate() {
                 policy_port(it, &ports.index(index), causes);
             }
-            for (index, it) in list(rule, others).iter().enumerate() {
+            for (index, it) in items(rule, others).iter().enumerate() {
                 peer(it, &peers.index(index), causes);
             }
         }
     }
     let types = path.field("policyTypes");
-    for (index, it) in list(spec, "policyTypes").iter().enumerate() {
+    for (index, it) in items(spec, "policyTypes").iter().enumerate() {
         if *it != "Ingress" && *it != "Egress" {
             causes.unsupported(&types.index(index), it, &["Ingress", "Egress"]);
         }

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_model::object::{items, text};
 use serde_json::{Value, json};
 
 use super::{
-    causes::{Causes, entries, has, list, text},
+    causes::{Causes, entries, has},
     labels, pods, resources, services, storage,
 };
 use crate::schema::path::Path;
@@ -40,7 +41,7 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
 fn pod(spec: &Value, path: &Path, causes: &mut Causes) {
     let context = pods::PodContext { is_pod: true, ..pods::PodContext::default() };
     pods::spec(spec, &context, path, causes);
-    if !list(spec, "ephemeralContainers").is_empty() {
+    if !items(spec, "ephemeralContainers").is_empty() {
         causes.forbidden(&path.field("ephemeralContainers"), "cannot be set on create");
     }
     causes.one_of(spec, path, "restartPolicy", &["Always", "OnFailure", "Never"]);
@@ -150,7 +151,7 @@ fn secret(object: &Value, causes: &mut Causes) {
 fn limit_range(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("limits");
     let mut kinds = BTreeSet::new();
-    for (index, limit) in list(spec, "limits").iter().enumerate() {
+    for (index, limit) in items(spec, "limits").iter().enumerate() {
         let (path, kind) = (path.index(index), text(limit, "type"));
         if !LIMITED.contains(&kind) && !kind.contains('/') {
             let why = "must be a standard limit type or fully qualified";
@@ -171,15 +172,15 @@ fn limit_range(spec: &Value, path: &Path, causes: &mut Causes) {
 
 fn endpoints(object: &Value, causes: &mut Causes) {
     let path = Path::Root.field("subsets");
-    for (index, subset) in list(object, "subsets").iter().enumerate() {
+    for (index, subset) in items(object, "subsets").iter().enumerate() {
         let path = path.index(index);
         let groups = ["addresses", "notReadyAddresses"];
-        if groups.iter().all(|it| list(subset, it).is_empty()) {
+        if groups.iter().all(|it| items(subset, it).is_empty()) {
             causes.required(&path, "must specify `addresses` or `notReadyAddresses`");
         }
         for group in groups {
             let path = path.field(group);
-            for (index, it) in list(subset, group).iter().enumerate() {
+            for (index, it) in items(subset, group).iter().enumerate() {
                 causes.non_loopback_address(text(it, "ip"), &path.index(index).field("ip"));
             }
         }

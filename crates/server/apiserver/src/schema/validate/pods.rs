@@ -4,10 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     containers, labels, metadata, scheduling, volumes,
 };
 use crate::{names::NameRule, schema::path::Path};
@@ -29,7 +30,7 @@ pub fn template(template: &Value, context: &PodContext, path: &Path, causes: &mu
     labels::labels(meta, "labels", &path.field("labels"), causes);
     metadata::annotations(meta, &path.field("annotations"), causes);
     spec(&template["spec"], context, &path.field("spec"), causes);
-    if !list(&template["spec"], "ephemeralContainers").is_empty() {
+    if !items(&template["spec"], "ephemeralContainers").is_empty() {
         let at = path.field("spec");
         let why = "ephemeral containers not allowed in pod template";
         causes.forbidden(&at.field("ephemeralContainers"), why);
@@ -73,7 +74,7 @@ pub fn spec(spec: &Value, context: &PodContext, path: &Path, causes: &mut Causes
     }
     scheduling::tolerations(spec, path, causes);
     let aliases = path.field("hostAliases");
-    for (index, alias) in list(spec, "hostAliases").iter().enumerate() {
+    for (index, alias) in items(spec, "hostAliases").iter().enumerate() {
         causes.address(text(alias, "ip"), &aliases.index(index).field("ip"));
     }
 }
@@ -87,7 +88,7 @@ fn dns(spec: &Value, path: &Path, causes: &mut Causes) {
     }
     if !has(spec, "dnsConfig") {
         causes.required(&at, "must provide `dnsConfig` when `dnsPolicy` is None");
-    } else if list(&spec["dnsConfig"], "nameservers").is_empty() {
+    } else if items(&spec["dnsConfig"], "nameservers").is_empty() {
         let why = "must provide at least one DNS nameserver when `dnsPolicy` is None";
         causes.required(&at.field("nameservers"), why);
     }
@@ -115,10 +116,10 @@ fn names(spec: &Value, path: &Path, causes: &mut Causes) {
 /// With `hostNetwork`, a container port is also the host port. Templates may omit the host port.
 fn host_network(spec: &Value, is_pod: bool, path: &Path, causes: &mut Causes) {
     let containers = path.field("containers");
-    for (index, container) in list(spec, "containers").iter().enumerate() {
+    for (index, container) in items(spec, "containers").iter().enumerate() {
         let container_path = containers.index(index);
         let ports = container_path.field("ports");
-        for (index, port) in list(container, "ports").iter().enumerate() {
+        for (index, port) in items(container, "ports").iter().enumerate() {
             let number = |field: &str| port[field].as_i64().unwrap_or(0);
             let (host, own) = (number("hostPort"), number("containerPort"));
             if (is_pod || host != 0) && host != own {

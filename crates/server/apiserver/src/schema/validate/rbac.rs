@@ -1,8 +1,9 @@
 //! Roles and bindings.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
-use super::causes::{Causes, list, text};
+use super::causes::Causes;
 use crate::schema::path::Path;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
@@ -17,29 +18,29 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
 
 fn rules(object: &Value, namespaced: bool, causes: &mut Causes) {
     let path = Path::Root.field("rules");
-    for (index, rule) in list(object, "rules").iter().enumerate() {
+    for (index, rule) in items(object, "rules").iter().enumerate() {
         let path = path.index(index);
-        if list(rule, "verbs").is_empty() {
+        if items(rule, "verbs").is_empty() {
             causes.required(&path.field("verbs"), "");
         }
-        let urls = list(rule, "nonResourceURLs");
+        let urls = items(rule, "nonResourceURLs");
         if !urls.is_empty() {
             let at = path.field("nonResourceURLs");
             let value = &rule["nonResourceURLs"];
             if namespaced {
                 let why = "namespaced rules cannot apply to non-resource URLs";
                 causes.invalid(&at, value, why);
-            } else if !list(rule, "apiGroups").is_empty() || !list(rule, "resources").is_empty() {
+            } else if !items(rule, "apiGroups").is_empty() || !items(rule, "resources").is_empty() {
                 let why = "rules cannot apply to both regular resources and non-resource URLs";
                 causes.invalid(&at, value, why);
             }
             continue;
         }
-        if list(rule, "apiGroups").is_empty() {
+        if items(rule, "apiGroups").is_empty() {
             let why = "resource rules must supply at least one api group";
             causes.required(&path.field("apiGroups"), why);
         }
-        if list(rule, "resources").is_empty() {
+        if items(rule, "resources").is_empty() {
             let why = "resource rules must supply at least one resource";
             causes.required(&path.field("resources"), why);
         }
@@ -60,7 +61,7 @@ fn binding(object: &Value, namespaced: bool, causes: &mut Causes) {
         causes.required(&path.field("name"), "");
     }
     let subjects = Path::Root.field("subjects");
-    for (index, subject) in list(object, "subjects").iter().enumerate() {
+    for (index, subject) in items(object, "subjects").iter().enumerate() {
         let path = subjects.index(index);
         if text(subject, "name").is_empty() {
             causes.required(&path.field("name"), "");

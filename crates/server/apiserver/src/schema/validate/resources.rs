@@ -1,9 +1,9 @@
 //! Requests, limits and quotas.
 
-use kogge_model::Quantity;
+use kogge_model::{Quantity, object::text};
 use serde_json::Value;
 
-use super::causes::{Causes, entries, has, text};
+use super::causes::{Causes, entries, has};
 use crate::schema::path::Path;
 
 fn quantity(value: &Value) -> Quantity {

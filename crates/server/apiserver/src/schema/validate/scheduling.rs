@@ -1,9 +1,10 @@
 //! The scheduling fields of pods (affinity, topology spread, tolerations), and PriorityClasses.
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     labels,
 };
 use crate::{names, schema::path::Path};
@@ -18,7 +19,7 @@ pub fn affinity(affinity: &Value, path: &Path, causes: &mut Causes) {
         node_selector(&nodes[REQUIRED], &at.field(REQUIRED), causes);
     }
     let preferred = at.field(PREFERRED);
-    for (index, term) in list(nodes, PREFERRED).iter().enumerate() {
+    for (index, term) in items(nodes, PREFERRED).iter().enumerate() {
         let path = preferred.index(index);
         weight(term, &path, causes);
         node_term(&term["preference"], &path.field("preference"), causes);
@@ -26,11 +27,11 @@ pub fn affinity(affinity: &Value, path: &Path, causes: &mut Causes) {
     for kind in ["podAffinity", "podAntiAffinity"] {
         let (pods, at) = (&affinity[kind], path.field(kind));
         let required = at.field(REQUIRED);
-        for (index, term) in list(pods, REQUIRED).iter().enumerate() {
+        for (index, term) in items(pods, REQUIRED).iter().enumerate() {
             pod_term(term, &required.index(index), causes);
         }
         let preferred = at.field(PREFERRED);
-        for (index, term) in list(pods, PREFERRED).iter().enumerate() {
+        for (index, term) in items(pods, PREFERRED).iter().enumerate() {
             let path = preferred.index(index);
             weight(term, &path, causes);
             pod_term(&term["podAffinityTerm"], &path.field("podAffinityTerm"), causes);
@@ -46,7 +47,7 @@ fn weight(term: &Value, path: &Path, causes: &mut Causes) {
 
 fn node_selector(selector: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("nodeSelectorTerms");
-    let terms = list(selector, "nodeSelectorTerms");
+    let terms = items(selector, "nodeSelectorTerms");
     if terms.is_empty() {
         causes.required(&path, "must have at least one node selector term");
     }
@@ -57,10 +58,10 @@ fn node_selector(selector: &Value, path: &Path, causes: &mut Causes) {
 
 fn node_term(term: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("matchExpressions");
-    for (index, expression) in list(term, "matchExpressions").iter().enumerate() {
+    for (index, expression) in items(term, "matchExpressions").iter().enumerate() {
         let path = path.index(index);
         let values = path.field("values");
-        match (text(expression, "operator"), list(expression, "values").len()) {
+        match (text(expression, "operator"), items(expression, "values").len()) {
             ("In" | "NotIn", 0) => {
                 causes.required(&values, "must be specified when `operator` is 'In' or 'NotIn'");
             }
@@ -99,7 +100,7 @@ fn pod_term(term: &Value, path: &Path, causes: &mut Causes) {
 /// The pod spec is at `path`.
 pub fn spread(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("topologySpreadConstraints");
-    for (index, constraint) in list(spec, "topologySpreadConstraints").iter().enumerate() {
+    for (index, constraint) in items(spec, "topologySpreadConstraints").iter().enumerate() {
         let path = path.index(index);
         let skew = &constraint["maxSkew"];
         if skew.as_i64().is_none_or(|it| it < 1) {
@@ -120,7 +121,7 @@ pub fn spread(spec: &Value, path: &Path, causes: &mut Causes) {
 /// The pod spec is at `path`.
 pub fn tolerations(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("tolerations");
-    for (index, toleration) in list(spec, "tolerations").iter().enumerate() {
+    for (index, toleration) in items(spec, "tolerations").iter().enumerate() {
         let path = path.index(index);
         let (key, operator) = (text(toleration, "key"), text(toleration, "operator"));
         let (value, effect) = (text(toleration, "value"), text(toleration, "effect"));

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::object::{items, text};
 use serde_json::{Value, json};
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     containers, labels,
 };
 use crate::{
@@ -18,7 +19,7 @@ const TYPES: [&str; 4] = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort
 pub fn validate(spec: &Value, path: &Path, causes: &mut Causes) {
     let kind = text(spec, "type");
     let headless = text(spec, "clusterIP") == "None";
-    if list(spec, "ports").is_empty() && !headless && kind != "ExternalName" {
+    if items(spec, "ports").is_empty() && !headless && kind != "ExternalName" {
         causes.required(&path.field("ports"), "");
     }
     if headless && matches!(kind, "LoadBalancer" | "NodePort") {
@@ -54,7 +55,7 @@ fn external_name(spec: &Value, path: &Path, causes: &mut Causes) {
 
 fn ports(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("ports");
-    let all = list(spec, "ports");
+    let all = items(spec, "ports");
     let mut names = BTreeSet::new();
     for (index, port) in all.iter().enumerate() {
         let path = path.index(index);
@@ -86,7 +87,7 @@ fn ports(spec: &Value, path: &Path, causes: &mut Causes) {
 fn duplicate_ports(spec: &Value, path: &Path, kind: &str, causes: &mut Causes) {
     let path = path.field("ports");
     let (mut on_nodes, mut numbers) = (BTreeSet::new(), BTreeSet::new());
-    for (index, port) in list(spec, "ports").iter().enumerate() {
+    for (index, port) in items(spec, "ports").iter().enumerate() {
         let path = path.index(index);
         let (protocol, on_node) = (text(port, "protocol"), port["nodePort"].as_i64().unwrap_or(0));
         if on_node != 0 && kind == "ClusterIP" {
@@ -109,11 +110,11 @@ fn addresses(spec: &Value, path: &Path, causes: &mut Causes) {
         causes.address(address, &path.field("clusterIPs").index(0));
     }
     let others = path.field("externalIPs");
-    for (index, address) in list(spec, "externalIPs").iter().enumerate() {
+    for (index, address) in items(spec, "externalIPs").iter().enumerate() {
         causes.non_loopback_address(address.as_str().unwrap_or_default(), &others.index(index));
     }
     let families = path.field("ipFamilies");
-    for (index, it) in list(spec, "ipFamilies").iter().enumerate() {
+    for (index, it) in items(spec, "ipFamilies").iter().enumerate() {
         if *it != "IPv4" && *it != "IPv6" {
             causes.unsupported(&families.index(index), it, &["IPv4", "IPv6"]);
         }
@@ -126,7 +127,7 @@ fn only_for_some_types(spec: &Value, path: &Path, kind: &str, causes: &mut Cause
     let is_balancer = kind == "LoadBalancer";
     if !is_balancer {
         let why = "may only be used when `type` is 'LoadBalancer'";
-        if !list(spec, "loadBalancerSourceRanges").is_empty() {
+        if !items(spec, "loadBalancerSourceRanges").is_empty() {
             causes.forbidden(&path.field("LoadBalancerSourceRanges"), why);
         }
         for field in ["allocateLoadBalancerNodePorts", "loadBalancerClass"] {
@@ -136,7 +137,7 @@ fn only_for_some_types(spec: &Value, path: &Path, kind: &str, causes: &mut Cause
         }
     }
     let is_reached_from_outside =
-        is_balancer || kind == "NodePort" || !list(spec, "externalIPs").is_empty();
+        is_balancer || kind == "NodePort" || !items(spec, "externalIPs").is_empty();
     if is_reached_from_outside {
         causes.one_of(spec, path, "externalTrafficPolicy", &["Cluster", "Local"]);
     } else if has(spec, "externalTrafficPolicy") {

@@ -1,10 +1,13 @@
 //! Claims, persistent volumes and storage classes.
 
-use kogge_model::Quantity;
+use kogge_model::{
+    Quantity,
+    object::{items, text},
+};
 use serde_json::{Value, json};
 
 use super::{
-    causes::{Causes, entries, has, list, text},
+    causes::{Causes, entries, has},
     labels, resources, volumes,
 };
 use crate::{
@@ -17,7 +20,7 @@ const AFTERWARDS: [&str; 3] = ["Delete", "Recycle", "Retain"];
 
 /// The spec of a claim.
 pub fn claim(spec: &Value, path: &Path, causes: &mut Causes) {
-    if list(spec, "accessModes").is_empty() {
+    if items(spec, "accessModes").is_empty() {
         causes.required(&path.field("accessModes"), "at least 1 access mode is required");
     }
     labels::selector(&spec["selector"], &path.field("selector"), causes);
@@ -36,7 +39,7 @@ pub fn claim(spec: &Value, path: &Path, causes: &mut Causes) {
 
 fn access_modes(spec: &Value, path: &Path, causes: &mut Causes) {
     let at = path.field("accessModes");
-    let modes = list(spec, "accessModes");
+    let modes = items(spec, "accessModes");
     for mode in modes.iter().filter(|it| !MODES.contains(&it.as_str().unwrap_or_default())) {
         causes.unsupported(&at, mode, &MODES);
     }
@@ -59,7 +62,7 @@ fn class(spec: &Value, path: &Path, causes: &mut Causes) {
 
 /// The spec of a persistent volume.
 pub fn volume(spec: &Value, path: &Path, causes: &mut Causes) {
-    if list(spec, "accessModes").is_empty() {
+    if items(spec, "accessModes").is_empty() {
         causes.required(&path.field("accessModes"), "");
     }
     access_modes(spec, path, causes);

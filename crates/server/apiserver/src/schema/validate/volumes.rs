@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     containers, storage,
 };
 use crate::{
@@ -71,7 +72,7 @@ pub fn of_pod<'a>(
             causes.invalid(&path.index(index).field("name"), &(*name).into(), why);
         }
     }
-    for (index, volume) in list(spec, "volumes").iter().enumerate() {
+    for (index, volume) in items(spec, "volumes").iter().enumerate() {
         if claims.contains(text(volume, "name")) {
             continue;
         }
@@ -106,7 +107,7 @@ pub fn sources(volume: &Value, path: &Path, causes: &mut Causes) -> usize {
 fn source(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
     let needed = REQUIRED_FIELDS.into_iter().find(|it| it.0 == kind).map_or(&[][..], |it| it.1);
     for field in needed {
-        if text(source, field).is_empty() && list(source, field).is_empty() {
+        if text(source, field).is_empty() && items(source, field).is_empty() {
             causes.required(&path.field(field), "");
         }
     }
@@ -137,7 +138,7 @@ fn source(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
 
 fn projected(source: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("sources");
-    for (index, source) in list(source, "sources").iter().enumerate() {
+    for (index, source) in items(source, "sources").iter().enumerate() {
         let path = path.index(index);
         for kind in ["secret", "configMap"].into_iter().filter(|it| has(source, it)) {
             let path = path.field(kind);
@@ -155,7 +156,7 @@ fn projected(source: &Value, path: &Path, causes: &mut Causes) {
 /// The mapping of keys to files.
 fn files(source: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("items");
-    for (index, item) in list(source, "items").iter().enumerate() {
+    for (index, item) in items(source, "items").iter().enumerate() {
         let here = path.index(index);
         for field in ["key", "path"] {
             if text(item, field).is_empty() {
@@ -192,7 +193,7 @@ fn no_parent_steps(place: &str, path: &Path, causes: &mut Causes) {
 pub fn mounts(container: &Value, volumes: &Volumes, path: &Path, causes: &mut Causes) {
     let at = path.field("volumeMounts");
     let mut places = BTreeSet::new();
-    for (index, mount) in list(container, "volumeMounts").iter().enumerate() {
+    for (index, mount) in items(container, "volumeMounts").iter().enumerate() {
         let path = at.index(index);
         let (name, place) = (text(mount, "name"), text(mount, "mountPath"));
         if name.is_empty() {
@@ -220,7 +221,7 @@ pub fn mounts(container: &Value, volumes: &Volumes, path: &Path, causes: &mut Ca
 }
 
 fn devices(container: &Value, volumes: &Volumes, path: &Path, causes: &mut Causes) {
-    for (index, device) in list(container, "volumeDevices").iter().enumerate() {
+    for (index, device) in items(container, "volumeDevices").iter().enumerate() {
         let path = path.index(index);
         let name = text(device, "name");
         match volumes.get(name) {

@@ -1,9 +1,10 @@
 //! Deployments, ReplicaSets, DaemonSets, StatefulSets, Jobs and CronJobs.
 
+use kogge_model::object::{items, text};
 use serde_json::{Value, json};
 
 use super::{
-    causes::{Causes, has, list, text},
+    causes::{Causes, has},
     jobs, labels,
     pods::{self, PodContext},
     storage,
@@ -65,7 +66,7 @@ fn selected(kind: &str, pod_owner: &str, spec: &Value, path: &Path, causes: &mut
         let why = "`selector` does not match template `labels`";
         causes.invalid(&template.field("metadata").field("labels"), shown, why);
     }
-    let claims = list(spec, "volumeClaimTemplates").iter().map(|it| text(&it["metadata"], "name"));
+    let claims = items(spec, "volumeClaimTemplates").iter().map(|it| text(&it["metadata"], "name"));
     let around = PodContext { is_pod: false, claims: claims.collect() };
     pods::kept_running(pod_owner, &spec["template"], &around, &template, causes);
 }
@@ -166,7 +167,7 @@ fn stateful_set(spec: &Value, path: &Path, causes: &mut Causes) {
         causes.one_of(kept, &at, field, &["Retain", "Delete"]);
     }
     let claims = path.field("volumeClaimTemplates");
-    for (index, claim) in list(spec, "volumeClaimTemplates").iter().enumerate() {
+    for (index, claim) in items(spec, "volumeClaimTemplates").iter().enumerate() {
         storage::claim(&claim["spec"], &claims.index(index).field("spec"), causes);
     }
     let service = text(spec, "serviceName");

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{fraction, volumes};
@@ -47,14 +48,6 @@ const DEPRECATED_ANNOTATIONS: [(&str, &str); 3] = [
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
-fn items<'a>(holder: &'a Value, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
-    holder[field].as_array().into_iter().flatten()
-}
-
-fn text<'a>(holder: &'a Value, field: &str) -> &'a str {
-    holder[field].as_str().unwrap_or_default()
-}
-
 fn deprecated_label(key: &str) -> Option<&'static str> {
     DEPRECATED_LABELS.into_iter().find(|it| it.0 == key).map(|it| it.1)
 }
@@ -72,14 +65,16 @@ pub fn warn(pod: &Value, path: &Path, found: &mut Vec<String>) {
     duplicates(spec, "hostAliases", "ip", &at, found);
     duplicates(spec, "imagePullSecrets", "name", &at, found);
     let secrets = at.field("imagePullSecrets");
-    for (index, _) in
-        items(spec, "imagePullSecrets").enumerate().filter(|it| text(it.1, "name").is_empty())
+    for (index, _) in items(spec, "imagePullSecrets")
+        .iter()
+        .enumerate()
+        .filter(|it| text(it.1, "name").is_empty())
     {
         found.push(format!("{}: invalid empty name \"\"", secrets.index(index).field("name")));
     }
     for kind in ["initContainers", "containers", "ephemeralContainers"] {
         let path = at.field(kind);
-        for (index, container) in items(spec, kind).enumerate() {
+        for (index, container) in items(spec, kind).iter().enumerate() {
             let path = path.index(index);
             fractions(container, &path, found);
             environment(container, &path, found);
@@ -109,15 +104,15 @@ fn nodes(spec: &Value, path: &Path, found: &mut Vec<String>) {
     let affinity = affinity.field("nodeAffinity");
     let required = affinity.field(REQUIRED);
     let terms = required.field("nodeSelectorTerms");
-    for (index, term) in items(&nodes[REQUIRED], "nodeSelectorTerms").enumerate() {
+    for (index, term) in items(&nodes[REQUIRED], "nodeSelectorTerms").iter().enumerate() {
         node_term(term, &terms.index(index), found);
     }
     let preferred = affinity.field(PREFERRED);
-    for (index, term) in items(nodes, PREFERRED).enumerate() {
+    for (index, term) in items(nodes, PREFERRED).iter().enumerate() {
         node_term(&term["preference"], &preferred.index(index).field("preference"), found);
     }
     let spread = path.field("topologySpreadConstraints");
-    for (index, constraint) in items(spec, "topologySpreadConstraints").enumerate() {
+    for (index, constraint) in items(spec, "topologySpreadConstraints").iter().enumerate() {
         let (path, key) = (spread.index(index), text(constraint, "topologyKey"));
         if let Some(why) = deprecated_label(key) {
             found.push(format!("{}: {key} is {why}", path.field("topologyKey")));
@@ -128,7 +123,7 @@ fn nodes(spec: &Value, path: &Path, found: &mut Vec<String>) {
 
 fn node_term(term: &Value, path: &Path, found: &mut Vec<String>) {
     let path = path.field("matchExpressions");
-    for (index, expression) in items(term, "matchExpressions").enumerate() {
+    for (index, expression) in items(term, "matchExpressions").iter().enumerate() {
         let key = text(expression, "key");
         if let Some(why) = deprecated_label(key) {
             found.push(format!("{}: {key} is {why}", path.index(index).field("key")));
@@ -147,10 +142,10 @@ fn affinity(affinity: &Value, path: &Path, found: &mut Vec<String>) {
     for kind in ["podAffinity", "podAntiAffinity"] {
         let (pods, path) = (&affinity[kind], path.field(kind));
         let (required, preferred) = (path.field(REQUIRED), path.field(PREFERRED));
-        for (index, term) in items(pods, REQUIRED).enumerate() {
+        for (index, term) in items(pods, REQUIRED).iter().enumerate() {
             no_selector(term, &required.index(index), found);
         }
-        for (index, term) in items(pods, PREFERRED).enumerate() {
+        for (index, term) in items(pods, PREFERRED).iter().enumerate() {
             let path = preferred.index(index);
             no_selector(&term["podAffinityTerm"], &path.field("podAffinityTerm"), found);
         }
@@ -161,7 +156,7 @@ fn affinity(affinity: &Value, path: &Path, found: &mut Vec<String>) {
 fn duplicates(spec: &Value, list: &str, field: &str, path: &Path, found: &mut Vec<String>) {
     let path = path.field(list);
     let mut seen = BTreeSet::new();
-    for (index, item) in items(spec, list).enumerate() {
+    for (index, item) in items(spec, list).iter().enumerate() {
         let value = text(item, field);
         if !seen.insert(value) {
             found.push(format!("{}: duplicate {field} {value:?}", path.index(index).field(field)));
@@ -183,7 +178,7 @@ fn fractions(container: &Value, path: &Path, found: &mut Vec<String>) {
 fn environment(container: &Value, path: &Path, found: &mut Vec<String>) {
     let path = path.field("env");
     let mut seen = BTreeSet::new();
-    for (index, variable) in items(container, "env").enumerate() {
+    for (index, variable) in items(container, "env").iter().enumerate() {
         let (name, value) = (text(variable, "name"), text(variable, "value"));
         let reference = format!("$({name})");
         let refers_to_previous =
@@ -204,10 +199,10 @@ fn ports(spec: &Value, path: &Path, found: &mut Vec<String>) {
     let mut name_conflicts = Vec::new();
     for kind in ["initContainers", "containers", "ephemeralContainers"] {
         let path = path.field(kind);
-        for (index, container) in items(spec, kind).enumerate() {
+        for (index, container) in items(spec, kind).iter().enumerate() {
             let path = path.index(index);
             let path = path.field("ports");
-            for (index, port) in items(container, "ports").enumerate() {
+            for (index, port) in items(container, "ports").iter().enumerate() {
                 let here = path.index(index).to_string();
                 let number = port["containerPort"].as_i64().unwrap_or(0);
                 let same = known.entry((number, text(port, "protocol"))).or_default();

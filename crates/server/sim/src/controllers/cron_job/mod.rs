@@ -5,7 +5,7 @@ mod tests;
 
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use kogge_api::Schedule;
-use kogge_model::object;
+use kogge_model::object::{self, condition};
 use serde_json::{Value, json};
 
 use super::{
@@ -13,7 +13,7 @@ use super::{
     cache::Cache,
     job::finished_at,
     kind::{Key, Kind},
-    pods::{condition, controller_ref, status_patch},
+    pods::{controller_ref, status_patch},
 };
 use crate::time::seconds;
 

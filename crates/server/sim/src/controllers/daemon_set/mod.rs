@@ -8,7 +8,10 @@ mod update;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use kogge_model::{Node, PodSpec, object};
+use kogge_model::{
+    Node, PodSpec,
+    object::{self, is_ready},
+};
 use serde_json::{Value, json};
 
 use self::{
@@ -20,9 +23,7 @@ use super::{
     cache::Cache,
     claim::claim,
     kind::{Key, Kind},
-    pods::{
-        from_template, is_active, is_available, is_finished, is_ready, next_available, status_patch,
-    },
+    pods::{from_template, is_active, is_available, is_finished, next_available, status_patch},
     revision,
 };
 

@@ -1,12 +1,12 @@
 //! The status of a Deployment: its counts, and the progress of its rollout.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object;
+use kogge_model::object::{self, condition};
 use serde_json::{Value, json};
 
 use super::rollout::bounds;
 use crate::{
-    controllers::pods::{self, condition, number, replicas},
+    controllers::pods::{self, number, replicas},
     time::seconds,
 };
 

@@ -1,5 +1,5 @@
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object;
+use kogge_model::object::{self, condition};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -12,7 +12,6 @@ use crate::controllers::{
     Effect, Plan,
     cache::Cache,
     kind::{Key, Kind},
-    pods::condition,
 };
 
 fn deployment(replicas: i64, surge: i64, unavailable: i64) -> Value {

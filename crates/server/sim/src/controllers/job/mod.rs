@@ -10,8 +10,13 @@ mod tally;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object;
+use kogge_model::{
+    backoff::Backoff,
+    object::{self, condition, is_ready},
+};
 use serde_json::{Value, json};
 
 use self::{
@@ -23,9 +28,7 @@ use super::{
     Effect, Plan,
     cache::{Cache, controller_of},
     kind::{Key, Kind},
-    pods::{
-        condition, count, is_active, is_finished, is_ready, new_condition, status_patch, to_delete,
-    },
+    pods::{count, is_active, is_finished, new_condition, status_patch, to_delete},
 };
 use crate::time::seconds;
 
@@ -193,8 +196,8 @@ fn backoff(tally: &Tally, pods: &[&Value], now: Timestamp) -> Option<SignedDurat
     if failures == 0 {
         return None;
     }
-    let wait = SignedDuration::from_secs(10_i64 << (failures - 1).min(6));
-    let wait = wait.min(SignedDuration::from_mins(10));
+    let waits = Backoff::new(Duration::from_secs(10), Duration::from_mins(10));
+    let wait = SignedDuration::try_from(waits.after(failures - 1)).ok()?;
     let ended = pods.iter().filter(|it| it["status"]["phase"] == "Failed").filter_map(|it| {
         object::text(it, "/status/containerStatuses/0/state/terminated/finishedAt").parse().ok()
     });

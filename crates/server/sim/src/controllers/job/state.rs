@@ -1,11 +1,10 @@
 //! Determines the state of a Job from its pods. Pure.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object;
+use kogge_model::object::{self, condition};
 use serde_json::Value;
 
 use super::tally::Tally;
-use crate::controllers::pods::condition;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum JobState {

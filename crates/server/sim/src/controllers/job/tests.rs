@@ -1,5 +1,5 @@
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object;
+use kogge_model::object::{self, condition};
 use serde_json::{Value, json};
 
 use super::{decide, tally::is_tracked};
@@ -7,7 +7,6 @@ use crate::controllers::{
     Effect, Plan,
     cache::Cache,
     kind::{Key, Kind},
-    pods::condition,
 };
 
 const NOON: Timestamp = Timestamp::constant(1_750_000_000, 0);

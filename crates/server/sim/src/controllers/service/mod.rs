@@ -9,14 +9,17 @@ mod slices;
 #[cfg(test)]
 mod tests;
 
-use kogge_model::{labels_of, object};
+use kogge_model::{
+    labels_of,
+    object::{self, is_ready},
+};
 use serde_json::{Value, json};
 
 use super::{
     Effect,
     cache::Cache,
     kind::{Key, Kind},
-    pods::{is_finished, is_ready},
+    pods::is_finished,
 };
 
 const HEADLESS: &str = "service.kubernetes.io/headless";

@@ -10,7 +10,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use kogge_model::object;
+use kogge_model::object::{self, is_ready};
 use serde_json::{Value, json};
 
 use self::step::{Change, Observed, ObservedPod};
@@ -20,8 +20,7 @@ use super::{
     claim::claim,
     kind::{Key, Kind},
     pods::{
-        count, is_active, is_available, is_finished, is_ready, next_available, number, replicas,
-        status_patch,
+        count, is_active, is_available, is_finished, next_available, number, replicas, status_patch,
     },
     revision::{self, Revisions},
 };

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use kogge_api::{format_duration, velero::BACKUP};
+use kogge_api::velero::BACKUP;
 use kogge_backup::{Backup, Location, names};
+use kogge_model::duration;
 use serde_json::{Value, json};
 
 use crate::controllers::backups::effects::{Effect, Target};
@@ -52,7 +53,7 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
         "status": {"phase": "Queued", "expiration": expiration},
     });
     if backup.spec.ttl.as_ref().is_none_or(|it| it.0.is_zero()) {
-        queued["spec"]["ttl"] = format_duration(ttl).into();
+        queued["spec"]["ttl"] = duration::format_millis(ttl).into();
     }
     let is_missing = |part: &&Backup| !seen.parts.iter().any(|it| it.name() == part.name());
     let create = |part: &Backup| {

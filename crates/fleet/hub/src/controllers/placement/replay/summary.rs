@@ -1,7 +1,7 @@
 //! Counts the replicas that fit on one of Karmada's Clusters, which lists no nodes. Pure.
 
 use kogge_agent::link::FreeCapacity;
-use kogge_model::{Error, ResourceName, Resources, object::text};
+use kogge_model::{Error, ResourceName, Resources, json::items, object::text};
 use serde_json::Value;
 
 use crate::controllers::placement::available_replicas::count;
@@ -28,17 +28,14 @@ pub(super) fn room(cluster: &Value, one: &Resources) -> Result<u32, Error> {
 fn modelled_nodes(cluster: &Value) -> Result<Vec<FreeCapacity>, Error> {
     let mut all = Vec::new();
     for grade in items(&cluster["status"]["resourceSummary"]["allocatableModelings"]) {
-        let mut models = items(&cluster["spec"]["resourceModels"]);
-        let Some(model) = models.find(|it| it["grade"] == grade["grade"]) else { continue };
-        let bounds = items(&model["ranges"]).map(|it| (text(it, "/name"), it["min"].clone()));
+        let models = items(&cluster["spec"]["resourceModels"]);
+        let Some(model) = models.iter().find(|it| it["grade"] == grade["grade"]) else { continue };
+        let bounds =
+            items(&model["ranges"]).iter().map(|it| (text(it, "/name"), it["min"].clone()));
         let mut free = Resources::from_value(&bounds.collect())?;
         free.set(&ResourceName::Pods, PODS_OF_A_NODE);
         let nodes = grade["count"].as_u64().and_then(|it| it.try_into().ok()).unwrap_or(0);
         all.push(FreeCapacity { free, nodes });
     }
     Ok(all)
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }

@@ -3,9 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::parse_duration;
 use kogge_model::{
-    Labels, labels_of,
+    Labels, duration, labels_of,
     object::{self, items, text},
 };
 use serde_json::Value;
@@ -102,7 +101,7 @@ pub(super) fn sample(metric: Metric<'_>, item: &Value) -> Option<(String, Sample
     let covered = items(item, "/containers").iter().filter(|it| metric.covers(text(it, "/name")));
     let values: Option<Vec<i128>> = covered.map(|it| milli(&it["usage"][metric.name()])).collect();
     let value = values.filter(|it| !it.is_empty())?.iter().sum();
-    let window = parse_duration(text(item, "/window")).unwrap_or(Duration::ZERO);
+    let window = duration::parse_go(text(item, "/window")).unwrap_or(Duration::ZERO);
     let end = text(item, "/timestamp").parse::<Timestamp>();
     let since = end.and_then(|it| it.checked_sub(window)).ok();
     Some((object::name(item).to_owned(), Sample { value, since }))

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    glob::Syntax,
+    yaml::{self, Reading},
+};
 use serde_json::{Value, json};
 
 use super::template::Style;
 use crate::commands::import::argocd::{
     app::sanitized,
     fields::{Fields, merge},
-    glob,
     input::{Checkout, Input},
 };
 
@@ -24,13 +26,13 @@ pub fn params(generator: &mut Fields, input: &Input, style: Style) -> Result<Vec
     let (for_directories, for_files) = (rules("directories"), rules("files"));
     let mut all = Vec::new();
     for directory in directories(checkout) {
-        if is_selected(&for_directories, |it| glob::matches_path(it, directory)) {
+        if is_selected(&for_directories, |it| Syntax::ArgoPath.matches(it, directory)) {
             all.push(path_params(directory, None, &prefix, style));
         }
     }
     // By default Argo CD passes the pattern to `git ls-files`, where a star also matches slashes.
     for (path, text) in
-        checkout.iter().filter(|it| is_selected(&for_files, |p| glob::matches(p, it.0)))
+        checkout.iter().filter(|it| is_selected(&for_files, |p| Syntax::Argo.matches(p, it.0)))
     {
         let (directory, name) = path.rsplit_once('/').unwrap_or((".", path));
         let failed = || generator.about("files", &format!("{path} has no YAML or JSON map"));

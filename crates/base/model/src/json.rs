@@ -1,0 +1,25 @@
+//! Reads one JSON value. A value of another type counts as empty. [`crate::object`] reads by path.
+
+use serde_json::Value;
+
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns a whole number, or 0.
+pub fn count(value: &Value) -> i64 {
+    value.as_i64().unwrap_or(0)
+}
+
+pub fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Returns the strings of a list, without its other items.
+pub fn strings(list: &Value) -> Vec<String> {
+    items(list).iter().filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+pub fn entries(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    map.as_object().into_iter().flatten()
+}

@@ -1,0 +1,148 @@
+//! Text for people: counts, lists, ages, sizes and tables.
+
+use std::fmt::Display;
+
+use jiff::Timestamp;
+
+/// Returns `1 rule` or `2 rules`.
+pub fn count(number: impl Display, noun: &str) -> String {
+    let number = number.to_string();
+    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+}
+
+/// Returns `a, b, c and 4 more`, with at most `most` names.
+pub fn list(names: impl IntoIterator<Item: Display>, most: usize) -> String {
+    let mut names = names.into_iter();
+    let first: Vec<String> = names.by_ref().take(most).map(|name| name.to_string()).collect();
+    and_more(&first.join(", "), names.count())
+}
+
+/// Returns `a and 4 more`, or only the text if no others follow it.
+pub fn and_more(text: &str, others: impl Display) -> String {
+    match others.to_string().as_str() {
+        "0" => text.to_owned(),
+        others => format!("{text} and {others} more"),
+    }
+}
+
+/// Returns the first `most` lines, and then the line `and 4 more` for the others.
+pub fn first_lines(lines: impl IntoIterator<Item = String>, most: usize) -> Vec<String> {
+    let mut lines = lines.into_iter();
+    let mut first: Vec<String> = lines.by_ref().take(most).collect();
+    let others = lines.count();
+    first.extend((0 < others).then(|| format!("and {others} more")));
+    first
+}
+
+/// Returns a length of time in its largest unit, for a sentence: `5 min`.
+pub fn span(seconds: i64) -> String {
+    in_largest_unit(seconds, [" s", " min", " h", " days"])
+}
+
+/// Returns a length of time in its largest unit, for a column: `5m`.
+pub fn age(seconds: i64) -> String {
+    in_largest_unit(seconds.max(0), ["s", "m", "h", "d"])
+}
+
+/// Returns the [`age`] of a time in the format of RFC 3339, and `?` for any other text.
+pub fn age_of(time: &str, now: Timestamp) -> String {
+    time.parse().map_or_else(|_| "?".to_owned(), |time| age(now.duration_since(time).as_secs()))
+}
+
+/// Returns `5 min ago` or `in 3 days`.
+pub fn ago(now: Timestamp, time: Timestamp) -> String {
+    let seconds = now.as_second() - time.as_second();
+    let span = span(seconds.abs());
+    if seconds < 0 { format!("in {span}") } else { format!("{span} ago") }
+}
+
+fn in_largest_unit(seconds: i64, [second, minute, hour, day]: [&str; 4]) -> String {
+    match seconds {
+        ..120 => format!("{seconds}{second}"),
+        120..7_200 => format!("{}{minute}", seconds / 60),
+        7_200..172_800 => format!("{}{hour}", seconds / 3_600),
+        _ => format!("{}{day}", seconds / 86_400),
+    }
+}
+
+/// Returns `512 B` or `1.5 MiB`.
+pub fn size(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
+        return format!("{bytes} B");
+    };
+    let tenths = (u128::from(bytes) * 10) >> shift;
+    format!("{}.{} {unit}", tenths / 10, tenths % 10)
+}
+
+/// The layout of aligned columns.
+#[derive(Clone, Copy, Debug)]
+pub struct Table {
+    /// The spaces before each row, and those between two columns.
+    pub indent: usize,
+    pub gap: usize,
+    /// A longer cell does not widen its column. It shifts only its own row.
+    pub widest: usize,
+    /// Whether the columns after the first are aligned at their right edge.
+    pub has_numbers: bool,
+}
+
+impl Table {
+    /// The layout of kubectl. Each name of an object fits into a column.
+    pub const KUBECTL: Self = Self { indent: 0, gap: 3, widest: 253, has_numbers: false };
+    pub const NARROW: Self = Self { gap: 2, widest: usize::MAX, ..Self::KUBECTL };
+
+    /// Returns one line for each row. All rows must have the same number of cells.
+    pub fn format(self, rows: &[impl AsRef<[String]>]) -> String {
+        let width = |column: usize| {
+            let lengths = rows.iter().map(|row| row.as_ref()[column].chars().count());
+            lengths.filter(|length| *length <= self.widest).max().unwrap_or(0)
+        };
+        let columns = rows.first().map_or(0, |row| row.as_ref().len());
+        let widths: Vec<usize> = (0..columns).map(width).collect();
+        let pad = |(column, cell): (usize, &String)| match widths[column] {
+            width if self.has_numbers && 0 < column => format!("{cell:>width$}"),
+            width => format!("{cell:width$}"),
+        };
+        let mut text = String::new();
+        for row in rows {
+            let cells: Vec<String> = row.as_ref().iter().enumerate().map(pad).collect();
+            text += &" ".repeat(self.indent);
+            text += cells.join(&" ".repeat(self.gap)).trim_end();
+            text.push('\n');
+        }
+        text
+    }
+}
+
+/// Returns rows in the layout of kubectl.
+pub fn table(rows: &[impl AsRef<[String]>]) -> String {
+    Table::KUBECTL.format(rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_lists_end_with_the_number_of_the_others() {
+        assert_eq!(list(["a", "b"], 2), "a, b");
+        assert_eq!(list(["a", "b", "c", "d"], 2), "a, b and 2 more");
+        assert_eq!(first_lines(["a", "b"].map(String::from), 1), ["a", "and 1 more"]);
+        assert_eq!([0, 1, 11].map(|it| count(it, "pod")), ["0 pods", "1 pod", "11 pods"]);
+    }
+
+    #[test]
+    fn times_have_their_largest_unit() {
+        assert_eq!([-1, 119, 120, 7_200, 172_800].map(age), ["0s", "119s", "2m", "2h", "2d"]);
+        let at = |second| Timestamp::from_second(second).unwrap();
+        assert_eq!([ago(at(300), at(0)), ago(at(0), at(5))], ["5 min ago", "in 5 s"]);
+    }
+
+    #[test]
+    fn a_long_cell_shifts_only_its_own_row() {
+        let rows = [["é", "1"], ["ab", "200"], ["too long", ""]].map(|row| row.map(String::from));
+        let layout = Table { indent: 1, gap: 2, widest: 3, has_numbers: true };
+        assert_eq!(layout.format(&rows), " é     1\n ab  200\n too long\n");
+    }
+}

@@ -21,6 +21,7 @@ mod rest;
 mod sim_nodes;
 mod templates;
 mod token;
+mod tutorial;
 mod velero;
 mod view;
 mod workloads;

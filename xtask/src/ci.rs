@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use anyhow::ensure;
 use serde_json::Value;
 
-use crate::{dist, run, test, tidy};
+use crate::{dist, docs, run, test, tidy};
 
-/// Check format, lints, dependencies, tidiness and packages
+/// Check format, lints, dependencies, tidiness, the manual and packages
 #[derive(clap::Args)]
 pub struct Args {}
 
@@ -32,6 +32,12 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
         eprintln!("cargo-machete is not installed: unused dependencies are not checked");
     }
     ensure!(tidy::check(&run::root())?, "the repository is not tidy");
+    docs::check()?;
+    if docs::has_mdbook() {
+        docs::build()?;
+    } else {
+        eprintln!("mdbook is not installed: the site of the manual is not built");
+    }
     check_default_member()?;
     dist::check(&test::build()?)?;
     Ok(ExitCode::SUCCESS)

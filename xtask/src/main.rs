@@ -5,6 +5,7 @@ mod ci;
 mod cluster;
 mod decide;
 mod dist;
+mod docs;
 mod fuzz;
 mod go;
 mod judge;
@@ -29,6 +30,7 @@ enum Task {
     Test(test::Args),
     Ci(ci::Args),
     Tidy(tidy::Args),
+    Docs(docs::Args),
     Kube(kube::Args),
     Cluster(cluster::Args),
     Judge(judge::Args),
@@ -50,6 +52,7 @@ fn main() -> ExitCode {
         Task::Test(args) => test::run(&args),
         Task::Ci(args) => ci::run(&args),
         Task::Tidy(args) => tidy::run(&args),
+        Task::Docs(args) => docs::run(&args),
         Task::Kube(args) => kube::run(&args),
         Task::Cluster(args) => cluster::run(&args),
         Task::Judge(args) => judge::run(&args),

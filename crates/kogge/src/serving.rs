@@ -12,10 +12,13 @@ use kogge_apiserver::{
     authn::revocation::issue_time,
     pki::{Authority, CurrentAuthority},
     serve::{self, Extensions, Serving, TlsConfig},
-    user::{ADMIN, CLUSTER_ADMINS},
+    user::ADMIN,
 };
 use kogge_hub::{Hub, pull::CLUSTERS};
-use kogge_model::Resource;
+use kogge_model::{
+    Resource,
+    well_known::{CLUSTER_ADMINS, RBAC_GROUP},
+};
 use serde_json::json;
 use tokio::{net::TcpListener, task::JoinSet};
 
@@ -103,15 +106,15 @@ pub async fn serve(
 /// Gives the admins' group its rights. An existing binding stays as it is, since a user may have
 /// changed it.
 async fn grant_admins(server: &ApiServer) -> anyhow::Result<()> {
-    const RBAC: &str = "rbac.authorization.k8s.io";
     let binding = json!({
-        "apiVersion": format!("{RBAC}/v1"), "kind": "ClusterRoleBinding",
+        "apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "ClusterRoleBinding",
         "metadata": {"name": CLUSTER_ADMINS},
-        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "cluster-admin"},
-        "subjects": [{"apiGroup": RBAC, "kind": "Group", "name": CLUSTER_ADMINS}],
+        "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"apiGroup": RBAC_GROUP, "kind": "Group", "name": CLUSTER_ADMINS}],
     });
     let client = kogge_client::from_service(server.local(User::system("system:kogge")));
-    let bindings = Resource::new(RBAC, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
+    let bindings =
+        Resource::new(RBAC_GROUP, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
     match client.create(&bindings, &binding).await {
         Err(error) if !error.is_conflict() => {
             Err(error).context("could not grant the admins' group its rights")

@@ -5,19 +5,9 @@ use sha2::{Digest, Sha256};
 pub const GROUP: &str = "velero.io";
 pub const API_VERSION: &str = "velero.io/v1";
 
-/// The only namespace in which the hub acts on Velero's kinds.
-pub const NAMESPACE: &str = "kogge-system";
-
 /// The version of the layout of Velero's tarball.
 pub const FORMAT_VERSION: &str = "1.1.0";
 
-/// The user that the hub impersonates to read a cluster.
-pub const BACKUP_USER: &str = "kogge:backup";
-/// The user that the hub impersonates to write to a cluster.
-pub const RESTORE_USER: &str = "kogge:restore";
-
-/// The annotation with the source of a Backup or Schedule, or the target of a Restore.
-pub const CLUSTER: &str = "kogge.dev/cluster";
 /// The annotation with the clusters of a fleet backup: names or globs, with commas.
 pub const CLUSTERS: &str = "kogge.dev/clusters";
 /// The annotation of a Restore into the hub. Its only value is `hub`.
@@ -59,8 +49,6 @@ pub const EXCLUDE_LABEL: &str = "velero.io/exclude-from-backup";
 pub const SOURCE_VERSION: &str = "velero.io/source-cluster-k8s-gitversion";
 pub const SOURCE_MAJOR: &str = "velero.io/source-cluster-k8s-major-version";
 pub const SOURCE_MINOR: &str = "velero.io/source-cluster-k8s-minor-version";
-
-pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Shortens a name to a label's 63 characters as Velero does: 57 of the name, and 6 of its SHA-256.
 pub fn label_value(name: &str) -> String {

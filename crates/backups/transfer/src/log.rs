@@ -6,6 +6,7 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 use kogge_backup::Results;
+use kogge_model::well_known;
 use serde_json::Value;
 
 pub struct Log {
@@ -17,7 +18,7 @@ pub struct Log {
 
 impl Log {
     pub fn new(kind: &str, name: &str, now: fn() -> Timestamp) -> Self {
-        let subject = format!("{kind}={}/{name}", kogge_backup::names::NAMESPACE);
+        let subject = format!("{kind}={}/{name}", well_known::SYSTEM_NAMESPACE);
         Self { subject, now, text: String::new() }
     }
 

@@ -1,7 +1,42 @@
-//! Conditions as in metav1, and the rule for their transition time.
+//! Conditions as in metav1: their types, and the rule for their transition time. [`crate::reason`]
+//! has their reasons.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+
+// Types of conditions of many kinds.
+pub const READY: &str = "Ready";
+pub const RECONCILING: &str = "Reconciling";
+pub const STALLED: &str = "Stalled";
+pub const UNSUPPORTED: &str = "Unsupported";
+
+// Clusters.
+pub const CONNECTED: &str = "Connected";
+pub const DEAD: &str = "Dead";
+pub const FAILOVER_HELD: &str = "FailoverHeld";
+pub const DELETIONS_HELD: &str = "DeletionsHeld";
+pub const DATA_LEFT: &str = "DataLeft";
+pub const DELETIONS_HANG: &str = "DeletionsHang";
+pub const FIELDS_CONTESTED: &str = "FieldsContested";
+pub const HUB_RECOVERING: &str = "HubRecovering";
+
+// Bindings and templates.
+pub const SCHEDULED: &str = "Scheduled";
+pub const FULLY_APPLIED: &str = "FullyApplied";
+pub const FAILOVER: &str = "Failover";
+pub const POD_FAILURE: &str = "PodFailure";
+
+// FederatedHPAs.
+pub const ABLE_TO_SCALE: &str = "AbleToScale";
+pub const SCALING_ACTIVE: &str = "ScalingActive";
+pub const SCALING_LIMITED: &str = "ScalingLimited";
+
+// Sources, Alerts, Kustomizations and Federations.
+pub const ARTIFACT_IN_STORAGE: &str = "ArtifactInStorage";
+pub const FETCH_FAILED: &str = "FetchFailed";
+pub const DELIVERED: &str = "Delivered";
+pub const PRUNE_HELD: &str = "PruneHeld";
+pub const REMOVAL_HELD: &str = "RemovalHeld";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

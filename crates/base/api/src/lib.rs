@@ -7,16 +7,17 @@
 //! The typed spec of a propagation policy is in the planner (`kogge-placement`, `PolicySpec`). This
 //! crate has only its schema.
 
-mod condition;
 mod meta;
 mod row;
 mod schedule;
 mod schema;
 
+pub mod condition;
 pub mod fleet;
 pub mod flux;
 pub mod nodes;
 pub mod policy;
+pub mod reason;
 pub mod rebalancer;
 pub mod rollout;
 pub mod scaling;

@@ -3,13 +3,13 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::Condition;
 use crate::fleet::affinity_schema;
 use crate::policy::resource_selectors;
 use crate::row::{Column, Row};
 use crate::schema::{
     Schema, boolean, conditions, count, duration, integer, list, object, one_of, root, text, time,
 };
+use crate::{Condition, reason};
 
 pub const GROUP: &str = "kogge.dev";
 pub const API_VERSION: &str = "kogge.dev/v1alpha1";
@@ -200,7 +200,8 @@ fn status() -> Schema {
         ("since", time("Time when the stage began, or when its health changed.")),
         ("relapses", count("Number of times that the stage became unhealthy during its soak.")),
     ];
-    let phases = ["Progressing", "Soaking", "WaitingForApproval", "Stopped", "Undone", "Complete"];
+    let phases =
+        ["Progressing", "Soaking", reason::WAITING_FOR_APPROVAL, "Stopped", "Undone", "Complete"];
     let fields = [
         ("observedGeneration", integer("Generation that this status describes.")),
         ("phase", one_of("State of the newest revision.", &phases)),

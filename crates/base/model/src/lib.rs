@@ -1,6 +1,7 @@
 //! The base of all crates. It has no clock and no IO. Search it before you write a small function.
 //!
-//! - Objects of any kind: [`ObjectKey`], [`Resource`], [`object`], [`json`], [`names`], [`yaml`].
+//! - Objects of any kind: [`ObjectKey`], [`Resource`], [`object`], [`json`], [`names`], [`well_known`],
+//!   [`yaml`].
 //! - Types that all planners share: quantities, selectors, taints, compact pods and nodes.
 //! - Small tools: [`duration`], [`glob`], [`backoff`], [`text`], [`shell`], [`terminal`].
 //!
@@ -37,6 +38,7 @@ pub mod shell;
 mod taint;
 pub mod terminal;
 pub mod text;
+pub mod well_known;
 pub mod yaml;
 
 pub use affinity::{NodeSelectorTerm, PodAffinityTerm, Spread};

@@ -1,13 +1,16 @@
 //! Nodes, reduced to the fields that the planners use.
 
-use crate::{Effect, Error, Labels, Resources, Taint, labels_of};
+use crate::{
+    Effect, Error, Labels, Resources, Taint, labels_of,
+    well_known::{ARCH_LABEL, INSTANCE_TYPE_LABEL, OS_LABEL},
+};
 use serde_json::Value;
 
 /// Old and new names of the same label.
 const ALIASES: [(&str, &str); 5] = [
-    ("beta.kubernetes.io/os", "kubernetes.io/os"),
-    ("beta.kubernetes.io/arch", "kubernetes.io/arch"),
-    ("beta.kubernetes.io/instance-type", "node.kubernetes.io/instance-type"),
+    ("beta.kubernetes.io/os", OS_LABEL),
+    ("beta.kubernetes.io/arch", ARCH_LABEL),
+    ("beta.kubernetes.io/instance-type", INSTANCE_TYPE_LABEL),
     ("failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone"),
     ("failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"),
 ];
@@ -59,11 +62,8 @@ impl Node {
         let taints: Vec<_> = taints
             .map(|t| Taint::from_value(t).map_err(|e| e.within("spec.taints")))
             .collect::<Result<_, _>>()?;
-        let conditions = v["status"]["conditions"].as_array();
-        let ready_is = |status: &str| {
-            let mut all = conditions.into_iter().flatten();
-            all.any(|c| c["type"] == "Ready" && c["status"] == status)
-        };
+        let ready = crate::object::condition(v, "Ready");
+        let ready_is = |status: &str| ready.is_some_and(|it| it["status"] == status);
         let tainted = |role: &&str| {
             taints.iter().any(|t| t.key == **role && t.effect != Effect::PreferNoSchedule)
         };

@@ -11,8 +11,6 @@ use serde_json::Value;
 
 use crate::json;
 
-pub const CLUSTER_LABEL: &str = "kogge.dev/cluster";
-
 /// Returns the value at a path, or null. Unlike [`Value::pointer`], it allocates only for escapes.
 pub fn at<'a>(object: &'a Value, path: &str) -> &'a Value {
     let Some(steps) = path.strip_prefix('/') else {

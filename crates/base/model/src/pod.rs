@@ -107,11 +107,7 @@ impl Pod {
                 _ => Phase::Pending,
             },
             node: v["spec"]["nodeName"].as_str().filter(|n| !n.is_empty()).map(str::to_owned),
-            ready: v["status"]["conditions"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .any(|c| c["type"] == "Ready" && c["status"] == "True"),
+            ready: crate::object::is_ready(v),
             deleting: meta["deletionTimestamp"].is_string(),
             mirror: annotations.contains_key("kubernetes.io/config.mirror"),
             safe_to_evict: annotations

@@ -8,6 +8,7 @@ use crate::{
     command,
     object::{group, name, namespace, text},
     shell::{Command, Words},
+    well_known::DEFINITION_GROUP,
 };
 
 /// A kind in one version, and the name of its resource in URLs.
@@ -126,7 +127,7 @@ impl ObjectKey {
 
     /// Whether the object is a CustomResourceDefinition.
     pub fn is_definition(&self) -> bool {
-        self.group == "apiextensions.k8s.io" && self.kind == "CustomResourceDefinition"
+        self.group == DEFINITION_GROUP && self.kind == "CustomResourceDefinition"
     }
 }
 

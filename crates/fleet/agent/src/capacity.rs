@@ -3,13 +3,14 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
+use kogge_api::reason;
 use kogge_client::{Client, Error, Fault};
-use kogge_model::Resource;
+use kogge_model::{Resource, well_known::KUBE_SYSTEM};
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
     config::Config,
-    link::{ClusterState, HubLink, NOT_REACHABLE, Report, Unready},
+    link::{ClusterState, HubLink, Report, Unready},
     view::View,
 };
 
@@ -116,7 +117,7 @@ impl Capacity {
         match tokio::time::timeout(PROBE_TIMEOUT, self.probe(state, full)).await {
             Ok(probed) => probed.map_err(|error| unready(&error)),
             Err(_) => Err(Unready {
-                reason: NOT_REACHABLE.into(),
+                reason: reason::CLUSTER_NOT_REACHABLE.into(),
                 message: format!(
                     "the API server did not answer within {} s",
                     PROBE_TIMEOUT.as_secs()
@@ -130,7 +131,7 @@ impl Capacity {
         if full {
             state.kubernetes_version = self.version().await?;
             let namespaces = Resource::namespaces();
-            let system = self.client.get_metadata(&namespaces, "", "kube-system").await?;
+            let system = self.client.get_metadata(&namespaces, "", KUBE_SYSTEM).await?;
             kogge_model::object::uid(&system).clone_into(&mut state.uid);
             state.api_enablements = self.served().await?;
         }
@@ -165,7 +166,7 @@ fn record_failure(state: &mut ClusterState, failures: u32, unready: Unready) {
 
 fn owned_by_other_hub(hub: &str) -> Unready {
     Unready {
-        reason: "OwnedByAnotherHub".into(),
+        reason: reason::OWNED_BY_ANOTHER_HUB.into(),
         message: format!(
             "hub {hub} owns this cluster, so this hub changes nothing on it; if that hub no longer \
              exists, take the cluster over with: kogge join NAME --cluster-kubeconfig FILE \
@@ -176,9 +177,11 @@ fn owned_by_other_hub(hub: &str) -> Unready {
 
 fn unready(error: &Error) -> Unready {
     let reason = match &error.fault {
-        Fault::Unauthorized(_) | Fault::Forbidden(_) => "CredentialsRefused",
-        Fault::Unreachable(_) | Fault::Aborted | Fault::Untrusted(_) => NOT_REACHABLE,
-        _ => "ClusterNotReady",
+        Fault::Unauthorized(_) | Fault::Forbidden(_) => reason::CREDENTIALS_REFUSED,
+        Fault::Unreachable(_) | Fault::Aborted | Fault::Untrusted(_) => {
+            reason::CLUSTER_NOT_REACHABLE
+        }
+        _ => reason::CLUSTER_NOT_READY,
     };
     Unready { reason: reason.into(), message: error.chain() }
 }

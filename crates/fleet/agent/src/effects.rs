@@ -8,7 +8,11 @@ mod users;
 use std::{borrow::Cow, sync::Arc};
 
 use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
-use kogge_model::{ObjectKey, Resource, object::resource_version};
+use kogge_model::{
+    ObjectKey, Resource,
+    object::resource_version,
+    well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
+};
 use kogge_sync::{
     admission,
     cluster_fields::{self, Ownership, Scaler},
@@ -18,7 +22,7 @@ use serde_json::{Value, json};
 
 pub(crate) use self::removal::remove;
 use crate::{
-    FIELD_MANAGER, MANAGED_LABEL, PRESERVED_ANNOTATION,
+    FIELD_MANAGER,
     link::{Mode, Work},
     secrets::{without_values, without_values_of},
     tracked_object::{Content, Live, Meta},
@@ -165,7 +169,7 @@ async fn try_apply(
         keep_steered(client, &resource, (&mut object, work), live, is_repair).await?;
     object["metadata"]["labels"][MANAGED_LABEL] = "true".into();
     if work.handling.is_preserved() {
-        object["metadata"]["annotations"][PRESERVED_ANNOTATION] = "true".into();
+        object["metadata"]["annotations"][PRESERVE_ON_DELETION] = "true".into();
     }
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
     let mut object = leave_to_cluster(client, &resource, object, &ownership).await?;

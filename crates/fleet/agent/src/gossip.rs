@@ -9,6 +9,7 @@ use std::{
 };
 
 use futures::stream::BoxStream;
+use kogge_api::reason;
 use kogge_gossip::{
     Amount, Capacity, Health, MemberInfo, Services,
     info::{MAX_EXTENDED, MAX_RESOURCE},
@@ -18,9 +19,7 @@ use kogge_sync::canonical;
 use serde_json::json;
 use tokio::sync::watch;
 
-use crate::link::{
-    ClusterState, Desired, FreeCapacity, HubLink, NOT_REACHABLE, Outcome, Report, Unready,
-};
+use crate::link::{ClusterState, Desired, FreeCapacity, HubLink, Outcome, Report, Unready};
 
 /// The smallest pod in the histogram. Each step doubles both values.
 const MIN_MILLI_CPU: i64 = 250;
@@ -159,7 +158,9 @@ impl Works {
 fn health(state: &ClusterState) -> Health {
     match &state.ready {
         Some(Ok(())) => Health::Serving,
-        Some(Err(Unready { reason, .. })) if reason == NOT_REACHABLE => Health::Down,
+        Some(Err(Unready { reason, .. })) if reason == reason::CLUSTER_NOT_REACHABLE => {
+            Health::Down
+        }
         _ => Health::Degraded,
     }
 }

@@ -7,11 +7,11 @@
 use std::collections::BTreeSet;
 
 use kogge_client::{Apply, Client, Error};
-use kogge_model::Resource;
+use kogge_model::{Resource, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
-use crate::{FIELD_MANAGER, SYSTEM_NAMESPACE};
+use crate::FIELD_MANAGER;
 
 /// The ConfigMap's name. Its namespace is [`SYSTEM_NAMESPACE`].
 pub const NAME: &str = "kogge-inventory";

@@ -4,11 +4,11 @@
 //! Field ownership stays. It identifies kogge's objects if the cluster joins again.
 
 use kogge_client::{Apply, Client, Error};
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known::MANAGED_LABEL};
 use kogge_sync::fields::paths;
 use serde_json::{Value, json};
 
-use crate::{FIELD_MANAGER, MANAGED_LABEL, Namespaces, inventory, tracked_object::owned_fields};
+use crate::{FIELD_MANAGER, Namespaces, inventory, tracked_object::owned_fields};
 
 /// Removes kogge's label from all objects of a cluster.
 pub async fn unmark(client: &Client) -> Result<(), Error> {

@@ -8,6 +8,8 @@
 //! hub over HTTP, and `cached_link` stores the last desired state on disk. [`election`] selects one
 //! of several agents, and [`summary`] prepares the hub for the loss of an agent.
 
+use kogge_model::well_known::SLICE_MANAGER_LABEL;
+
 mod autoscaled;
 mod cached_link;
 mod capacity;
@@ -48,15 +50,6 @@ pub use namespaces::Namespaces;
 pub use run::{run, run_in};
 pub use secrets::{without_values, without_values_of};
 
-/// The label of every object that kogge owns on a cluster. Other objects may have a copy of it.
-pub const MANAGED_LABEL: &str = "kogge.dev/managed";
-
 /// Karmada's label of an EndpointSlice that is a copy from another cluster, and its value.
 pub const IMPORTED_SLICE_LABEL: (&str, &str) =
-    ("endpointslice.kubernetes.io/managed-by", "endpointslice-controller.karmada.io");
-
-/// The annotation of an object that keeps running on its cluster when the hub stops managing it.
-pub const PRESERVED_ANNOTATION: &str = "kogge.dev/preserve-on-deletion";
-
-/// The namespace of kogge's own objects, on the hub and on clusters.
-pub const SYSTEM_NAMESPACE: &str = "kogge-system";
+    (SLICE_MANAGER_LABEL, "endpointslice-controller.karmada.io");

@@ -325,12 +325,9 @@ pub struct WorkloadFault {
     pub fault: Fault,
 }
 
-/// The reason of a cluster whose API server does not answer.
-pub const NOT_REACHABLE: &str = "ClusterNotReachable";
-
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unready {
-    /// [`NOT_REACHABLE`], `CredentialsRefused`, `ClusterNotReady`, `OwnedByAnotherHub`
+    /// [`CLUSTER_NOT_REACHABLE`], `CredentialsRefused`, `ClusterNotReady`, `OwnedByAnotherHub`
     pub reason: Cow<'static, str>,
     pub message: String,
 }

@@ -5,10 +5,13 @@
 use std::fmt;
 
 use kogge_client::{Client, Error};
-use kogge_model::Resource;
+use kogge_model::{
+    Resource,
+    well_known::{KUBE_SYSTEM, SYSTEM_NAMESPACE},
+};
 use serde_json::json;
 
-use crate::{SYSTEM_NAMESPACE, inventory};
+use crate::inventory;
 
 /// A verb on a resource of the core group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +26,7 @@ pub struct Right {
 
 /// The agent identifies its cluster, keeps the inventory, and measures the capacity with these.
 pub const NEEDED: [Right; 9] = [
-    Right::on_namespace("get", "kube-system"),
+    Right::on_namespace("get", KUBE_SYSTEM),
     Right::on_namespace("patch", SYSTEM_NAMESPACE),
     Right::on_inventory("get"),
     Right::on_inventory("create"),

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
 use kogge_client::watch::WatchEvent;
-use kogge_model::backoff::Backoff;
+use kogge_model::{backoff::Backoff, well_known::DEFINITION_GROUP};
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -253,7 +253,7 @@ async fn read_inventory(config: &Config, inventory: &Inventory) -> Vec<(String, 
 
 /// The hub places objects of a new kind only after the agent has reported that kind.
 fn changes_served_kinds(kind: &GroupKind, event: &KindEvent) -> bool {
-    kind.0 == "apiextensions.k8s.io"
+    kind.0 == DEFINITION_GROUP
         && matches!(event, KindEvent::Watch(it) if !matches!(it, WatchEvent::Broken(_)))
 }
 

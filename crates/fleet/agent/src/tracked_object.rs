@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kogge_model::{ObjectKey, backoff::Backoff, object};
+use kogge_model::{ObjectKey, backoff::Backoff, object, well_known::PRESERVE_ON_DELETION};
 use kogge_sync::{
     cluster_fields::{Scaler, is_scaled_by_program},
     fields::entries,
@@ -12,7 +12,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::{
-    IMPORTED_SLICE_LABEL, PRESERVED_ANNOTATION,
+    IMPORTED_SLICE_LABEL,
     heal_backoff::HealBackoff,
     link::{Data, Propagation, Work},
     repair::PendingRepair,
@@ -210,7 +210,7 @@ impl Meta {
             content: Content::of(live),
             deleting,
             finalizers: finalizers.filter_map(Value::as_str).collect::<Vec<_>>().join(", ").into(),
-            preserved: object::annotation(live, PRESERVED_ANNOTATION) == Some("true"),
+            preserved: object::annotation(live, PRESERVE_ON_DELETION) == Some("true"),
             scaled: is_scaled_by_program(live),
             imported: object::label(live, IMPORTED_SLICE_LABEL.0) == Some(IMPORTED_SLICE_LABEL.1),
             fields,

@@ -7,10 +7,10 @@ use kogge_client::{
     Client, Fault,
     watch::{Scope, WatchEvent},
 };
-use kogge_model::Resource;
+use kogge_model::{Resource, well_known::MANAGED_LABEL};
 use tokio::{sync::mpsc, task::AbortHandle};
 
-use crate::{MANAGED_LABEL, Namespaces, inventory::Inventory};
+use crate::{Namespaces, inventory::Inventory};
 
 /// Group and kind. One watch covers all versions of a kind.
 pub(crate) type GroupKind = (String, String);

@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Karmada's taints for failed clusters.
-pub const NOT_READY: &str = "cluster.karmada.io/not-ready";
-pub const UNREACHABLE: &str = "cluster.karmada.io/unreachable";
+use kogge_model::well_known::UNREACHABLE_TAINT;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
@@ -35,7 +33,7 @@ pub struct Taint {
 impl Cluster {
     /// Whether the cluster was declared dead.
     pub fn is_dead(&self) -> bool {
-        self.taints.iter().any(|it| it.key == UNREACHABLE && it.effect == "NoExecute")
+        self.taints.iter().any(|it| it.key == UNREACHABLE_TAINT && it.effect == "NoExecute")
     }
 
     /// Returns the values of a field that a `fieldSelector` can use.

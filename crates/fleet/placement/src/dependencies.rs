@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use kogge_model::{
     ObjectKey,
     object::{items, namespace, pod_template, pod_template_path},
+    well_known::ROOT_CA,
 };
 use serde_json::Value;
 
@@ -54,7 +55,7 @@ type Named<'a> = BTreeSet<(&'static str, &'a str)>;
 fn add_name<'a>(value: &'a Value, pointer: &str, kind: &'static str, named: &mut Named<'a>) {
     let found = value.pointer(pointer).and_then(Value::as_str);
     let is_on_every_cluster = |it: &&str| match kind {
-        "ConfigMap" => *it == "kube-root-ca.crt",
+        "ConfigMap" => *it == ROOT_CA,
         "ServiceAccount" => *it == "default",
         _ => false,
     };

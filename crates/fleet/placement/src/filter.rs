@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use crate::cluster::{Cluster, NOT_READY, Taint, UNREACHABLE};
+use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
+
+use crate::cluster::{Cluster, Taint};
 use crate::policy::{ClusterAffinity, Toleration};
 use crate::select::Template;
 
@@ -174,9 +176,9 @@ pub fn filter(
 pub(crate) fn takes_new(cluster: &Cluster, tolerations: &[Toleration]) -> bool {
     let is_tolerated = |it: &Taint| tolerations.iter().any(|toleration| tolerates(toleration, it));
     let mut failing =
-        cluster.taints.iter().filter(|it| [NOT_READY, UNREACHABLE].contains(&&*it.key));
+        cluster.taints.iter().filter(|it| [NOT_READY_TAINT, UNREACHABLE_TAINT].contains(&&*it.key));
     let expected =
-        || Taint { key: NOT_READY.into(), value: String::new(), effect: "NoSchedule".into() };
+        || Taint { key: NOT_READY_TAINT.into(), value: String::new(), effect: "NoSchedule".into() };
     cluster.ready
         || match failing.next() {
             Some(first) => is_tolerated(first) && failing.all(is_tolerated),
@@ -315,15 +317,18 @@ mod tests {
         assert_eq!(filter(&template(), None, &[], &unready, false), Some(Omitted::NotReady));
         assert_eq!(filter(&template(), None, &[], &unready, true), None);
         let tolerates = |effect: &str| {
-            let it = json!({"key": NOT_READY, "operator": "Exists", "effect": effect});
+            let it = json!({"key": NOT_READY_TAINT, "operator": "Exists", "effect": effect});
             vec![serde_json::from_value::<Toleration>(it).unwrap()]
         };
         assert_eq!(filter(&template(), None, &tolerates("NoSchedule"), &unready, false), None);
         // Karmada's policies tolerate NoExecute by default, which only delays failover.
         let why = filter(&template(), None, &tolerates("NoExecute"), &unready, false);
         assert_eq!(why, Some(Omitted::NotReady));
-        let taint =
-            Taint { key: UNREACHABLE.into(), effect: "NoSchedule".into(), ..Taint::default() };
+        let taint = Taint {
+            key: UNREACHABLE_TAINT.into(),
+            effect: "NoSchedule".into(),
+            ..Taint::default()
+        };
         let unreachable = Cluster { taints: vec![taint], ..unready };
         let why = filter(&template(), None, &tolerates("NoSchedule"), &unreachable, false);
         assert!(matches!(why, Some(Omitted::Tainted(_))), "{why:?}");

@@ -1,6 +1,6 @@
 //! Changes that wait for a person's approval, as the conditions of objects show them.
 
-use kogge_api::rollout::RolloutRequest;
+use kogge_api::{condition, reason, rollout::RolloutRequest};
 use kogge_model::{
     ObjectKey,
     object::{items, text},
@@ -23,10 +23,11 @@ impl Hold {
     pub fn all_of(object: &Value) -> Vec<Self> {
         let hold = |it: &Value| {
             let subject = match (text(it, "/type"), text(it, "/status"), text(it, "/reason")) {
-                ("FailoverHeld", "True", _) => "failover",
-                ("DeletionsHeld", "True", _) | ("Ready", _, "PruneHeld") => "deletions",
-                ("Ready", _, "RemovalHeld") => "removal",
-                ("Ready", _, "WaitingForApproval") => "stage",
+                (condition::FAILOVER_HELD, "True", _) => "failover",
+                (condition::DELETIONS_HELD, "True", _)
+                | (condition::READY, _, condition::PRUNE_HELD) => "deletions",
+                (condition::READY, _, condition::REMOVAL_HELD) => "removal",
+                (condition::READY, _, reason::WAITING_FOR_APPROVAL) => "stage",
                 _ => return None,
             };
             Some(Self { key: ObjectKey::of(object), subject, message: text(it, "/message").into() })

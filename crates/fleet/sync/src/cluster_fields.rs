@@ -5,7 +5,10 @@
 //! server-side apply keeps them.
 
 use jiff::Timestamp;
-use kogge_model::object::{group, text};
+use kogge_model::{
+    object::{group, text},
+    well_known::{DEFINITION_GROUP, RESTARTED_AT},
+};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -35,9 +38,6 @@ pub struct Ownership<'a> {
 }
 
 const REPLICAS: &str = "replicas";
-
-/// The annotation in which `kubectl rollout restart` stores the time.
-const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
 /// Field managers of interactive tools. Replicas that they set are drift. `node-fetch` is Lens, and
 /// `Mozilla` a browser with a web console, such as that of OpenShift.
@@ -109,7 +109,7 @@ fn omit_ca_bundles(work: &mut Value) {
     };
     match (group(work), text(work, "/kind")) {
         ("apiregistration.k8s.io", "APIService") => omit(work.get_mut("spec")),
-        ("apiextensions.k8s.io", "CustomResourceDefinition") => {
+        (DEFINITION_GROUP, "CustomResourceDefinition") => {
             omit(work.pointer_mut("/spec/conversion/webhook/clientConfig"));
         }
         ("admissionregistration.k8s.io", _) => {

@@ -9,7 +9,11 @@ pub(crate) mod general;
 mod workloads;
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object::{condition_in, group, items, number, text};
+use kogge_api::{condition, reason};
+use kogge_model::{
+    object::{condition_in, group, items, number, text},
+    well_known::DEFINITION_GROUP,
+};
 use serde_json::Value;
 
 pub use self::{
@@ -96,9 +100,6 @@ impl Health {
     }
 }
 
-/// The condition of a workload on the hub that runs on no cluster. Each binding has it too.
-pub const SCHEDULED: &str = "Scheduled";
-
 /// The reason of a template's condition `Reconciling`, while its counts hide a cluster's trouble.
 pub(crate) const WAITS_FOR_CLUSTERS: &str = "WaitingForClusters";
 
@@ -127,7 +128,8 @@ fn by_kind(object: &Value, now: Timestamp) -> Health {
     }
     let generation = number(object, "/metadata/generation").unwrap_or(0);
     let status = &object["status"];
-    let is_held = holds(status, "Reconciling").is_some_and(|it| it["reason"] == WAITS_FOR_CLUSTERS);
+    let is_held =
+        holds(status, condition::RECONCILING).is_some_and(|it| it["reason"] == WAITS_FOR_CLUSTERS);
     if !is_held && number(status, "/observedGeneration").is_some_and(|it| it != generation) {
         return Health::unobserved();
     }
@@ -148,7 +150,7 @@ fn by_kind(object: &Value, now: Timestamp) -> Health {
         ("", "PersistentVolumeClaim") => claim(status),
         ("", "Service") => service(object),
         ("autoscaling", "HorizontalPodAutoscaler") => autoscaler(status),
-        ("apiextensions.k8s.io", "CustomResourceDefinition") => definition(status),
+        (DEFINITION_GROUP, "CustomResourceDefinition") => definition(status),
         ("", "ConfigMap" | "Secret") | ("batch", "CronJob") | ("policy", "PodDisruptionBudget") => {
             Health::current()
         }
@@ -163,21 +165,21 @@ fn holds<'a>(status: &'a Value, kind: &str) -> Option<&'a Value> {
 
 /// Evaluates the two conditions that kstatus defines for all controllers.
 fn by_progress(status: &Value) -> Option<Health> {
-    if let Some(found) = holds(status, "Reconciling") {
+    if let Some(found) = holds(status, condition::RECONCILING) {
         return Some(Health::new(State::InProgress, text(found, "/message")));
     }
-    holds(status, "Stalled").map(|it| Health::new(State::Failed, text(it, "/message")))
+    holds(status, condition::STALLED).map(|it| Health::new(State::Failed, text(it, "/message")))
 }
 
 /// The health of a template on the hub that runs on no cluster, see `status::unscheduled`.
 fn unscheduled(group: &str, status: &Value) -> Option<Health> {
-    let found = condition_in(status, SCHEDULED)?;
+    let found = condition_in(status, condition::SCHEDULED)?;
     let is_workload = matches!(group, "apps" | "batch") && found["status"] == "False";
     is_workload.then(|| Health::new(State::InProgress, text(found, "/message")))
 }
 
 fn by_ready(status: &Value) -> Health {
-    match condition_in(status, "Ready") {
+    match condition_in(status, condition::READY) {
         Some(ready) if ready["status"] != "True" => {
             Health::new(State::InProgress, text(ready, "/message"))
         }
@@ -190,7 +192,7 @@ fn pod(object: &Value, now: Timestamp) -> Health {
     match text(status, "/phase") {
         "Succeeded" => Health::current(),
         "Failed" => Health::new(State::Failed, text(status, "/message")),
-        "Running" if holds(status, "Ready").is_some() => Health::current(),
+        "Running" if holds(status, condition::READY).is_some() => Health::current(),
         "Running" => {
             let looping = items(status, "/containerStatuses")
                 .iter()
@@ -256,9 +258,10 @@ fn service(object: &Value) -> Health {
 
 /// An autoscaler is `Pending` without metrics or without a target.
 fn autoscaler(status: &Value) -> Health {
-    let stopped = ["AbleToScale", "ScalingActive"].iter().find_map(|it| {
-        condition_in(status, it)
-            .filter(|found| found["status"] == "False" && found["reason"] != "ScalingDisabled")
+    let stopped = [condition::ABLE_TO_SCALE, condition::SCALING_ACTIVE].iter().find_map(|it| {
+        condition_in(status, it).filter(|found| {
+            found["status"] == "False" && found["reason"] != reason::SCALING_DISABLED
+        })
     });
     stopped.map_or_else(Health::current, |it| Health::new(State::Pending, text(it, "/message")))
 }

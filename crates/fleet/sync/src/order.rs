@@ -3,12 +3,15 @@
 
 use std::cmp::Ordering;
 
-use kogge_model::object::{group, text};
+use kogge_model::{
+    object::{group, text},
+    well_known::{DEFINITION_GROUP, RBAC_GROUP},
+};
 use serde_json::Value;
 
 /// Each element is one stage. Group `""` is the core group.
 const STAGES: &[&[(&str, &str)]] = &[
-    &[("apiextensions.k8s.io", "CustomResourceDefinition")],
+    &[(DEFINITION_GROUP, "CustomResourceDefinition")],
     &[("", "Namespace")],
     &[
         ("scheduling.k8s.io", "PriorityClass"),
@@ -32,11 +35,8 @@ const STAGES: &[&[(&str, &str)]] = &[
         ("policy", "PodDisruptionBudget"),
     ],
     &[("", "ServiceAccount")],
-    &[("rbac.authorization.k8s.io", "ClusterRole"), ("rbac.authorization.k8s.io", "Role")],
-    &[
-        ("rbac.authorization.k8s.io", "ClusterRoleBinding"),
-        ("rbac.authorization.k8s.io", "RoleBinding"),
-    ],
+    &[(RBAC_GROUP, "ClusterRole"), (RBAC_GROUP, "Role")],
+    &[(RBAC_GROUP, "ClusterRoleBinding"), (RBAC_GROUP, "RoleBinding")],
     &[("", "ConfigMap"), ("", "Secret")],
     &[("", "PersistentVolume"), ("", "PersistentVolumeClaim")],
     &[("", "Service"), ("", "Endpoints"), ("discovery.k8s.io", "EndpointSlice")],

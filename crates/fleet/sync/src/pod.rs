@@ -4,13 +4,13 @@
 //! later apply must repeat these values, or the cluster refuses it. An annotation with a hash of
 //! the template's immutable fields distinguishes such changes from a template that was replaced.
 
-use kogge_model::object::{items, text};
+use kogge_model::{
+    object::{items, text},
+    well_known::SPEC_HASH,
+};
 use serde_json::Value;
 
 use crate::canonical;
-
-/// The annotation of a pod on a cluster with the hash of its template's immutable fields.
-const SPEC_HASH: &str = "kogge.dev/spec-hash";
 
 /// The fields of the spec that may change, beside the images.
 const MUTABLE: [&str; 3] = ["activeDeadlineSeconds", "schedulingGates", "tolerations"];

@@ -1,7 +1,13 @@
 //! Removes fields from a template that belong to a single cluster: those that its API server and
 //! its controllers set. Exported YAML contains them.
 
-use kogge_model::object::text;
+use kogge_model::{
+    object::text,
+    well_known::{
+        ACCOUNT_TOKEN_TYPE, ACCOUNT_UID, BIND_COMPLETED, DEPLOYMENT_REVISION, JOB_NAME_LABEL,
+        JOB_UID_LABEL, LAST_APPLIED, SELECTED_NODE, STORAGE_PROVISIONER,
+    },
+};
 use serde_json::{Map, Value};
 
 use crate::pod::is_pod;
@@ -10,36 +16,27 @@ use crate::pod::is_pod;
 /// applies, for example from Git, do.
 pub const INTERNAL_MANAGER: &str = "kogge-hub";
 
-/// The annotation with the number of a Deployment's revision. The hub and each cluster count their
-/// own revisions.
-pub const REVISION: &str = "deployment.kubernetes.io/revision";
-
 /// The fields of metadata that are content.
 const KEPT_METADATA: [&str; 4] = ["name", "namespace", "labels", "annotations"];
 
 /// Annotations that clients and controllers write for a single cluster.
 const OWN_ANNOTATIONS: [&str; 12] = [
-    "kubectl.kubernetes.io/last-applied-configuration",
-    REVISION,
+    LAST_APPLIED,
+    DEPLOYMENT_REVISION,
     "deployment.kubernetes.io/revision-history",
     "deprecated.daemonset.template.generation",
-    "kubernetes.io/service-account.uid",
-    "pv.kubernetes.io/bind-completed",
+    ACCOUNT_UID,
+    BIND_COMPLETED,
     "pv.kubernetes.io/bound-by-controller",
     "pv.kubernetes.io/provisioned-by",
     "volume.beta.kubernetes.io/storage-provisioner",
-    "volume.kubernetes.io/selected-node",
-    "volume.kubernetes.io/storage-provisioner",
+    SELECTED_NODE,
+    STORAGE_PROVISIONER,
     "endpoints.kubernetes.io/last-change-trigger-time",
 ];
 
 /// Labels that the Job controller adds to the pods of a Job.
-const JOB_LABELS: [&str; 4] = [
-    "controller-uid",
-    "job-name",
-    "batch.kubernetes.io/controller-uid",
-    "batch.kubernetes.io/job-name",
-];
+const JOB_LABELS: [&str; 4] = ["controller-uid", "job-name", JOB_UID_LABEL, JOB_NAME_LABEL];
 
 /// Returns the content of `object` that is the same on all clusters.
 pub fn strip(mut object: Value) -> Value {
@@ -70,7 +67,7 @@ fn strip_kind(object: &mut Value) {
         "PersistentVolumeClaim" if is_bound(object) => remove(object, "/spec", &["volumeName"]),
         "PersistentVolume" => remove(object, "/spec/claimRef", &["uid", "resourceVersion"]),
         "ServiceAccount" => own_tokens(object),
-        "Secret" if text(object, "/type") == "kubernetes.io/service-account-token" => {
+        "Secret" if text(object, "/type") == ACCOUNT_TOKEN_TYPE => {
             remove(object, "", &["data"]);
         }
         _ => {}
@@ -95,7 +92,7 @@ fn job(object: &mut Value) {
 /// Whether the claim is bound. Then its original cluster may have chosen the `volumeName`.
 fn is_bound(claim: &Value) -> bool {
     let annotations = claim.pointer("/metadata/annotations");
-    annotations.is_some_and(|it| it.get("pv.kubernetes.io/bind-completed").is_some())
+    annotations.is_some_and(|it| it.get(BIND_COMPLETED).is_some())
 }
 
 /// Removes the token Secrets that older clusters created for each ServiceAccount.

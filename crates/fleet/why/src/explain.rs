@@ -1,6 +1,7 @@
 //! Derives the explanation from the observed objects. Pure.
 
 use jiff::Timestamp;
+use kogge_api::{condition, reason};
 use kogge_model::{
     ObjectKey,
     object::{self, condition, items, number, text},
@@ -97,7 +98,8 @@ pub fn volume_claims(workload: &Value) -> Vec<String> {
 pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
     let clusters = clusters(observed);
     let (state, summary) = summary(observed, &clusters, now);
-    let moves = condition(&observed.binding, "Failover").map(|it| text(it, "/message").to_owned());
+    let moves =
+        condition(&observed.binding, condition::FAILOVER).map(|it| text(it, "/message").to_owned());
     let source = observed.source.pointer("/metadata/name").and_then(Value::as_str);
     let namespace = object::namespace(&observed.source);
     let unnamespaced = ObjectKey { namespace: String::new(), ..observed.key.clone() };
@@ -176,7 +178,8 @@ fn summary(observed: &Observed, clusters: &[OnCluster], now: Timestamp) -> (Stat
 /// Returns whether the last change is overdue on a cluster, and for how long it has been missing
 /// there.
 fn lateness(observed: &Observed, now: Timestamp) -> (bool, String) {
-    let applied = condition(&observed.binding, "FullyApplied").filter(|it| it["status"] == "False");
+    let applied =
+        condition(&observed.binding, condition::FULLY_APPLIED).filter(|it| it["status"] == "False");
     let since = applied.and_then(|it| text(it, "/lastTransitionTime").parse::<Timestamp>().ok());
     let seconds = since.map_or(0, |it| now.duration_since(it).as_secs().max(0));
     (APPLY_TIME <= seconds, span(seconds))
@@ -218,7 +221,7 @@ fn placement(observed: &Observed) -> String {
         let hint = "no PropagationPolicy or ClusterPropagationPolicy selects it";
         return format!("nowhere: {hint}");
     }
-    match condition(&observed.binding, "Scheduled") {
+    match condition(&observed.binding, condition::SCHEDULED) {
         Some(it) if it["status"] == "True" => text(it, "/message").to_owned(),
         Some(it) if items(&observed.binding, "/spec/clusters").is_empty() => {
             format!("nowhere ({}): {}", text(it, "/reason"), text(it, "/message"))
@@ -229,8 +232,8 @@ fn placement(observed: &Observed) -> String {
 }
 
 fn routes(clusters: &[Value]) -> Vec<String> {
-    let connected = clusters.iter().filter_map(|it| condition(it, "Connected"));
-    let relayed = connected.filter(|it| it["reason"] == "ThroughMember");
+    let connected = clusters.iter().filter_map(|it| condition(it, condition::CONNECTED));
+    let relayed = connected.filter(|it| it["reason"] == reason::THROUGH_MEMBER);
     relayed.map(|it| text(it, "/message").to_owned()).collect()
 }
 
@@ -248,7 +251,9 @@ fn unbound(claim: &VolumeClaim) -> Option<String> {
 /// clusters.
 fn problems(observed: &Observed, state: State) -> Vec<String> {
     let mut problems = Vec::new();
-    if let Some(it) = condition(&observed.source, "Ready").filter(|it| it["status"] == "False") {
+    if let Some(it) =
+        condition(&observed.source, condition::READY).filter(|it| it["status"] == "False")
+    {
         let (name, namespace) =
             (object::name(&observed.source), object::namespace(&observed.source));
         problems.push(format!("Kustomization {namespace}/{name}: {}", describe(it)));
@@ -271,9 +276,10 @@ fn problems(observed: &Observed, state: State) -> Vec<String> {
     }
     let is_problem = |it: &&Value| {
         let kind = text(it, "/type");
-        let is_failure = kind.ends_with("Failure") || matches!(kind, "Failed" | "ScalingLimited");
+        let is_failure =
+            kind.ends_with("Failure") || matches!(kind, "Failed" | condition::SCALING_LIMITED);
         // The lines of the clusters have the faults of pods.
-        let is_repeated = kind == "PodFailure" && state == State::Unhealthy;
+        let is_repeated = kind == condition::POD_FAILURE && state == State::Unhealthy;
         !is_repeated && it["status"] == if is_failure { "True" } else { "False" }
     };
     problems.extend(conditions.filter(is_problem).map(describe));
@@ -289,8 +295,13 @@ fn describe(condition: &Value) -> String {
 /// Returns the newest events. Events about placement and refusals are omitted, since other lines
 /// show the present ones.
 fn events(observed: &Observed) -> Vec<Event> {
-    const REPEATED: [&str; 5] =
-        ["ScheduleBindingSucceed", "ScheduleBindingFailed", "PolicyGone", "SyncFailed", "Conflict"];
+    const REPEATED: [&str; 5] = [
+        reason::SCHEDULE_BINDING_SUCCEED,
+        reason::SCHEDULE_BINDING_FAILED,
+        reason::POLICY_GONE,
+        reason::SYNC_FAILED,
+        "Conflict",
+    ];
     let is_new = |it: &&Value| !REPEATED.contains(&text(it, "/reason"));
     let event = |it: &Value| Event {
         time: text(it, "/lastTimestamp").to_owned(),

@@ -1,5 +1,6 @@
 //! The state of a cluster of the fleet, from the conditions of its Cluster object.
 
+use kogge_api::{condition, reason};
 use kogge_model::{ObjectKey, object::text};
 use serde_json::Value;
 
@@ -11,7 +12,7 @@ pub fn is_cluster(key: &ObjectKey) -> bool {
 
 /// Returns the state, and the text of the first line.
 pub fn summary(conditions: &[Value]) -> (State, &'static str) {
-    let ready = conditions.iter().find(|it| it["type"] == "Ready");
+    let ready = conditions.iter().find(|it| it["type"] == condition::READY);
     match ready.map(|it| text(it, "/status")) {
         Some("True") => (State::Healthy, "is ready"),
         Some("False") => (State::Unhealthy, "is not ready"),
@@ -24,10 +25,10 @@ pub fn summary(conditions: &[Value]) -> (State, &'static str) {
 pub fn is_problem(condition: &Value) -> bool {
     let is_true = condition["status"] == "True";
     match text(condition, "/type") {
-        "Ready" => !is_true,
+        condition::READY => !is_true,
         // The route through another member is shown separately, and `Ready` reports silence.
-        "Connected" => false,
+        condition::CONNECTED => false,
         // `Dead` is false with this reason while only the hub does not reach the cluster.
-        _ => is_true || condition["reason"] == "SeenByOthers",
+        _ => is_true || condition["reason"] == reason::SEEN_BY_OTHERS,
     }
 }

@@ -3,17 +3,16 @@
 use std::collections::BTreeMap;
 
 use kogge_api::flux::HelmRelease;
-use kogge_model::object;
+use kogge_model::{
+    object,
+    well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE},
+};
 use serde_json::Value;
 
 pub const GROUP: &str = "helm.toolkit.fluxcd.io";
 
 /// The start of the name of each object in which Helm stores a revision.
 pub const REVISION_PREFIX: &str = "sh.helm.release.v1.";
-
-/// Labels of a release's objects: the HelmRelease that made them, as in Flux.
-const ORIGIN_NAME: &str = "helm.toolkit.fluxcd.io/name";
-const ORIGIN_NAMESPACE: &str = "helm.toolkit.fluxcd.io/namespace";
 
 /// Helm's limit for the name of a release.
 const LONGEST_NAME: usize = 53;
@@ -72,13 +71,13 @@ fn shorten(name: String) -> String {
 
 pub fn origin_labels(it: &HelmRelease) -> BTreeMap<String, String> {
     let meta = &it.metadata;
-    let labels = [(ORIGIN_NAME, &meta.name), (ORIGIN_NAMESPACE, &meta.namespace)];
+    let labels = [(HELM_RELEASE_NAME, &meta.name), (HELM_RELEASE_NAMESPACE, &meta.namespace)];
     labels.into_iter().map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
 
 /// The namespace and the name of the HelmRelease that made an object.
 pub fn origin(it: &Value) -> Option<(&str, &str)> {
-    Some((object::label(it, ORIGIN_NAMESPACE)?, object::label(it, ORIGIN_NAME)?))
+    Some((object::label(it, HELM_RELEASE_NAMESPACE)?, object::label(it, HELM_RELEASE_NAME)?))
 }
 
 #[cfg(test)]

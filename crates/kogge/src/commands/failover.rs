@@ -5,11 +5,13 @@
 use std::io::Write;
 
 use anyhow::{Context as _, bail};
+use kogge_api::{condition, reason};
 use kogge_client::Client;
 use kogge_model::{
     ObjectKey,
     object::{self, condition, is_true, text},
     text::Table,
+    well_known::{APPROVE_FAILOVER, UNREACHABLE_TAINT},
 };
 use kogge_plan::{Approval, Request};
 use serde_json::{Value, json};
@@ -19,7 +21,6 @@ use crate::kubeconfig::Target;
 
 const CLUSTER_VERSION: &str = "cluster.karmada.io/v1alpha1";
 const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
-const APPROVE: &str = "kogge.dev/approve-failover";
 
 /// Show failed clusters, and approve moving their workloads
 #[derive(Debug, clap::Args)]
@@ -71,7 +72,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let names = chosen(&clusters, &args.clusters)?;
             let objects = clusters.iter().filter(|it| names.contains(&object::name(it)));
             let objects = objects.map(ObjectKey::of).collect();
-            let approval = Approval { objects, annotation: APPROVE.into(), value: "true".into() };
+            let approval =
+                Approval { objects, annotation: APPROVE_FAILOVER.into(), value: "true".into() };
             if !args.dry_run.show(&client, &Request::Approval(approval), out).await? {
                 return Ok(());
             }
@@ -95,7 +97,7 @@ async fn list(client: &Client, api_version: &str, kind: &str) -> anyhow::Result<
 
 async fn approve(client: &Client, name: &str) -> anyhow::Result<()> {
     let resource = client.resource(CLUSTER_VERSION, "Cluster").await?;
-    let approval = json!({"metadata": {"annotations": {APPROVE: "true"}}});
+    let approval = json!({"metadata": {"annotations": {APPROVE_FAILOVER: "true"}}});
     let written = client.merge(&resource, "", name, None, &approval).await;
     written.with_context(|| format!("could not approve the failover of {name}"))?;
     Ok(())
@@ -106,7 +108,7 @@ async fn approve(client: &Client, name: &str) -> anyhow::Result<()> {
 /// # Errors
 /// If the failover of a named cluster, or of any cluster at all, is not held.
 fn chosen<'a>(clusters: &'a [Value], named: &[String]) -> anyhow::Result<Vec<&'a str>> {
-    let held = clusters.iter().filter(|it| is_true(it, "FailoverHeld")).map(object::name);
+    let held = clusters.iter().filter(|it| is_true(it, condition::FAILOVER_HELD)).map(object::name);
     let held: Vec<&str> = held.collect();
     let Some(other) = named.iter().find(|it| !held.contains(&it.as_str())) else {
         if held.is_empty() {
@@ -127,7 +129,7 @@ fn show(clusters: &[Value], bindings: &[Value]) -> String {
     let mut rows = vec![["CLUSTER", "STATE", "SINCE", "WHY"].map(str::to_owned)];
     rows.extend(failed.iter().map(|it| cluster_row(it)));
     let moves: Vec<_> =
-        bindings.iter().filter_map(|it| Some((it, condition(it, "Failover")?))).collect();
+        bindings.iter().filter_map(|it| Some((it, condition(it, condition::FAILOVER)?))).collect();
     if failed.is_empty() && moves.is_empty() {
         return format!("0 of {} clusters have failed, and no workload moves\n", clusters.len());
     }
@@ -140,7 +142,7 @@ fn show(clusters: &[Value], bindings: &[Value]) -> String {
         }
         text.push_str(&Table::NARROW.format(&rows));
     }
-    let is_any_held = failed.iter().any(|it| is_true(it, "FailoverHeld"));
+    let is_any_held = failed.iter().any(|it| is_true(it, condition::FAILOVER_HELD));
     if is_any_held {
         text.push_str("\nWorkloads stay on held clusters. To move them: kogge failover approve\n");
     }
@@ -148,23 +150,26 @@ fn show(clusters: &[Value], bindings: &[Value]) -> String {
 }
 
 fn has_failed(cluster: &Value) -> bool {
-    is_true(cluster, "Dead") || is_true(cluster, "FailoverHeld") || unreachable(cluster).is_some()
+    is_true(cluster, condition::DEAD)
+        || is_true(cluster, condition::FAILOVER_HELD)
+        || unreachable(cluster).is_some()
 }
 
 /// Returns the taint of an unreachable cluster.
 fn unreachable(cluster: &Value) -> Option<&Value> {
     let taints = cluster.pointer("/spec/taints").and_then(Value::as_array);
-    taints?.iter().find(|it| it["key"] == "cluster.karmada.io/unreachable")
+    taints?.iter().find(|it| it["key"] == UNREACHABLE_TAINT)
 }
 
 fn cluster_row(cluster: &Value) -> [String; 4] {
-    let dead = condition(cluster, "Dead").filter(|it| it["status"] == "True");
-    let held = condition(cluster, "FailoverHeld").filter(|it| it["status"] == "True");
-    let seen = condition(cluster, "Dead").filter(|it| it["reason"] == "SeenByOthers");
+    let dead = condition(cluster, condition::DEAD).filter(|it| it["status"] == "True");
+    let held = condition(cluster, condition::FAILOVER_HELD).filter(|it| it["status"] == "True");
+    let seen =
+        condition(cluster, condition::DEAD).filter(|it| it["reason"] == reason::SEEN_BY_OTHERS);
     let (state, why) = match (held, dead) {
         (Some(held), _) => ("held", held),
         (None, Some(dead)) => ("dead", dead),
-        _ => ("unreachable", seen.or(condition(cluster, "Ready")).unwrap_or(&Value::Null)),
+        _ => ("unreachable", seen.or(condition(cluster, condition::READY)).unwrap_or(&Value::Null)),
     };
     let since = match dead.or(held) {
         Some(it) => text(it, "/lastTransitionTime"),

@@ -16,7 +16,6 @@ use std::{
 };
 
 use anyhow::Context as _;
-use jiff::SignedDuration;
 use kogge_apiserver::{audit::Audit, serve::Extensions};
 use kogge_hub::{FleetGossip, GossipOptions, Host, Hub, Options, Tenancy, pull::AgentCertificates};
 use kogge_model::duration::parse_flag;

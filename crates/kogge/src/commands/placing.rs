@@ -1,5 +1,8 @@
 //! Policies for the objects of Kustomizations and HelmReleases, as `adopt` and `import` write them.
 
+use kogge_model::well_known::{
+    HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+};
 use serde_json::{Value, json};
 
 /// The priority of these policies. It is above that of a policy for everything.
@@ -8,9 +11,9 @@ pub const PRIORITY: i64 = 10;
 /// Returns the labels with the namespace and the name of an object's owner of this kind.
 pub fn owner_labels(kind: &str) -> [&'static str; 2] {
     if kind == "HelmRelease" {
-        ["helm.toolkit.fluxcd.io/namespace", "helm.toolkit.fluxcd.io/name"]
+        [HELM_RELEASE_NAMESPACE, HELM_RELEASE_NAME]
     } else {
-        ["kustomize.toolkit.fluxcd.io/namespace", "kustomize.toolkit.fluxcd.io/name"]
+        [KUSTOMIZATION_NAMESPACE, KUSTOMIZATION_NAME]
     }
 }
 

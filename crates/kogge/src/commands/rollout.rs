@@ -4,7 +4,7 @@ use std::{io::Write, time::Duration};
 
 use anyhow::{Context as _, bail};
 use kogge_api::{
-    find_condition,
+    condition, find_condition,
     rollout::{API_VERSION, CLUSTER_KIND, GROUP, KIND, Phase, RolloutRequest, RolloutStatus},
 };
 use kogge_client::Client;
@@ -200,7 +200,7 @@ async fn watch(rollout: &RolloutName, out: &mut dyn Write) -> anyhow::Result<()>
 }
 
 fn message(status: &RolloutStatus) -> &str {
-    let ready = find_condition(&status.conditions, "Ready");
+    let ready = find_condition(&status.conditions, condition::READY);
     ready.map_or("the rollout has no revision yet", |it| &it.message)
 }
 

@@ -3,9 +3,10 @@
 use std::io::Write;
 
 use anyhow::{Context as _, anyhow, bail};
-use kogge_agent::{Namespaces, SYSTEM_NAMESPACE};
+use kogge_agent::Namespaces;
+use kogge_api::reason;
 use kogge_client::{Client, DeleteOptions, Error};
-use kogge_model::Resource;
+use kogge_model::{Resource, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 use super::join;
@@ -82,7 +83,7 @@ async fn refuse_listed(hub: &Client, name: &str) -> anyhow::Result<()> {
 
 fn has_other_owner(cluster: &Value) -> bool {
     let conditions = cluster.pointer("/status/conditions").and_then(Value::as_array);
-    let reasons = ["OwnedByAnotherHub", "Duplicate"];
+    let reasons = [reason::OWNED_BY_ANOTHER_HUB, reason::DUPLICATE];
     conditions.into_iter().flatten().any(|it| reasons.iter().any(|reason| it["reason"] == *reason))
 }
 

@@ -1,7 +1,10 @@
 //! Counts the nodes and pods that matter to an autoscaler, and the room for further pods.
 
-use crate::plan::{DELETE_ANNOTATION, DRAINING_ANNOTATION, GROUP_LABEL, Group, Observed};
-use kogge_model::{Labels, Node, Phase, Pod, ResourceName, Resources, add_aliases};
+use crate::plan::{DRAINING_ANNOTATION, Group, Observed};
+use kogge_model::{
+    Labels, Node, Phase, Pod, ResourceName, Resources, add_aliases,
+    well_known::{DELETE_NODE, NODE_GROUP_LABEL},
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -44,16 +47,20 @@ pub(crate) fn count(observed: &Observed) -> Counted {
 
 /// Whether the node is marked for deletion and its group has the lower target already.
 pub(crate) fn is_being_deleted(observed: &Observed, node: &Node) -> bool {
-    node.annotations.get(DELETE_ANNOTATION).is_some_and(|v| v == "true")
+    node.annotations.get(DELETE_NODE).is_some_and(|v| v == "true")
         && group_of(observed, node).is_some_and(|g| registered(observed, &g.name) > g.target)
 }
 
 fn registered(observed: &Observed, group: &str) -> usize {
-    observed.nodes.iter().filter(|n| n.labels.get(GROUP_LABEL).is_some_and(|g| g == group)).count()
+    observed
+        .nodes
+        .iter()
+        .filter(|n| n.labels.get(NODE_GROUP_LABEL).is_some_and(|g| g == group))
+        .count()
 }
 
 pub(crate) fn group_of<'a>(observed: &'a Observed, node: &Node) -> Option<&'a Group> {
-    let name = node.labels.get(GROUP_LABEL)?;
+    let name = node.labels.get(NODE_GROUP_LABEL)?;
     observed.groups.iter().find(|g| g.name == *name)
 }
 

@@ -1,5 +1,7 @@
 //! Combines the counts and both directions into the plan for one cluster.
 
+use kogge_api::reason;
+
 use crate::count::{count, is_draining};
 use crate::down::{remove_long_unready, scale_down, unneeded};
 use crate::plan::{Effect, Observed, Plan, Status};
@@ -24,7 +26,7 @@ pub fn decide(observed: &Observed) -> Plan {
     }
     let current = counted.nodes.len();
     if let Some(most) = observed.spec.max_available.filter(|most| *most < current) {
-        plan.reasons.push(("AboveMaxAvailable", above_max(observed, current, most)));
+        plan.reasons.push((reason::ABOVE_MAX_AVAILABLE, above_max(observed, current, most)));
     }
     let added = scale_up(observed, &counted, &mut plan);
     let may_shrink =

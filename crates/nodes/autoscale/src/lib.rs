@@ -22,7 +22,4 @@ mod tests;
 pub use count::{is_draining, selects};
 pub use decide::decide;
 pub use down::has_to_move;
-pub use plan::{
-    DELETE_ANNOTATION, DRAINING_ANNOTATION, Effect, GROUP_LABEL, Group, Observed, Plan, Spec,
-    Status,
-};
+pub use plan::{DRAINING_ANNOTATION, Effect, Group, Observed, Plan, Spec, Status};

@@ -5,14 +5,8 @@ use kogge_model::{Labels, Node, Pod};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The label of a node that names its group.
-pub const GROUP_LABEL: &str = "kogge.dev/node-group";
-
 /// The annotation of a node that the autoscaler drains. Nodes that others cordoned do not have it.
 pub const DRAINING_ANNOTATION: &str = "kogge.dev/draining";
-
-/// Set to `true` on the node to delete when its group gets smaller.
-pub const DELETE_ANNOTATION: &str = "kogge.dev/delete";
 
 /// The part of a ClusterAutoscaler's `spec` that applies to one cluster.
 #[derive(Debug, Clone, Default)]

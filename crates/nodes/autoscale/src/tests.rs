@@ -2,7 +2,9 @@
 
 use crate::*;
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::{Labels, Node, Owner, Phase, Pod, PodSpec, Resources};
+use kogge_model::{
+    Labels, Node, Owner, Phase, Pod, PodSpec, Resources, well_known::NODE_GROUP_LABEL,
+};
 use proptest::prelude::*;
 use std::sync::Arc;
 
@@ -11,7 +13,7 @@ fn node(name: String) -> Node {
         name,
         labels: Labels::from([
             ("kubernetes.io/os".into(), "linux".into()),
-            (GROUP_LABEL.into(), "g".into()),
+            (NODE_GROUP_LABEL.into(), "g".into()),
         ]),
         allocatable: Resources::new(1000, 1 << 30),
         ready: true,
@@ -260,7 +262,7 @@ fn any_group(name: &'static str) -> impl Strategy<Value = (Group, Vec<Node>, Vec
         let (backoff, unready, draining) = flags;
         let named = |of: &str, i: usize| {
             let mut node = node(format!("{name}-{of}{i}"));
-            node.labels.insert(GROUP_LABEL.into(), name.into());
+            node.labels.insert(NODE_GROUP_LABEL.into(), name.into());
             node
         };
         let mut nodes: Vec<Node> = (0..present).map(|i| named("n", i)).collect();

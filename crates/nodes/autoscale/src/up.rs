@@ -2,6 +2,7 @@
 
 use crate::count::{Counted, pending, room_of, selects, total_room};
 use crate::plan::{Effect, Group, Observed, Plan};
+use kogge_api::reason;
 use kogge_model::Pod;
 use kogge_scheduling::{Group as PodGroup, Snapshot, group, pack};
 use std::collections::BTreeSet;
@@ -46,7 +47,7 @@ pub(crate) fn scale_up(observed: &Observed, counted: &Counted, plan: &mut Plan) 
         let fewest = observed.spec.min_available;
         let text =
             format!("minAvailable {fewest} is not reached: {}", growth_limit(observed, room));
-        plan.reasons.push(("MinAvailableNotReached", text));
+        plan.reasons.push((reason::MIN_AVAILABLE_NOT_REACHED, text));
     }
     plan.served = if over.is_some() { Vec::new() } else { served(observed, &packed.remaining) };
     for remaining in &packed.remaining {

@@ -4,7 +4,7 @@
 //! Invariant: each pod is placed at most once, and each new node has at least one pod.
 
 use crate::{NodeInfo, Snapshot, fits};
-use kogge_model::{Node, Pod};
+use kogge_model::{Node, Pod, well_known::HOSTNAME_LABEL};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -73,7 +73,7 @@ pub fn pack(
         while let Some(node) = template.filter(|_| remaining > 0 && packing.nodes < limit) {
             let mut fresh = node.clone();
             fresh.name = format!("{}-{}", node.name, packing.nodes);
-            fresh.labels.insert("kubernetes.io/hostname".to_owned(), fresh.name.clone());
+            fresh.labels.insert(HOSTNAME_LABEL.to_owned(), fresh.name.clone());
             packing.snapshot.add_node(Arc::new(fresh));
             let last = packing.snapshot.nodes.len() - 1;
             let took = fill(&mut packing.snapshot, last, &group.pod, remaining);

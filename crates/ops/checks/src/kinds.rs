@@ -1,5 +1,7 @@
 //! The kinds that rules read.
 
+use kogge_model::well_known::{DEFINITION_GROUP, RBAC_GROUP};
+
 /// A kind, with the version in which it is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Kind {
@@ -36,13 +38,12 @@ impl Kind {
         format!("{}/{}", self.group, self.version).trim_start_matches('/').to_owned()
     }
 
-    /// Returns the name for kubectl and RBAC: `deployments.apps`.
+    /// Returns the name for kubectl and RBAC_GROUP: `deployments.apps`.
     pub fn resource(&self) -> String {
         format!("{}.{}", self.plural, self.group).trim_end_matches('.').to_owned()
     }
 }
 
-const RBAC: &str = "rbac.authorization.k8s.io";
 const ADMISSION: &str = "admissionregistration.k8s.io";
 
 pub const POD: Kind = Kind::namespaced("", "v1", "Pod", "pods");
@@ -78,11 +79,11 @@ pub const NETWORK_POLICY: Kind =
     Kind::namespaced("networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies");
 pub const STORAGE_CLASS: Kind =
     Kind::global("storage.k8s.io", "v1", "StorageClass", "storageclasses");
-pub const ROLE: Kind = Kind::namespaced(RBAC, "v1", "Role", "roles");
-pub const CLUSTER_ROLE: Kind = Kind::global(RBAC, "v1", "ClusterRole", "clusterroles");
-pub const ROLE_BINDING: Kind = Kind::namespaced(RBAC, "v1", "RoleBinding", "rolebindings");
+pub const ROLE: Kind = Kind::namespaced(RBAC_GROUP, "v1", "Role", "roles");
+pub const CLUSTER_ROLE: Kind = Kind::global(RBAC_GROUP, "v1", "ClusterRole", "clusterroles");
+pub const ROLE_BINDING: Kind = Kind::namespaced(RBAC_GROUP, "v1", "RoleBinding", "rolebindings");
 pub const CLUSTER_ROLE_BINDING: Kind =
-    Kind::global(RBAC, "v1", "ClusterRoleBinding", "clusterrolebindings");
+    Kind::global(RBAC_GROUP, "v1", "ClusterRoleBinding", "clusterrolebindings");
 pub const VALIDATING_WEBHOOKS: Kind = Kind::global(
     ADMISSION,
     "v1",
@@ -91,12 +92,8 @@ pub const VALIDATING_WEBHOOKS: Kind = Kind::global(
 );
 pub const MUTATING_WEBHOOKS: Kind =
     Kind::global(ADMISSION, "v1", "MutatingWebhookConfiguration", "mutatingwebhookconfigurations");
-pub const CRD: Kind = Kind::global(
-    "apiextensions.k8s.io",
-    "v1",
-    "CustomResourceDefinition",
-    "customresourcedefinitions",
-);
+pub const CRD: Kind =
+    Kind::global(DEFINITION_GROUP, "v1", "CustomResourceDefinition", "customresourcedefinitions");
 pub const API_SERVICE: Kind =
     Kind::global("apiregistration.k8s.io", "v1", "APIService", "apiservices");
 pub const POD_METRICS: Kind = Kind::namespaced("metrics.k8s.io", "v1beta1", "PodMetrics", "pods");

@@ -1,11 +1,9 @@
 //! Reduces an object before it enters a snapshot, so that no value of a Secret does.
 
-use kogge_model::json::text;
+use kogge_model::{json::text, well_known::LAST_APPLIED};
 use serde_json::{Value, json};
 
 use crate::conceal;
-
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The kinds that controllers create in large numbers.
 const NUMEROUS: [&str; 4] = ["Pod", "ReplicaSet", "Node", "EndpointSlice"];

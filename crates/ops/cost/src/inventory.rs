@@ -5,7 +5,9 @@ use std::{
     time::Duration,
 };
 
-use kogge_model::{Labels, PodSpec, Quantity, add_aliases, json::items, labels_of};
+use kogge_model::{
+    Labels, PodSpec, Quantity, add_aliases, json::items, labels_of, object::is_ready,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -158,9 +160,6 @@ fn pod(object: &Value) -> Pod {
         Some(name) => Some(text(name)),
         None => it.get("ephemeral").map(|_| format!("{}-{}", key(object).1, text(&it["name"]))),
     };
-    let is_ready = items(&status["conditions"])
-        .iter()
-        .any(|it| it["type"] == "Ready" && it["status"] == "True");
     let [requests, init_requests] = reservations(spec);
     Pod {
         workload: Workload::of_pod(object),
@@ -169,7 +168,7 @@ fn pod(object: &Value) -> Pod {
         init_requests,
         containers: items(&spec["containers"]).iter().chain(sidecars).map(container).collect(),
         claims: items(&spec["volumes"]).iter().filter_map(claim).collect(),
-        is_measurable: is_ready && spec["resources"]["requests"].is_null(),
+        is_measurable: is_ready(object) && spec["resources"]["requests"].is_null(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use kogge_model::json::items;
+use kogge_model::{json::items, well_known::MANAGED_LABEL};
 use serde_json::Value;
 
 use crate::fields::{Amounts, amounts, key, text};
@@ -61,7 +61,7 @@ impl Controller {
     pub fn of(object: &Value) -> Self {
         let containers = items(&object["spec"]["template"]["spec"]["containers"]);
         Self {
-            is_managed: object["metadata"]["labels"].get("kogge.dev/managed").is_some(),
+            is_managed: object["metadata"]["labels"].get(MANAGED_LABEL).is_some(),
             source: source(object),
             requests: containers
                 .iter()

@@ -7,13 +7,12 @@ use jiff::Timestamp;
 use kogge_checks::{Kind, Snapshot, Unread, kinds};
 use kogge_client::Client;
 use kogge_cost::{Cluster, Fleet, Gap, Sheet};
-use kogge_model::{Resource, json::text};
+use kogge_model::{Resource, json::text, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
 use crate::{Request, read};
 
-const NAMESPACE: &str = "kogge-system";
 const NAME: &str = "kogge-prices";
 const SOURCE: &str = "the ConfigMap kogge-system/kogge-prices";
 
@@ -46,7 +45,7 @@ pub enum Error {
 /// Returns the hub's price sheet. Without one, or without the right to read it, returns OpenCost's
 /// defaults.
 pub async fn sheet(hub: &Client) -> Result<Sheet, Error> {
-    match hub.get(&Resource::config_maps(), NAMESPACE, NAME).await {
+    match hub.get(&Resource::config_maps(), SYSTEM_NAMESPACE, NAME).await {
         Ok(it) => sheet_of(&it).map_err(Error::Invalid),
         Err(error) if error.is_not_found() => Ok(Sheet::default()),
         Err(error) if error.is_forbidden() => {

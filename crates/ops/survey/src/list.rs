@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use kogge_checks::{Kind, Packed, Unread, kinds, trim};
 use kogge_client::{Client, encode};
-use kogge_model::{Resource, json::text, text};
+use kogge_model::{Resource, json::text, text, well_known::CLUSTER_LABEL};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use crate::view::{self, CLUSTER_LABEL};
+use crate::view;
 
 /// All pages of a list may take this many timeouts. It ends a list without a last page.
 const TOTAL_TIMEOUTS: u32 = 20;

@@ -11,7 +11,8 @@ use kogge_client::Client;
 use kogge_model::{
     glob::matches,
     json::{items, text},
-    text,
+    object::is_ready,
+    text, well_known,
 };
 
 use crate::list::{Failure, Source, list};
@@ -116,8 +117,7 @@ pub async fn read(hub: &Client, request: &Request, now: Timestamp) -> Result<Sna
 fn describe(object: &Object) -> Cluster {
     let mut cluster = Cluster::new(object.name(), Target::Cluster);
     let (status, labels) = (&object["status"], &object["metadata"]["labels"]);
-    let is_ready = |it: &serde_json::Value| it["type"] == "Ready" && it["status"] == "True";
-    cluster.ready = items(&status["conditions"]).iter().any(is_ready);
+    cluster.ready = is_ready(object);
     cluster.version =
         status["kubernetesVersion"].as_str().filter(|it| !it.is_empty()).map(Into::into);
     cluster.labels = kogge_model::labels_of(labels);
@@ -178,7 +178,8 @@ impl Reader<'_> {
         })?;
         let targets =
             found.all(kinds::BINDING).iter().flat_map(|it| items(&it["spec"]["clusters"]));
-        let labels = found.all(kinds::POD).iter().filter_map(|it| it.label(view::CLUSTER_LABEL));
+        let labels =
+            found.all(kinds::POD).iter().filter_map(|it| it.label(well_known::CLUSTER_LABEL));
         let names: BTreeSet<&str> = targets.map(|it| text(&it["name"])).chain(labels).collect();
         Ok(names.into_iter().map(|it| Cluster::new(it, Target::Cluster)).collect())
     }

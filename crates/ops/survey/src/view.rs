@@ -1,9 +1,8 @@
 //! The conventions of the fleet view: its kinds, its names and its warnings.
 
 use kogge_checks::{Kind, kinds};
+use kogge_model::well_known::CLUSTER_LABEL;
 use serde_json::Value;
-
-pub(crate) const CLUSTER_LABEL: &str = "kogge.dev/cluster";
 
 /// The fields that end in `.CLUSTER`.
 const NAMES: [&str; 10] = [

@@ -1,11 +1,12 @@
 //! Creates the objects that every cluster has from the start.
 
 use http::Method;
+use kogge_model::well_known::{KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM};
 use serde_json::{Value, json};
 
 use crate::{authz, object::meta, server::ApiServer, status::Failure};
 
-const NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
+const NAMESPACES: [&str; 4] = ["default", KUBE_SYSTEM, KUBE_PUBLIC, KUBE_NODE_LEASE];
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 

@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use kogge_model::well_known::DEFINITION_GROUP;
 use serde_json::{Value, json};
 
 use crate::{
@@ -12,13 +13,12 @@ use crate::{
     status::Cause,
 };
 
-const GROUP: &str = "apiextensions.k8s.io";
 const PLURAL: &str = "customresourcedefinitions";
 /// The finalizer that keeps a definition until its last object is deleted.
 pub(crate) const CLEANUP: &str = "customresourcecleanup.apiextensions.k8s.io";
 
 pub(crate) fn is_definition(resource: &Resource) -> bool {
-    resource.is(GROUP, PLURAL)
+    resource.is(DEFINITION_GROUP, PLURAL)
 }
 
 /// All definitions, with the rows of those with accepted names.

@@ -2,6 +2,7 @@
 //! format.
 
 use http::{HeaderMap, HeaderValue, Response, header};
+use kogge_model::well_known::CERTIFICATES_GROUP;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -145,7 +146,7 @@ fn subresources(resource: &Resource) -> Vec<Subresource> {
     if resource.is("", "serviceaccounts") {
         found.push(of("token", "authentication.k8s.io", "v1", "TokenRequest", &["create"]));
     }
-    if resource.is("certificates.k8s.io", "certificatesigningrequests") {
+    if resource.is(CERTIFICATES_GROUP, "certificatesigningrequests") {
         found.push(of("approval", "", "", "", &CHANGE));
     }
     if resource.scale.is_some() {

@@ -10,12 +10,11 @@ use std::{
 };
 
 use futures::FutureExt as _;
-use kogge_model::locks;
+use kogge_model::{locks, well_known};
 use kogge_store::{Entry, Key, RangeQuery, Revision, Store};
 use tokio::time::{Duration, sleep};
 
 use crate::{
-    authz::rbac,
     crd,
     registry::Resource,
     state::{Followed, Listed, State},
@@ -29,7 +28,7 @@ type Changed = BTreeMap<Key, Option<Entry>>;
 
 /// Whether the server itself depends on objects of this kind.
 pub(crate) fn is_followed(resource: &Resource) -> bool {
-    resource.group == rbac::GROUP || crd::is_definition(resource)
+    resource.group == well_known::RBAC_GROUP || crd::is_definition(resource)
 }
 
 /// Loads the stored roles and definitions, then starts tasks that follow their changes.

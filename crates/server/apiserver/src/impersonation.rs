@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, HeaderName};
+use kogge_model::well_known::AUTHENTICATED;
 
 use crate::{
     authz::check,
@@ -11,7 +12,7 @@ use crate::{
     request::RequestInfo,
     state::State,
     status::Failure,
-    user::{ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED, User},
+    user::{ANONYMOUS, UNAUTHENTICATED, User},
 };
 
 const AS_USER: HeaderName = HeaderName::from_static("impersonate-user");

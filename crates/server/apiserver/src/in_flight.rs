@@ -6,13 +6,9 @@ use std::{
 };
 
 use http::Response;
-use kogge_model::{locks, rbac::share_of};
+use kogge_model::{locks, rbac::share_of, well_known::CLUSTER_ADMINS};
 
-use crate::{
-    request::RequestInfo,
-    status::Failure,
-    user::{CLUSTER_ADMINS, User},
-};
+use crate::{request::RequestInfo, status::Failure, user::User};
 
 /// One user can have a quarter of the permits.
 const MAX_USER_SHARE: usize = 4;

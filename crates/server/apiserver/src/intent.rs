@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::well_known::LAST_APPLIED;
 use serde_json::Value;
 
 use crate::{
@@ -25,8 +26,6 @@ use crate::{
     },
     status::Failure,
 };
-
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Removes defaults that no client requested, and fields that only the manager `internal` has
 /// updated.

@@ -1,5 +1,7 @@
 //! Validates names, labels and annotation keys.
 
+use kogge_model::well_known::RBAC_GROUP;
+
 /// The rule for the names of a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NameRule {
@@ -23,7 +25,7 @@ impl NameRule {
     pub fn of(group: &str, plural: &str) -> Self {
         match (group, plural) {
             ("", "namespaces" | "services") | ("apps", "statefulsets") => Self::Label,
-            ("rbac.authorization.k8s.io", _) => Self::PathSegment,
+            (RBAC_GROUP, _) => Self::PathSegment,
             _ => Self::Subdomain,
         }
     }

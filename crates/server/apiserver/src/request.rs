@@ -1,10 +1,11 @@
 //! Parses method and path of a request. Query and body are parsed later.
 
 use http::Method;
+use kogge_model::well_known::{CERTIFICATES_GROUP, RBAC_GROUP};
 use percent_encoding::percent_decode_str;
 
 /// The groups whose names may have characters that clients escape, such as `:` or a space.
-const FREE_NAMES: [&str; 2] = ["rbac.authorization.k8s.io", "certificates.k8s.io"];
+const FREE_NAMES: [&str; 2] = [RBAC_GROUP, CERTIFICATES_GROUP];
 
 /// The attributes of a request that RBAC and audit use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -2,14 +2,10 @@
 
 use std::collections::BTreeMap;
 
-/// The group that may do everything. The authorizer is not asked.
-pub const MASTERS: &str = "system:masters";
-/// The group in the certificates of administrators' kubeconfigs that kogge writes, and the name of
-/// the ClusterRoleBinding that gives it `cluster-admin`. Unlike [`MASTERS`], it can lose its rights.
-pub const CLUSTER_ADMINS: &str = "kogge:cluster-admins";
+use kogge_model::well_known::{AUTHENTICATED, CLUSTER_ADMINS, MASTERS};
+
 /// The user in those certificates.
 pub const ADMIN: &str = "kogge-admin";
-pub const AUTHENTICATED: &str = "system:authenticated";
 pub const UNAUTHENTICATED: &str = "system:unauthenticated";
 pub const ANONYMOUS: &str = "system:anonymous";
 /// The key of [`User::extra`] for the URIs among the names of a client certificate.

@@ -3,6 +3,7 @@
 //! The hub leaves this to its members, because the labels contain the Job's uid.
 
 use kogge_apiserver::{Admission, AdmissionRequest, Operation, status::Failure};
+use kogge_model::well_known::JOB_UID_LABEL;
 use serde_json::{Value, json};
 
 const PREFIXES: [&str; 2] = ["", "batch.kubernetes.io/"];
@@ -41,7 +42,7 @@ fn label(job: &mut Value) {
         }
     }
     let labels = labels.clone();
-    job["spec"]["selector"]["matchLabels"]["batch.kubernetes.io/controller-uid"] = uid;
+    job["spec"]["selector"]["matchLabels"][JOB_UID_LABEL] = uid;
     // A Job without labels gets those of its pods.
     if job["metadata"]["labels"].as_object().is_none_or(serde_json::Map::is_empty) {
         job["metadata"]["labels"] = labels;

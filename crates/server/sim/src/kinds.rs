@@ -1,6 +1,6 @@
 //! The resources, labels and annotations that the simulator reads and writes.
 
-use kogge_model::Resource;
+use kogge_model::{Resource, well_known::DEFINITION_GROUP};
 
 pub(crate) fn pods() -> Resource {
     Resource::pods()
@@ -31,7 +31,7 @@ pub(crate) fn leases() -> Resource {
 }
 
 pub(crate) fn definitions() -> Resource {
-    let group = "apiextensions.k8s.io";
+    let group = DEFINITION_GROUP;
     Resource::new(group, "v1", "CustomResourceDefinition", "customresourcedefinitions", false)
 }
 
@@ -39,11 +39,5 @@ pub(crate) fn node_groups() -> Resource {
     Resource::new("kogge.dev", "v1alpha1", "NodeGroup", "nodegroups", false)
 }
 
-/// The namespace of the kubelets' leases.
-pub(crate) const LEASE_NAMESPACE: &str = "kube-node-lease";
-/// Label of a node: the name of its node group.
-pub(crate) const GROUP_LABEL: &str = "kogge.dev/node-group";
 /// Label of a simulated node on a real cluster: `true`. Simulated volumes select it.
 pub(crate) const SIMULATED_LABEL: &str = "kogge.dev/simulated";
-/// Annotation of a node: `true` if its group may delete it to shrink.
-pub(crate) const DELETE_ANNOTATION: &str = "kogge.dev/delete";

@@ -6,13 +6,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_client::{Client, DeleteOptions, Error};
-use kogge_model::{Taint, Toleration, object};
+use kogge_model::{Taint, Toleration, object, well_known::KUBE_NODE_LEASE};
 use serde_json::{Value, json};
 
-use crate::{
-    kinds::{self, LEASE_NAMESPACE},
-    time::seconds,
-};
+use crate::{kinds, time::seconds};
 
 /// A node with an older lease is silent. The default of `--node-monitor-grace-period` since
 /// Kubernetes 1.32.
@@ -77,7 +74,7 @@ pub(crate) async fn run(client: Client, now: fn() -> Timestamp) {
 }
 
 async fn reconcile(client: &Client, now: Timestamp) -> Result<(), Error> {
-    let leases = client.list(&kinds::leases(), LEASE_NAMESPACE, "").await?;
+    let leases = client.list(&kinds::leases(), KUBE_NODE_LEASE, "").await?;
     let renewed: BTreeMap<&str, Timestamp> = leases
         .iter()
         .filter_map(|it| Some((object::name(it), it["spec"]["renewTime"].as_str()?.parse().ok()?)))

@@ -10,7 +10,7 @@ use kogge_client::{
     Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::object;
+use kogge_model::{object, well_known::STORAGE_PROVISIONER};
 use serde_json::{Value, json};
 
 use crate::{
@@ -18,8 +18,6 @@ use crate::{
     storage::{self, PROVISIONED_BY, PROVISIONER},
 };
 
-/// Annotation of a claim: the provisioner that Kubernetes waits for.
-const REQUESTED: &str = "volume.kubernetes.io/storage-provisioner";
 const RETRY: Duration = Duration::from_secs(2);
 
 /// Runs until the future is dropped. After an error it lists claims and volumes again.
@@ -76,7 +74,7 @@ async fn reconcile(client: &Client, it: &Value) -> Result<(), Error> {
 }
 
 fn is_waiting_claim(it: &Value) -> bool {
-    object::annotation(it, REQUESTED) == Some(PROVISIONER)
+    object::annotation(it, STORAGE_PROVISIONER) == Some(PROVISIONER)
         && object::text(it, "/spec/volumeName").is_empty()
 }
 

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use jiff::Timestamp;
+use kogge_model::well_known;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -236,9 +237,11 @@ impl Backup {
         let mut part = Self::new(format!("{}.{cluster}", self.name()), self.spec.clone());
         part.metadata.labels.clone_from(&self.metadata.labels);
         part.metadata.labels.insert(names::PARENT.into(), names::label_value(self.name()));
-        part.metadata.annotations =
-            [(names::CLUSTER.into(), cluster.into()), (names::PARENT.into(), self.name().into())]
-                .into();
+        part.metadata.annotations = [
+            (well_known::CLUSTER_LABEL.into(), cluster.into()),
+            (names::PARENT.into(), self.name().into()),
+        ]
+        .into();
         let keep = self.annotation(names::KEEP).map(|it| (names::KEEP.into(), it.into()));
         part.metadata.annotations.extend(keep);
         part

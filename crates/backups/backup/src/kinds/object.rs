@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use jiff::Timestamp;
-use kogge_model::glob::Syntax;
+use kogge_model::{glob::Syntax, well_known};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 use serde_json::{Value, json};
 
@@ -91,9 +91,10 @@ impl<Spec, Status> Object<Spec, Status> {
         self.metadata.labels.get(key).map(String::as_str)
     }
 
-    /// Returns the cluster of the annotation [`names::CLUSTER`], or the hub.
+    /// Returns the cluster of the annotation [`well_known::CLUSTER_LABEL`], or the hub.
     pub fn source(&self) -> Source {
-        self.annotation(names::CLUSTER).map_or(Source::Hub, |it| Source::Cluster(it.to_owned()))
+        self.annotation(well_known::CLUSTER_LABEL)
+            .map_or(Source::Hub, |it| Source::Cluster(it.to_owned()))
     }
 
     /// Whether the hub also backs up clusters for this Backup or Schedule.
@@ -109,9 +110,9 @@ impl<Spec, Status> Object<Spec, Status> {
 }
 
 impl<Spec: Kind, Status: Default + Serialize + DeserializeOwned> Object<Spec, Status> {
-    /// Returns a new object in [`names::NAMESPACE`].
+    /// Returns a new object in [`well_known::SYSTEM_NAMESPACE`].
     pub fn new(name: impl Into<String>, spec: Spec) -> Self {
-        let namespace = names::NAMESPACE.to_owned();
+        let namespace = well_known::SYSTEM_NAMESPACE.to_owned();
         let metadata = Metadata { name: name.into(), namespace, ..Metadata::default() };
         Self { metadata, spec, status: Status::default() }
     }

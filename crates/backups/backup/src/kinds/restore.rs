@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use jiff::Timestamp;
+use kogge_model::well_known;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -115,8 +116,9 @@ impl fmt::Display for RestorePhase {
 impl Restore {
     /// Returns the target in its annotations, or else the source of the backup.
     pub fn target(&self, backup: &Backup) -> Source {
-        let is_named =
-            [names::CLUSTER, names::TARGET].iter().any(|it| self.annotation(it).is_some());
+        let is_named = [well_known::CLUSTER_LABEL, names::TARGET]
+            .iter()
+            .any(|it| self.annotation(it).is_some());
         if is_named { self.source() } else { backup.source() }
     }
 }

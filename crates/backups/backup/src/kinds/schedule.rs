@@ -3,6 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use jiff::{Timestamp, tz::TimeZone};
+use kogge_model::well_known;
 use serde::{Deserialize, Serialize};
 
 use super::{Backup, BackupSpec, Kind, Object, time::seconds};
@@ -87,7 +88,7 @@ impl Schedule {
         metadata.labels.clone_from(if labels.is_empty() { &self.metadata.labels } else { labels });
         metadata.labels.insert(names::SCHEDULE_NAME_LABEL.into(), names::label_value(self.name()));
         metadata.annotations.clone_from(&self.metadata.annotations);
-        metadata.annotations.remove(names::LAST_APPLIED);
+        metadata.annotations.remove(well_known::LAST_APPLIED);
         backup
     }
 }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{Selector, names as syntax};
+use kogge_model::{Selector, names as syntax, well_known};
 use serde_json::Value;
 
 use super::{Backup, BackupSpec, GoDuration, Location, Metadata, Restore, Schedule};
@@ -236,8 +236,8 @@ impl Errors {
     }
 
     fn cluster(&mut self, metadata: &Metadata, alternative: &str) {
-        let Some(name) = metadata.annotations.get(names::CLUSTER) else { return };
-        let field = annotation_field(names::CLUSTER);
+        let Some(name) = metadata.annotations.get(well_known::CLUSTER_LABEL) else { return };
+        let field = annotation_field(well_known::CLUSTER_LABEL);
         if syntax::dns_label(name).is_err() {
             self.add(&field, format!("{name:?} is not a valid name of a cluster"));
         }

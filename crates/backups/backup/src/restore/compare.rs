@@ -2,19 +2,24 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use kogge_model::{json::text, object::label};
+use kogge_model::{
+    json::text,
+    object::label,
+    well_known::{
+        ACCOUNT_TOKEN_TYPE, ACCOUNT_UID, DEPLOYMENT_REVISION, LAST_APPLIED, NAMESPACE_NAME_LABEL,
+    },
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
     conceal::{CONCEALED, is_secret},
     marks::remove_marks,
-    scrub::{ACCOUNT_UID, BINDING_ANNOTATIONS, JOB_LABELS},
-    skip::TOKEN_TYPE,
+    scrub::{BINDING_ANNOTATIONS, JOB_LABELS},
 };
 use crate::{
     json::{is_empty, remove, set},
-    names::{BACKUP_NAME_LABEL, LAST_APPLIED, RESTORE_NAME_LABEL},
+    names::{BACKUP_NAME_LABEL, RESTORE_NAME_LABEL},
     text::shorten,
 };
 
@@ -25,7 +30,7 @@ const LONGEST_PATH: usize = 200;
 const IGNORED_ANNOTATIONS: [&str; 8] = [
     LAST_APPLIED,
     ACCOUNT_UID,
-    "deployment.kubernetes.io/revision",
+    DEPLOYMENT_REVISION,
     "deployment.kubernetes.io/revision-history",
     "deployment.kubernetes.io/desired-replicas",
     "deployment.kubernetes.io/max-replicas",
@@ -112,9 +117,9 @@ fn assigned_fields(object: &Value) -> &'static [&'static str] {
         "Job" => &["selector", JOB_LABELS[0], JOB_LABELS[1]],
         "PersistentVolumeClaim" => &["volumeName", "dataSource", "dataSourceRef", "selector"],
         "PersistentVolume" => &["uid", "resourceVersion"],
-        "Namespace" => &["kubernetes.io/metadata.name"],
+        "Namespace" => &[NAMESPACE_NAME_LABEL],
         "ServiceAccount" => &["secrets"],
-        "Secret" if object["type"] == TOKEN_TYPE => &["token", "ca.crt", "namespace"],
+        "Secret" if object["type"] == ACCOUNT_TOKEN_TYPE => &["token", "ca.crt", "namespace"],
         _ => &[],
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use kogge_model::{
     json::{items, text},
     object::namespace,
+    well_known::LAST_APPLIED,
 };
 use serde_json::Value;
 
 use crate::{
     Problem,
     json::items_mut,
-    names::LAST_APPLIED,
     resources::{
         BINDINGS, CLUSTER_OVERRIDES, CLUSTER_POLICIES, NAMESPACES, OVERRIDES, POLICIES,
         ROLE_BINDINGS, VOLUMES,

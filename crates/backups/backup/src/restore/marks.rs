@@ -5,13 +5,13 @@ use std::borrow::Cow;
 use kogge_model::{
     json::{items, text},
     object::label,
+    well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION, SPEC_HASH},
 };
 use serde_json::Value;
 
 use crate::json::{remove, retain};
 
-const MANAGED_LABEL: &str = "kogge.dev/managed";
-const ANNOTATIONS: [&str; 2] = ["kogge.dev/preserve-on-deletion", "kogge.dev/spec-hash"];
+const ANNOTATIONS: [&str; 2] = [PRESERVE_ON_DELETION, SPEC_HASH];
 const MANAGERS: [&str; 4] = ["kogge", "kogge-overwrite", "kogge-guest", "kogge-initial"];
 
 /// The warning about a restored object that had the marks.

@@ -6,6 +6,7 @@
 use kogge_model::{
     json::{items, text},
     object::{annotation, name, namespace},
+    well_known::{AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
 use serde_json::{Map, Value, json};
 
@@ -16,12 +17,8 @@ use crate::{
     resources::{CLUSTER_OVERRIDES, CLUSTER_POLICIES, DECISIONS, OVERRIDES, POLICIES},
 };
 
-const POLICY_NAME: &str = "propagationpolicy.karmada.io/name";
-const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespace";
-const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
-
 /// The annotations of a binding that the next decision reads.
-const KEPT: [&str; 3] = [POLICY_NAME, CLUSTER_POLICY_NAME, "kogge.dev/affinity-name"];
+const KEPT: [&str; 3] = [POLICY_NAME, CLUSTER_POLICY_NAME, AFFINITY_NAME];
 
 /// The placement of one template at the time of its backup.
 #[derive(Debug, Clone, PartialEq)]

@@ -3,13 +3,15 @@
 use kogge_model::{
     json::{items, text},
     object::{annotation, name},
+    well_known::{
+        ACCOUNT_TOKEN_TYPE, ACCOUNT_UID, BIND_COMPLETED, JOB_UID_LABEL, LAST_APPLIED,
+        SELECTED_NODE, STORAGE_PROVISIONER,
+    },
 };
 use serde_json::Value;
 
-use super::skip::TOKEN_TYPE;
 use crate::{
     json::{items_mut, remove, retain, set},
-    names::LAST_APPLIED,
     resources::{
         CLAIMS, DEFINITIONS, JOBS, MUTATING_WEBHOOKS, PODS, SERVICE_ACCOUNTS, VALIDATING_WEBHOOKS,
         VOLUMES,
@@ -19,20 +21,18 @@ use crate::{
 const KEPT_METADATA: [&str; 6] =
     ["name", "namespace", "labels", "annotations", "finalizers", "managedFields"];
 
-pub(super) const JOB_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
+pub(super) const JOB_LABELS: [&str; 2] = ["controller-uid", JOB_UID_LABEL];
 
 /// The annotations that record how a claim and its volume were bound.
 pub(super) const BINDING_ANNOTATIONS: [&str; 7] = [
-    "pv.kubernetes.io/bind-completed",
+    BIND_COMPLETED,
     "pv.kubernetes.io/bound-by-controller",
-    "volume.kubernetes.io/storage-provisioner",
+    STORAGE_PROVISIONER,
     "volume.beta.kubernetes.io/storage-provisioner",
-    "volume.kubernetes.io/selected-node",
+    SELECTED_NODE,
     "velero.io/volume-snapshot-name",
     "velero.io/data-upload-name",
 ];
-
-pub(super) const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 
 /// Reduces the metadata, and returns the status that it removes.
 pub(super) fn scrub_metadata(object: &mut Value) -> Option<Value> {
@@ -46,7 +46,7 @@ pub(super) fn scrub_metadata(object: &mut Value) -> Option<Value> {
 pub(super) fn scrub_kind(resource: &str, object: &mut Value, keeps_node_ports: bool) {
     match resource {
         "services" => service(object, keeps_node_ports),
-        "secrets" if object["type"] == TOKEN_TYPE => {
+        "secrets" if object["type"] == ACCOUNT_TOKEN_TYPE => {
             remove(object, "/metadata/annotations", &[ACCOUNT_UID]);
             remove(object, "/data", &["token", "ca.crt", "namespace"]);
         }

@@ -5,16 +5,17 @@ use std::fmt;
 use kogge_model::{
     json::{items, text},
     object::{annotation, label, name, namespace},
+    well_known::{
+        ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, BOOTSTRAPPING_LABEL, KUBE_NODE_LEASE, KUBE_SYSTEM,
+        ROOT_CA, SLICE_MANAGER_LABEL, SYSTEM_NAMESPACE,
+    },
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{
-    names::NAMESPACE,
-    resources::{BINDINGS, CLUSTER_ROLES, DECISIONS, JOBS, NEVER_RESTORED, PODS, SNAPSHOTS, WORKS},
+use crate::resources::{
+    BINDINGS, CLUSTER_ROLES, DECISIONS, JOBS, NEVER_RESTORED, PODS, SNAPSHOTS, WORKS,
 };
-
-pub(super) const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
 
 const API_SERVER_MAPS: [&str; 2] =
     ["extension-apiserver-authentication", "kube-apiserver-legacy-service-account-token-tracking"];
@@ -102,8 +103,7 @@ fn is_generated(resource: &str, object: &Value) -> bool {
     match resource {
         PODS => has_annotation("kubernetes.io/config.mirror"),
         "configmaps" => {
-            name == "kube-root-ca.crt"
-                || (namespace == "kube-system" && API_SERVER_MAPS.contains(&name))
+            name == ROOT_CA || (namespace == KUBE_SYSTEM && API_SERVER_MAPS.contains(&name))
         }
         "secrets" => {
             token_account(object).is_some_and(|it| name.starts_with(&format!("{it}-token-")))
@@ -115,13 +115,12 @@ fn is_generated(resource: &str, object: &Value) -> bool {
                 || has_annotation("endpoints.kubernetes.io/last-change-trigger-time")
         }
         "endpointslices.discovery.k8s.io" => {
-            let manager =
-                label(object, "endpointslice.kubernetes.io/managed-by").unwrap_or_default();
+            let manager = label(object, SLICE_MANAGER_LABEL).unwrap_or_default();
             is_api_server
                 || manager.ends_with("-controller.k8s.io")
                 || manager.ends_with(".karmada.io")
         }
-        "leases.coordination.k8s.io" => matches!(namespace, "kube-node-lease" | "kube-system"),
+        "leases.coordination.k8s.io" => matches!(namespace, KUBE_NODE_LEASE | KUBE_SYSTEM),
         "apiservices.apiregistration.k8s.io" => {
             has_label("kube-aggregator.kubernetes.io/automanaged")
         }
@@ -142,18 +141,17 @@ fn is_generated(resource: &str, object: &Value) -> bool {
 /// Charts copy the annotation `autoupdate` of roles, but rarely the label.
 fn is_built_in(resource: &str, object: &Value) -> bool {
     resource.ends_with(".flowcontrol.apiserver.k8s.io")
-        || label(object, "kubernetes.io/bootstrapping") == Some("rbac-defaults")
+        || label(object, BOOTSTRAPPING_LABEL) == Some("rbac-defaults")
 }
 
 /// Returns the ServiceAccount of a Secret that holds its token.
 fn token_account(secret: &Value) -> Option<&str> {
-    annotation(secret, "kubernetes.io/service-account.name")
-        .filter(|_| secret["type"] == TOKEN_TYPE)
+    annotation(secret, ACCOUNT_NAME).filter(|_| secret["type"] == ACCOUNT_TOKEN_TYPE)
 }
 
 /// Whether the object is the agent's inventory, installation or identity, or a grant to the hub.
 pub(crate) fn is_agents_own(resource: &str, object: &Value) -> bool {
-    let (is_system, name) = (namespace(object) == NAMESPACE, name(object));
+    let (is_system, name) = (namespace(object) == SYSTEM_NAMESPACE, name(object));
     label(object, "app.kubernetes.io/name") == Some("kogge-agent")
         || match resource {
             "configmaps" => is_system && name == "kogge-inventory",
@@ -180,7 +178,7 @@ pub(super) fn is_hub_state(resource: &str, object: &Value) -> bool {
         // A token that was revoked must not become valid again.
         "secrets" if object["type"] == "bootstrap.kubernetes.io/token" => true,
         _ => {
-            namespace(object) == NAMESPACE
+            namespace(object) == SYSTEM_NAMESPACE
                 && !managers.is_empty()
                 && managers.iter().all(is_internal)
         }

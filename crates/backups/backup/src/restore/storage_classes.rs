@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use kogge_model::{
     json::text,
     object::{name, namespace},
+    well_known,
 };
 use serde_json::Value;
 
@@ -23,7 +24,7 @@ impl StorageClasses {
         "velero.io/plugin-config,velero.io/change-storage-class=RestoreItemAction";
 
     /// The target's namespaces in which the ConfigMap counts. Tenants can write to other ones.
-    pub const NAMESPACES: [&str; 2] = ["velero", crate::names::NAMESPACE];
+    pub const NAMESPACES: [&str; 2] = ["velero", well_known::SYSTEM_NAMESPACE];
 
     /// Reads the ConfigMaps that match [`Self::SELECTOR`]. As in Velero, two are an error.
     pub fn from_config_maps(config_maps: &[Value]) -> Result<Self, FieldError> {

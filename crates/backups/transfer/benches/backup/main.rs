@@ -16,9 +16,10 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
-use kogge_backup::{Backup, BackupSpec, Restore, RestoreSpec, names};
+use kogge_backup::{Backup, BackupSpec, Restore, RestoreSpec};
 use kogge_bucket::{Keys, Limits, Location, Recipients};
 use kogge_client::{Client, Credentials};
+use kogge_model::well_known;
 use kogge_transfer::{Contents, Restoring, Take};
 use tokio::{net::TcpListener, time::Instant};
 
@@ -112,7 +113,7 @@ fn location(directory: &Path, is_encrypted: bool) -> Result<(Location, Keys)> {
 
 async fn back_up(client: &Client, location: &Location) -> Result<(u64, String)> {
     let mut backup = Backup::new(NAME, BackupSpec::default());
-    backup.metadata.annotations.insert(names::CLUSTER.into(), NAME.into());
+    backup.metadata.annotations.insert(well_known::CLUSTER_LABEL.into(), NAME.into());
     let taken = kogge_transfer::take(client, location, Take::new(backup, now)).await?;
     ensure!(taken.errors.is_empty(), "{:?}", taken.errors);
     let size = taken.backup.size().unwrap_or(0) >> 20;

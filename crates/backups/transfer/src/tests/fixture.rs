@@ -14,10 +14,10 @@ use http::{Request, Response};
 use http_body_util::BodyExt as _;
 use jiff::Timestamp;
 use kogge_apiserver::{ApiServer, Authorization, Config, User};
-use kogge_backup::{Backup, BackupSpec, Restore, RestoreSpec, names};
+use kogge_backup::{Backup, BackupSpec, Restore, RestoreSpec};
 use kogge_bucket::{Keys, Location, Stored};
 use kogge_client::{Apply, Client, forward::ResponseBody};
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known};
 use kogge_store::Embedded;
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
@@ -211,7 +211,7 @@ pub fn shop_backup() -> Take {
     }
     let spec = BackupSpec { included_namespaces: vec!["shop".into()], ..BackupSpec::default() };
     let mut backup = Backup::new("nightly", spec);
-    backup.metadata.annotations.insert(names::CLUSTER.into(), "eu-1".into());
+    backup.metadata.annotations.insert(well_known::CLUSTER_LABEL.into(), "eu-1".into());
     Take { limits: limits(), filter: Arc::new(WithoutRootCertificate), ..Take::new(backup, now) }
 }
 

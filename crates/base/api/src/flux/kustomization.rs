@@ -16,9 +16,6 @@ use crate::schema::{
 
 pub type Kustomization = Object<KustomizationSpec, KustomizationStatus>;
 
-/// Labels of an object from Git: the Kustomization that owns it, as in Flux.
-pub const OWNER_NAME: &str = "kustomize.toolkit.fluxcd.io/name";
-pub const OWNER_NAMESPACE: &str = "kustomize.toolkit.fluxcd.io/namespace";
 /// Marks an object that is not a Secret but has decrypted values or variables of a Secret. Errors
 /// and plans leave out its values.
 pub const HAS_SECRETS: &str = "kogge.dev/has-secrets";

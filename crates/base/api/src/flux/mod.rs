@@ -25,8 +25,7 @@ pub use helm_release::{
 pub use helm_repository::{HelmRepository, HelmRepositorySpec};
 pub use kustomization::{
     Dependency, HAS_SECRETS, Inventory, InventoryEntry, Kustomization, KustomizationSpec,
-    KustomizationStatus, OWNER_NAME, OWNER_NAMESPACE, STRICT_SUBSTITUTE, Snapshot, SourceRef,
-    has_secrets,
+    KustomizationStatus, STRICT_SUBSTITUTE, Snapshot, SourceRef, has_secrets,
 };
 pub use kustomization_fields::{
     Decryption, HealthCheckExpr, IgnoreRule, InvalidField, PostBuild, Selector,

@@ -1,5 +1,6 @@
 //! Karmada's labels and annotations that change how the hub treats a template.
 
+use kogge_model::well_known::{CONFLICT_RESOLUTION, RETAIN_REPLICAS};
 use serde_json::Value;
 
 /// The label that protects an object from deletion, with the value [`PROTECTED`].
@@ -51,8 +52,8 @@ fn is_karmadas(key: &str) -> bool {
 fn is_supported(field: &str, key: &str, value: &Value) -> bool {
     let values: &[&str] = match (field, key) {
         ("labels", DELETION_PROTECTED) => &[PROTECTED],
-        ("labels", "resourcetemplate.karmada.io/retain-replicas") => &["true", "false"],
-        ("annotations", "work.karmada.io/conflict-resolution") => &["abort", "overwrite"],
+        ("labels", RETAIN_REPLICAS) => &["true", "false"],
+        ("annotations", CONFLICT_RESOLUTION) => &["abort", "overwrite"],
         _ => &[],
     };
     values.iter().any(|it| value == it)

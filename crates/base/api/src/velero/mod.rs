@@ -26,10 +26,6 @@ pub const LOCATION: &str = "BackupStorageLocation";
 pub const RESTORE: &str = "Restore";
 pub const SCHEDULE: &str = "Schedule";
 
-/// The users that the hub impersonates on clusters.
-pub const BACKUP_USER: &str = "kogge:backup";
-pub const RESTORE_USER: &str = "kogge:restore";
-
 /// The subresource of Backups and Restores that serves their files.
 pub const FILES: &str = "files";
 

@@ -4,12 +4,12 @@
 //! deletes them or the set uses them again. `kogge_sync::retention` has the rule.
 
 use kogge_client::{Apply, Client, Error};
-use kogge_model::{ObjectKey, Resource, object};
+use kogge_model::{ObjectKey, Resource, object, well_known::MANAGED_LABEL};
 use kogge_sync::retention;
 use serde_json::{Value, json};
 
 use super::present;
-use crate::{FIELD_MANAGER, MANAGED_LABEL, tracked_object::Meta};
+use crate::{FIELD_MANAGER, tracked_object::Meta};
 
 const KIND: &str = "PersistentVolumeClaim";
 

@@ -1,12 +1,15 @@
 //! Deletes, releases or leaves one object.
 
 use kogge_client::{Apply, Client, DeleteOptions, Error};
-use kogge_model::{ObjectKey, Resource};
+use kogge_model::{
+    ObjectKey, Resource,
+    well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
+};
 use serde_json::{Value, json};
 
 use super::{EffectResult, FailureKind, claims, users};
 use crate::{
-    FIELD_MANAGER, MANAGED_LABEL, PRESERVED_ANNOTATION,
+    FIELD_MANAGER,
     link::Propagation,
     secrets::without_values,
     tracked_object::{Content, Meta, Removal, STOP_MANAGER},
@@ -68,7 +71,7 @@ fn release_patch(found: &Value) -> Value {
     let metadata = &found["metadata"];
     let mut operations = vec![json!({
         "op": "test", "path": "/metadata/resourceVersion", "value": metadata["resourceVersion"]})];
-    for (map, name) in [("labels", MANAGED_LABEL), ("annotations", PRESERVED_ANNOTATION)] {
+    for (map, name) in [("labels", MANAGED_LABEL), ("annotations", PRESERVE_ON_DELETION)] {
         if metadata[map].get(name).is_some() {
             let path = format!("/metadata/{map}/{}", name.replace('/', "~1"));
             operations.push(json!({"op": "remove", "path": path}));

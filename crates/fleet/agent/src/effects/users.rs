@@ -4,7 +4,10 @@
 use std::collections::BTreeSet;
 
 use kogge_client::{Client, Error, Fault};
-use kogge_model::{ObjectKey, Resource, object};
+use kogge_model::{
+    ObjectKey, Resource, object,
+    well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, DEFINITION_GROUP, MANAGED_LABEL, ROOT_CA},
+};
 use kogge_sync::{
     ownership::{is_applied, may_hold_data},
     pod::has_finished,
@@ -12,7 +15,6 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::present;
-use crate::MANAGED_LABEL;
 
 /// The longest chain of owners between a custom resource and its volume claim.
 const MAX_OWNERS: usize = 5;
@@ -28,7 +30,7 @@ pub(super) async fn of(
         ("", "Namespace") => in_namespace(client, name)
             .await?
             .map(|it| format!("namespace {name} is kept because it contains {it}")),
-        ("apiextensions.k8s.io", "CustomResourceDefinition") => {
+        (DEFINITION_GROUP, "CustomResourceDefinition") => {
             of_definition(client, &client.get(resource, "", name).await?)
                 .await?
                 .map(|it| format!("definition {name} is kept because {it}"))
@@ -174,8 +176,7 @@ const EPHEMERAL: [(&str, &str); 7] = [
 ];
 
 /// The ConfigMaps that Kubernetes, OpenShift and Istio put into every namespace.
-const ROOT_CERTIFICATES: [&str; 3] =
-    ["kube-root-ca.crt", "openshift-service-ca.crt", "istio-ca-root-cert"];
+const ROOT_CERTIFICATES: [&str; 3] = [ROOT_CA, "openshift-service-ca.crt", "istio-ca-root-cert"];
 
 /// On another cluster, a user has chosen these names.
 fn is_created_by_openshift(object: &Value) -> bool {
@@ -188,7 +189,7 @@ fn is_created_by_openshift(object: &Value) -> bool {
         }
         // The credentials of each ServiceAccount for the cluster's registry.
         ("Secret", _) => {
-            annotation("kubernetes.io/service-account.name")
+            annotation(ACCOUNT_NAME)
                 || annotation("openshift.io/internal-registry-auth-token.service-account")
         }
         // Operators that serve all namespaces have a copy in each.
@@ -202,7 +203,7 @@ fn is_created_by_kubernetes(object: &Value) -> bool {
     object.pointer("/metadata/ownerReferences").is_some()
         || (key.kind == "ConfigMap" && ROOT_CERTIFICATES.contains(&key.name.as_str()))
         || (key.kind == "ServiceAccount" && key.name == "default")
-        || object["type"] == "kubernetes.io/service-account-token"
+        || object["type"] == ACCOUNT_TOKEN_TYPE
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod families;
 
 use std::{collections::BTreeMap, fmt};
 
+use kogge_api::condition;
 use kogge_metrics::DescriptorEncoder;
 
 use self::families::{Families, Series, by, float, one, seconds};
@@ -33,7 +34,9 @@ fn nodes(out: &mut Families) -> fmt::Result {
     let mut out = out.of(|it| it.cluster.as_ref());
     out.gauge("kube_node_status_condition", "Nodes by their condition Ready.", |it| {
         let statuses = ["true", "false", "unknown"].into_iter().zip(it.nodes);
-        statuses.map(|(is, n)| (vec![("condition", "Ready"), ("status", is)], float(n))).collect()
+        statuses
+            .map(|(is, n)| (vec![("condition", condition::READY), ("status", is)], float(n)))
+            .collect()
     })?;
     out.gauge("kube_node_spec_unschedulable", "Cordoned nodes.", |it| one(it.cordoned))?;
     out.gauge("kube_node_status_allocatable", "Allocatable resources of all nodes.", |it| {

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use kogge_api::reason;
 use kogge_model::names;
 use serde::{Deserialize, Serialize};
 
@@ -19,17 +20,21 @@ pub const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// The upper bounds of the buckets of [`Durations`], in seconds. One more bucket takes the rest.
 pub(crate) const BUCKETS: [f64; 6] = [0.01, 0.05, 0.25, 1.0, 5.0, 30.0];
 
-const UNREADY: [&str; 4] =
-    ["ClusterNotReachable", "CredentialsRefused", "ClusterNotReady", "OwnedByAnotherHub"];
+const UNREADY: [&str; 4] = [
+    reason::CLUSTER_NOT_REACHABLE,
+    reason::CREDENTIALS_REFUSED,
+    reason::CLUSTER_NOT_READY,
+    reason::OWNED_BY_ANOTHER_HUB,
+];
 
 /// The reasons of an autoscaler's warnings.
 const PROBLEMS: [&str; 10] = [
-    "AboveMaxAvailable",
+    reason::ABOVE_MAX_AVAILABLE,
     "EvictionRefused",
     "InvalidSpec",
     "MaxPodsReached",
-    "MinAvailableNotReached",
-    "NodeGroupsRefused",
+    reason::MIN_AVAILABLE_NOT_REACHED,
+    reason::NODE_GROUPS_REFUSED,
     "NodeLost",
     "NotTriggerScaleUp",
     "Overlap",

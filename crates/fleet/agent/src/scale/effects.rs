@@ -3,9 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
-use kogge_autoscale::{DELETE_ANNOTATION, DRAINING_ANNOTATION, Effect, has_to_move};
+use kogge_autoscale::{DRAINING_ANNOTATION, Effect, has_to_move};
 use kogge_client::{Client, Error, Fault};
-use kogge_model::{Pod, Resource, object};
+use kogge_model::{Pod, Resource, object, well_known::DELETE_NODE};
 use serde_json::{Value, json};
 
 use super::groups::{Groups, resource};
@@ -117,7 +117,7 @@ async fn cordon(client: &Client, node: &str) -> Result<(), Error> {
 
 /// Makes a node schedulable again, and removes its marks for draining and deletion.
 pub(super) async fn uncordon(client: &Client, node: &str) -> Result<(), Error> {
-    let annotations = json!({DRAINING_ANNOTATION: null, DELETE_ANNOTATION: null});
+    let annotations = json!({DRAINING_ANNOTATION: null, DELETE_NODE: null});
     patch_node(client, node, annotations, Value::Null).await
 }
 
@@ -135,7 +135,7 @@ pub(super) async fn remove_node(
     if let Some(pod) = client.pods_on(node).await?.into_iter().find(stays) {
         return Ok(Some(format!("{}/{}", object::namespace(&pod), object::name(&pod))));
     }
-    patch_node(client, node, json!({DELETE_ANNOTATION: "true"}), true.into()).await?;
+    patch_node(client, node, json!({DELETE_NODE: "true"}), true.into()).await?;
     resize(client, groups, group, to).await.map(|()| None)
 }
 

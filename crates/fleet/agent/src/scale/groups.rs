@@ -7,10 +7,15 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::nodes::NodeGroup;
-use kogge_autoscale::{GROUP_LABEL, Group, Observed, Plan, selects};
+use kogge_api::{condition, nodes::NodeGroup};
+use kogge_autoscale::{Group, Observed, Plan, selects};
 use kogge_client::{Fault, watch::WatchEvent};
-use kogge_model::{Labels, Node, Pod, Resource, ResourceName, backoff::Backoff, object};
+use kogge_model::{
+    Labels, Node, Pod, Resource, ResourceName,
+    backoff::Backoff,
+    object,
+    well_known::{ARCH_LABEL, HOSTNAME_LABEL, NODE_GROUP_LABEL, OS_LABEL},
+};
 use serde_json::{Value, json};
 
 use crate::{link::FreeCapacity, view::takes_any_pod};
@@ -198,7 +203,7 @@ fn supply_of(
     supply: &mut Supply,
 ) {
     let registered =
-        nodes.iter().filter(|it| it.labels.get(GROUP_LABEL) == Some(&group.name)).count();
+        nodes.iter().filter(|it| it.labels.get(NODE_GROUP_LABEL) == Some(&group.name)).count();
     if group.target <= registered {
         history.short_since.remove(&group.name);
     } else {
@@ -225,7 +230,7 @@ fn when_ready(node: &Node, groups: &[Group]) -> Option<Node> {
         let taints = node.taints.iter().filter(|it| lasting(&it.key)).cloned().collect();
         return Some(Node { ready: true, taints, ..node.clone() });
     }
-    let group = node.labels.get(GROUP_LABEL)?;
+    let group = node.labels.get(NODE_GROUP_LABEL)?;
     let template = groups.iter().find(|it| it.name == *group)?.template.clone();
     Some(Node { name: node.name.clone(), annotations: node.annotations.clone(), ..template })
 }
@@ -236,8 +241,8 @@ fn read(value: &Value) -> Result<(Group, bool), String> {
     let (name, spec) = (it.metadata.name, it.spec);
     let mut labels = json!({
         // True for nearly all nodes. The template may override them.
-        "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
-        GROUP_LABEL: name, "kubernetes.io/hostname": name,
+        OS_LABEL: "linux", ARCH_LABEL: "amd64",
+        NODE_GROUP_LABEL: name, HOSTNAME_LABEL: name,
     });
     for (key, value) in &spec.template.labels {
         labels[key] = value.as_str().into();
@@ -246,7 +251,7 @@ fn read(value: &Value) -> Result<(Group, bool), String> {
         "metadata": {"name": name, "labels": labels},
         "spec": {"taints": spec.template.taints},
         "status": {"allocatable": spec.template.capacity,
-            "conditions": [{"type": "Ready", "status": "True"}]},
+            "conditions": [{"type": condition::READY, "status": "True"}]},
     });
     let mut template = Node::from_value(&template).map_err(|error| error.to_string())?;
     if template.allocatable.get(&ResourceName::Pods) == 0 {

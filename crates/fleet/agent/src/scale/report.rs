@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::nodes::{ClusterAutoscalerSpec, ClusterNodeCounts};
+use kogge_api::{
+    nodes::{ClusterAutoscalerSpec, ClusterNodeCounts},
+    reason,
+};
 use kogge_autoscale::{Plan, Spec};
 use kogge_model::{Node, duration};
 use serde_json::{Value, json};
@@ -17,8 +20,8 @@ use crate::{
 /// of a plan only explain why it does nothing.
 const REPORTED: [(&str, bool); 10] = [
     ("Overlap", true),
-    ("MinAvailableNotReached", true),
-    ("AboveMaxAvailable", true),
+    (reason::MIN_AVAILABLE_NOT_REACHED, true),
+    (reason::ABOVE_MAX_AVAILABLE, true),
     ("MaxPodsReached", true),
     ("NotTriggerScaleUp", true),
     ("NodeLost", true),
@@ -105,7 +108,7 @@ pub(super) fn groups_forbidden(cluster: &str, nodes: &[Node], why: &str) -> Summ
         "{why}; kogge cannot add or remove nodes: give its credentials on this cluster a ClusterRole \
          with the verbs list, watch and patch for nodegroups.kogge.dev"
     );
-    fault(ClusterNodeCounts::new(cluster, count(ready), 0, 0), "NodeGroupsRefused", message)
+    fault(ClusterNodeCounts::new(cluster, count(ready), 0, 0), reason::NODE_GROUPS_REFUSED, message)
 }
 
 fn count(of: usize) -> u32 {

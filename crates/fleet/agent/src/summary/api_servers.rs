@@ -5,7 +5,10 @@
 
 use kogge_api::fleet::{AgentSummary, ApiServerAddress};
 use kogge_client::{Address, Client, Error};
-use kogge_model::{Resource, object};
+use kogge_model::{
+    Resource, object,
+    well_known::{KUBE_SYSTEM, ROOT_CA},
+};
 use serde_json::Value;
 
 /// Every API server has this name in its certificate.
@@ -40,7 +43,7 @@ impl ApiServers {
         if api_servers.is_empty() {
             return Ok(AgentSummary::default());
         }
-        let root = client.get(&Resource::config_maps(), "kube-system", "kube-root-ca.crt").await;
+        let root = client.get(&Resource::config_maps(), KUBE_SYSTEM, ROOT_CA).await;
         let root = or_default(root)?;
         let certificate_authority = object::text(&root, "/data/ca.crt").to_owned();
         Ok(AgentSummary { api_servers, certificate_authority, takeover_seconds: 0 })

@@ -1,5 +1,6 @@
 //! The pods of a cluster's agents: finds a standby on another node, and labels the leader's pod.
 
+use kogge_api::condition;
 use kogge_client::{Client, Error};
 use kogge_model::{Resource, object};
 use serde_json::{Value, json};
@@ -46,7 +47,8 @@ impl OwnPod {
         let Some(own) = pods.iter().find(|it| object::name(it) == self.name) else { return false };
         pods.iter().any(|pod| {
             let is_same = |field| object::text(pod, field) == object::text(own, field);
-            let is_ready = object::condition(pod, "Ready").is_some_and(|it| it["status"] == "True");
+            let is_ready =
+                object::condition(pod, condition::READY).is_some_and(|it| it["status"] == "True");
             is_same("/metadata/ownerReferences/0/uid")
                 && !is_same("/spec/nodeName")
                 && is_ready

@@ -1,11 +1,8 @@
 //! Fields that belong to the cluster. Its controllers set them, and the agent does not change them.
 
-use kogge_agent::{
-    MANAGED_LABEL,
-    link::{Data, Desired, Handling, Mode, Outcome, Propagation, Report},
-};
+use kogge_agent::link::{Data, Desired, Handling, Mode, Outcome, Propagation, Report};
 use kogge_client::{Apply, Client, DeleteOptions, Error};
-use kogge_model::{ObjectKey, Resource, object};
+use kogge_model::{ObjectKey, Resource, object, well_known::MANAGED_LABEL};
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
 

@@ -1,11 +1,11 @@
 //! Objects with special handling: released, preserved, suspended, or only labelled.
 
-use kogge_agent::{
-    MANAGED_LABEL, PRESERVED_ANNOTATION,
-    link::{Data, Desired, Handling, Mode, Outcome, Propagation, Report},
-};
+use kogge_agent::link::{Data, Desired, Handling, Mode, Outcome, Propagation, Report};
 use kogge_client::Client;
-use kogge_model::{ObjectKey, Resource, object};
+use kogge_model::{
+    ObjectKey, Resource, object,
+    well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
+};
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
 
@@ -51,7 +51,7 @@ fn is_marked(it: &Value) -> bool {
 /// Checks that the object has no trace of kogge.
 #[track_caller]
 fn check_free(it: &Value) {
-    assert!(!is_marked(it) && object::annotation(it, PRESERVED_ANNOTATION).is_none(), "{it}");
+    assert!(!is_marked(it) && object::annotation(it, PRESERVE_ON_DELETION).is_none(), "{it}");
     let managers = it.pointer("/metadata/managedFields").and_then(Value::as_array);
     assert!(!managers.is_some_and(|all| all.iter().any(|it| it["manager"] == "kogge")), "{it}");
 }

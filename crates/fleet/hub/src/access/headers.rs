@@ -1,14 +1,9 @@
 //! The headers of forwarded requests and of their responses. Pure.
 
 use http::{HeaderMap, HeaderName, HeaderValue, header};
-use kogge_agent::SYSTEM_NAMESPACE;
-use kogge_apiserver::{
-    User,
-    status::Failure,
-    user::{AUTHENTICATED, CLUSTER_ADMINS, MASTERS},
-    websocket,
-};
+use kogge_apiserver::{User, status::Failure, websocket};
 use kogge_client::forward::IMPERSONATE_USER;
+use kogge_model::well_known::{AUTHENTICATED, CLUSTER_ADMINS, MASTERS, SYSTEM_NAMESPACE};
 
 /// Headers that apply to one connection only (RFC 9110, 7.6.1).
 const HOP_BY_HOP: [&str; 6] =

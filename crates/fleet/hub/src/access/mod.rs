@@ -11,7 +11,7 @@ pub(crate) mod proxy;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_api::{ConditionStatus, find_condition, fleet::Cluster};
+use kogge_api::{ConditionStatus, condition, find_condition, fleet::Cluster, reason};
 use tokio::{sync::watch, task::JoinSet};
 
 use self::cluster::Facts;
@@ -19,7 +19,7 @@ pub(crate) use self::cluster::{ClusterApi, Connection, NamespaceFilter};
 use crate::state::reserved;
 
 /// Reasons of a `Ready` condition that is not true, although the cluster may answer.
-const MAY_ANSWER: [&str; 2] = ["Connecting", "ClusterNotReady"];
+const MAY_ANSWER: [&str; 2] = [reason::CONNECTING, reason::CLUSTER_NOT_READY];
 
 pub(crate) type ByName = BTreeMap<String, Arc<ClusterApi>>;
 
@@ -111,11 +111,12 @@ impl ClusterApis {
 
 fn facts(cluster: &Cluster) -> Facts {
     let condition = |kind| find_condition(&cluster.status.conditions, kind);
-    let unready = condition("Ready").filter(|it| it.status != ConditionStatus::True);
+    let unready = condition(condition::READY).filter(|it| it.status != ConditionStatus::True);
     let outage = unready.filter(|it| !MAY_ANSWER.contains(&it.reason.as_str()));
     Facts {
         outage: outage.map(|it| it.message.clone()),
-        is_relayed: condition("Connected").is_some_and(|it| it.reason == "ThroughMember"),
+        is_relayed: condition(condition::CONNECTED)
+            .is_some_and(|it| it.reason == reason::THROUGH_MEMBER),
         reserved: reserved::on_cluster(&cluster.metadata.annotations),
     }
 }

@@ -8,14 +8,13 @@ use std::{collections::BTreeMap, sync::Mutex};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, User, status::Failure};
-use kogge_model::{ObjectKey, locks, object};
+use kogge_model::{ObjectKey, locks, object, well_known::CERTIFICATES_GROUP};
 
 use crate::{
     engine::context::Context,
     pull::{AUTHORITY_PATH, BOOTSTRAPPERS, CLUSTERS, IDENTITY_PATH, SIGNER, refusal_of},
 };
 
-const GROUP: &str = "certificates.k8s.io";
 const KIND: &str = "CertificateSigningRequest";
 const PLURAL: &str = "certificatesigningrequests";
 
@@ -64,10 +63,10 @@ pub(super) fn authorize(hub: &Context, user: &User, request: &RequestInfo) -> Re
         return Err(Failure::forbidden(why));
     }
     let (Some(name), "get") = (&request.name, request.verb.as_str()) else { return Ok(()) };
-    if request.group != GROUP || request.resource != PLURAL {
+    if request.group != CERTIFICATES_GROUP || request.resource != PLURAL {
         return Ok(());
     }
-    let found = hub.cache.value(&ObjectKey::new(GROUP, KIND, "", name));
+    let found = hub.cache.value(&ObjectKey::new(CERTIFICATES_GROUP, KIND, "", name));
     let is_foreign = found.is_some_and(|it| object::text(&it, "/spec/username") != user.name);
     if is_foreign {
         let message = format!("{} may read only its own {PLURAL}, not {name:?}", user.name);
@@ -84,7 +83,7 @@ pub(super) fn review(
 ) -> Result<(), Failure> {
     let (resource, user) = (&request.resource, &request.user);
     let is_new = request.operation == Operation::Create && !request.dry_run;
-    if !is_new || resource.group != GROUP || resource.kind != KIND || !is_agent(user) {
+    if !is_new || resource.group != CERTIFICATES_GROUP || resource.kind != KIND || !is_agent(user) {
         return Ok(());
     }
     let signer = object::text(&request.object, "/spec/signerName");

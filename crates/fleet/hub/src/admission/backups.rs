@@ -1,13 +1,12 @@
 //! Checks Velero's kinds in `kogge-system`.
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::{BACKUP, GROUP, LOCATION, RESTORE};
 use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
 use kogge_bucket::{Error, FILESYSTEM, Location, Secrets};
-use kogge_model::object;
+use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 use super::{HUB_USER, invalid};

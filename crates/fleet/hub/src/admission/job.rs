@@ -3,18 +3,15 @@
 //! Kubernetes selects by the Job's uid, but that differs on each cluster. Clusters never get this
 //! selector: they generate their own.
 
-use kogge_model::object;
+use kogge_model::{object, well_known::JOB_NAME_LABEL};
 use serde_json::{Value, json};
-
-/// Each cluster puts this label on the pods of a Job.
-const JOB_NAME: &str = "batch.kubernetes.io/job-name";
 
 /// `old` is the stored Job, or null for a new one.
 pub(super) fn set_selector(job: &mut Value, old: &Value) {
-    let by_name = |name: &Value| json!({"matchLabels": {JOB_NAME: name}});
+    let by_name = |name: &Value| json!({"matchLabels": {JOB_NAME_LABEL: name}});
     let (own, given) = (by_name(&object::name(job).into()), &job["spec"]["selector"]);
     // The copy of a Job still has the name of the original.
-    let is_open = given.is_null() || *given == by_name(&given["matchLabels"][JOB_NAME]);
+    let is_open = given.is_null() || *given == by_name(&given["matchLabels"][JOB_NAME_LABEL]);
     // A selector is immutable, so a Job of an earlier release stays without one.
     let may_have = old.is_null() || old["spec"]["selector"] == own;
     if is_open && may_have && job["spec"]["manualSelector"] != true {
@@ -27,7 +24,7 @@ mod tests {
     use super::*;
 
     fn job(selected: Option<&str>) -> Value {
-        let selector = selected.map(|it| json!({"matchLabels": {JOB_NAME: it}}));
+        let selector = selected.map(|it| json!({"matchLabels": {JOB_NAME_LABEL: it}}));
         json!({"metadata": {"name": "a"}, "spec": {"selector": selector}})
     }
 

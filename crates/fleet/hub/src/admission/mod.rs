@@ -35,7 +35,7 @@ use kogge_apiserver::{
     Admission, AdmissionRequest, ApiServer, Operation, RequestInfo, User,
     status::{Cause, Failure},
 };
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, well_known};
 use serde_json::Value;
 
 use self::agents::Pace;
@@ -103,7 +103,9 @@ impl HubAdmission {
         if id.0 == CLUSTER_GROUP && id.1 == "Cluster" {
             return cluster::review(request);
         }
-        if request.operation == Operation::Create && id.0 == signing::GROUP && id.1 == signing::KIND
+        if request.operation == Operation::Create
+            && id.0 == well_known::CERTIFICATES_GROUP
+            && id.1 == signing::KIND
         {
             return signing::users::review(&request.object).map(Vec::from_iter);
         }

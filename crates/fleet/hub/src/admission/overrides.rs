@@ -4,7 +4,7 @@
 //! to write any such object on the hub.
 
 use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
 use kogge_placement::policy::ResourceSelector;
 use serde::Deserialize as _;
 
@@ -18,8 +18,6 @@ use crate::state::{
     overrides::{self, INACTIVE},
     policies::Policies,
 };
-
-const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// The number of workloads that the warnings about a policy name.
 const MAX_WORKLOADS: usize = 5;
@@ -140,9 +138,9 @@ fn needed_rights(server: &ApiServer, api_version: &str, kind: &str) -> Vec<Reque
     let registry = server.registry();
     let resource = registry.find_kind(group, version, kind).map_or("*", |it| it.plural.as_str());
     let mut rights = vec![("create", group, resource), ("patch", group, resource)];
-    if matches!(group, "*" | RBAC) {
+    if matches!(group, "*" | RBAC_GROUP) {
         for roles in ["roles", "clusterroles"] {
-            rights.extend([("escalate", RBAC, roles), ("bind", RBAC, roles)]);
+            rights.extend([("escalate", RBAC_GROUP, roles), ("bind", RBAC_GROUP, roles)]);
         }
     }
     let request = |(verb, group, resource): (&str, &str, &str)| RequestInfo {

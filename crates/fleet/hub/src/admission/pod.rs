@@ -6,14 +6,13 @@ use kogge_apiserver::{
     AdmissionRequest, Operation, RequestInfo,
     status::{Cause, Failure},
 };
-use kogge_model::object::{self, items};
+use kogge_model::{
+    object::{self, items},
+    well_known::CLUSTER_LABEL,
+};
 use serde_json::Value;
 
-use crate::state::{
-    cache::Cache,
-    kinds::{CLUSTER_LABEL, cluster_key},
-    unplaced,
-};
+use crate::state::{cache::Cache, kinds::cluster_key, unplaced};
 
 /// Refuses the Pods of `kubectl debug`. They are meant for one cluster, and may be privileged.
 pub(super) fn authorize(request: &RequestInfo) -> Result<(), Failure> {

@@ -6,12 +6,10 @@ use std::time::Duration;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_archive::Key;
 use kogge_client::Client;
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known::KUBE_SYSTEM};
 use serde_json::json;
 use tokio::time::sleep;
 
-/// Every hub has this namespace from its first start, and nobody can delete it.
-const NAMESPACE: &str = "kube-system";
 const NAME: &str = "kogge-event-archive";
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -34,11 +32,11 @@ pub(super) async fn obtain(client: &Client) -> Key {
 
 async fn read_or_create(client: &Client) -> Result<Key, String> {
     let secrets = Resource::new("", "v1", "Secret", "secrets", true);
-    let secret = match client.get(&secrets, NAMESPACE, NAME).await {
+    let secret = match client.get(&secrets, KUBE_SYSTEM, NAME).await {
         Err(error) if error.is_not_found() => {
             let secret = json!({
                 "apiVersion": "v1", "kind": "Secret",
-                "metadata": {"namespace": NAMESPACE, "name": NAME},
+                "metadata": {"namespace": KUBE_SYSTEM, "name": NAME},
                 "data": {"key": STANDARD.encode(Key::generate())},
             });
             client.create(&secrets, &secret).await
@@ -48,5 +46,5 @@ async fn read_or_create(client: &Client) -> Result<Key, String> {
     let secret = secret.map_err(|it| it.chain())?;
     let bytes = STANDARD.decode(object::text(&secret, "/data/key")).unwrap_or_default();
     Key::new(&bytes)
-        .ok_or_else(|| format!("data.key of Secret {NAMESPACE}/{NAME} must have 32 bytes"))
+        .ok_or_else(|| format!("data.key of Secret {KUBE_SYSTEM}/{NAME} must have 32 bytes"))
 }

@@ -13,8 +13,10 @@ use std::{
 use futures::future::join_all;
 use http::Request;
 use jiff::{SignedDuration, Timestamp};
-use kogge_agent::link::NOT_REACHABLE;
-use kogge_api::fleet::{AgentSummary, ApiServerAddress};
+use kogge_api::{
+    fleet::{AgentSummary, ApiServerAddress},
+    reason,
+};
 use kogge_client::{Credentials, Dial, Stream};
 use kogge_gossip::Name;
 use kogge_model::{backoff::Backoff, locks, names::is_hub};
@@ -65,9 +67,9 @@ impl ApiProbe {
         for round in 0.. {
             sleep(CHECK_INTERVAL).await;
             let contact = reports.last_contact(&self.cluster).unwrap_or(started);
-            let is_cut_off = reports
-                .ready(&self.cluster)
-                .is_some_and(|it| it.is_err_and(|unready| unready.reason == NOT_REACHABLE));
+            let is_cut_off = reports.ready(&self.cluster).is_some_and(|it| {
+                it.is_err_and(|unready| unready.reason == reason::CLUSTER_NOT_REACHABLE)
+            });
             if is_cut_off || SILENCE < now().duration_since(contact) {
                 let attempts = self.try_all(round).await;
                 locks::lock(&self.observations).record_outage(attempts, Instant::now());

@@ -8,7 +8,8 @@ use std::{
     time::Duration,
 };
 
-use kogge_agent::link::{NOT_REACHABLE, Unready};
+use kogge_agent::link::Unready;
+use kogge_api::reason;
 use kogge_client::{Dial, Proxy, Stream};
 use kogge_gossip::Name;
 use kogge_model::locks;
@@ -209,7 +210,7 @@ impl ClusterConnector {
 pub(crate) async fn maintain(connector: Arc<ClusterConnector>, reports: Reports) {
     let is_unreachable = || {
         let ready = reports.ready(&connector.cluster);
-        matches!(ready, Some(Err(Unready { reason, .. })) if reason == NOT_REACHABLE)
+        matches!(ready, Some(Err(Unready { reason, .. })) if reason == reason::CLUSTER_NOT_REACHABLE)
     };
     let is_healthy = || matches!(reports.ready(&connector.cluster), Some(Ok(())));
     // The time of the last change of route, the time of the last direct attempt since, and the

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{ConditionStatus::True, find_condition, fleet::Cluster};
+use kogge_api::{ConditionStatus::True, condition, find_condition, fleet::Cluster};
 use kogge_gossip::{Counters, MemberInfo, Name, State, View};
 use kogge_model::{
     locks,
@@ -328,7 +328,8 @@ fn reaches_any_cluster(hub: &Shared) -> bool {
     let clusters = hub.cache.values(CLUSTER_GROUP, "Cluster");
     let clusters = clusters.into_iter().filter_map(|it| serde_json::from_value(it).ok());
     let mut conditions = clusters.map(|it: Cluster| it.status.conditions);
-    conditions.any(|it| find_condition(&it, "Ready").is_some_and(|ready| ready.status == True))
+    conditions
+        .any(|it| find_condition(&it, condition::READY).is_some_and(|ready| ready.status == True))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Converts the hub's own kinds to rows of the API server's table of kinds.
 
 use kogge_apiserver::{Column, KindRow, OnDefinition, Scope, VersionRow, resource_metrics};
+use kogge_model::well_known;
 
 use crate::state::flux;
 
@@ -50,7 +51,7 @@ fn on_definition(group: &str, kind: &str) -> OnDefinition {
     } else if flux::is_flux(group) {
         OnDefinition::Ignore
     } else if group == kogge_api::velero::GROUP {
-        OnDefinition::Share(kogge_agent::SYSTEM_NAMESPACE)
+        OnDefinition::Share(well_known::SYSTEM_NAMESPACE)
     } else {
         OnDefinition::Refuse
     }

@@ -5,12 +5,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kogge_model::object;
-use kogge_placement::{
-    Cluster,
-    cluster::Taint,
-    failover::{NOT_READY, UNREACHABLE},
+use kogge_model::{
+    object,
+    well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT},
 };
+use kogge_placement::{Cluster, cluster::Taint};
 
 use super::dispatch::Dispatch;
 use crate::{
@@ -124,7 +123,7 @@ impl Dispatch {
     /// there.
     pub fn complete_set(self: &Arc<Self>, cluster: &str) {
         let works = &self.hub.works;
-        let is_failing = |it: &Taint| it.key == NOT_READY || it.key == UNREACHABLE;
+        let is_failing = |it: &Taint| it.key == NOT_READY_TAINT || it.key == UNREACHABLE_TAINT;
         let takes_works =
             |it: &Cluster| it.name == *cluster && it.ready && !it.taints.iter().any(is_failing);
         if !works.is_all_rendered() || !self.policies.clusters().iter().any(takes_works) {

@@ -14,7 +14,7 @@ use kogge_api::{
     scaling,
 };
 use kogge_client::{Client, Error};
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known};
 use serde_json::{Value, json};
 
 use crate::{
@@ -56,7 +56,8 @@ async fn record_flux(client: &Client) -> Result<(), Error> {
     if is_done(client, FLUX_DONE).await? {
         return Ok(());
     }
-    let definitions = client.resource_of_kind(flux::DEFINITION_GROUP, flux::DEFINITION).await?;
+    let definitions =
+        client.resource_of_kind(well_known::DEFINITION_GROUP, flux::DEFINITION).await?;
     for name in flux::definitions() {
         match client.get(&definitions, "", name).await {
             Err(error) if error.is_not_found() => continue,

@@ -1,7 +1,7 @@
 //! Makes an approval in the copy, and runs the controllers that act on it. A Kustomization needs
 //! only its annotation, since `git` runs it after each change.
 
-use kogge_api::{fleet::Taint, rollout::API_VERSION};
+use kogge_api::{condition, fleet::Taint, rollout::API_VERSION};
 use kogge_client::Error;
 use kogge_model::{
     ObjectKey,
@@ -65,7 +65,7 @@ pub(super) async fn approve(
     if subject.kind == "Federation" {
         let federation = hub.cache.value(subject).unwrap_or_default();
         let held = items(&federation, "/status/members").iter();
-        for member in held.filter(|it| it["reason"] == "RemovalHeld") {
+        for member in held.filter(|it| it["reason"] == condition::REMOVAL_HELD) {
             let key = cluster_key(text(member, "/name"));
             sandbox.run(taint_as_leaving(hub, &key)).await?;
             plan.hub.push(Change::new(Action::Delete, key.clone()));

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::{flux::has_secrets, work::TargetCluster};
-use kogge_model::ObjectKey;
+use kogge_model::{
+    ObjectKey,
+    well_known::{LAST_APPLIED, ROOT_CA},
+};
 use kogge_plan::{Action, Change, Field, Move, Plan, Remark};
 use kogge_sync::ownership::may_hold_data;
 use kogge_sync::retention;
@@ -12,7 +15,6 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{
-    files::LAST_APPLIED,
     reader::{Reader, is_secret},
     render::Rendered,
     sandbox::Sandbox,
@@ -115,8 +117,8 @@ fn moved(old: &Value, new: &Value) -> Option<Move> {
 fn on_hub(key: &ObjectKey, old: Option<Value>, new: Option<Value>) -> Option<Change> {
     let change = |action| Change::new(action, key.clone());
     // The hub creates these objects itself, and deletes them with their owner or namespace.
-    let is_generated = ["ReplicaSet", "ControllerRevision"].contains(&key.kind.as_str())
-        || key.name == "kube-root-ca.crt";
+    let is_generated =
+        ["ReplicaSet", "ControllerRevision"].contains(&key.kind.as_str()) || key.name == ROOT_CA;
     match (old, new) {
         (None, new) => new.map(|_| change(Action::Create)),
         (Some(_), None) => (!is_generated).then(|| change(Action::Delete)),

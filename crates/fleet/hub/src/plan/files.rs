@@ -9,15 +9,13 @@ use http_body_util::{BodyExt as _, Full};
 use kogge_agent::without_values;
 use kogge_apiserver::{ApiServer, User};
 use kogge_client::{Error, encode};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::LAST_APPLIED};
 use kogge_plan::{Files, Manifest, Plan, Remark};
 use kogge_sync::order;
 use serde_json::{Value, json};
 
 use super::{RawObject, place::Placer, sandbox::Sandbox};
 use crate::state::policies;
-
-pub(super) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The field managers of `kogge apply`, and of `kubectl apply` with and without `--server-side`.
 const KOGGE: &str = "kogge-apply";

@@ -9,12 +9,15 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use kogge_agent::{
-    IMPORTED_SLICE_LABEL, MANAGED_LABEL, PRESERVED_ANNOTATION,
+    IMPORTED_SLICE_LABEL,
     link::{Mode, Work},
 };
 use kogge_apiserver::User;
 use kogge_client::Client;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
+};
 use kogge_plan::{Action, Change, Field, Plan, Remark};
 use kogge_sync::ownership::{is_applied, may_hold_data, own_entry};
 use serde_json::Value;
@@ -94,7 +97,7 @@ fn compare(
     let mut changes: Vec<Change> =
         works.iter().filter_map(|it| change(it, live.remove(&it.key).as_ref())).collect();
     live.retain(|_, it| !object::is_deleting(it));
-    let is_preserved = |it: &Value| object::annotation(it, PRESERVED_ANNOTATION) == Some("true");
+    let is_preserved = |it: &Value| object::annotation(it, PRESERVE_ON_DELETION) == Some("true");
     let is_left = |it: &Value| may_hold_data(it) && !is_preserved(it);
     let left = live.iter().filter(|it| is_left(it.1));
     let kept: BTreeSet<&String> = left.map(|it| &it.0.namespace).collect();

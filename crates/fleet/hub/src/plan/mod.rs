@@ -22,6 +22,7 @@ mod scope;
 use std::{io, time::Duration};
 
 use kogge_apiserver::User;
+use kogge_model::well_known::APPROVE_DELETIONS;
 use kogge_plan::{Action, Plan, Request};
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
@@ -34,9 +35,6 @@ use crate::{engine::git::Git, state::kinds::is_cluster};
 pub(crate) type RawObject = Box<RawValue>;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
-
-/// On a Cluster, this annotation approves the deletions that its agent holds.
-const APPROVE_DELETIONS: &str = "kogge.dev/approve-deletions";
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PlanError {

@@ -7,8 +7,10 @@ use jiff::Timestamp;
 use kogge_agent::remote_link::{Dismissal, Facts};
 use kogge_api::fleet::{Cluster, ClusterSpec, SyncMode};
 use kogge_client::Error;
-use kogge_model::{command, object};
-use kogge_placement::failover::{NOT_READY, UNREACHABLE};
+use kogge_model::{
+    command, object,
+    well_known::{LAST_APPLIED, NOT_READY_TAINT, UNREACHABLE_TAINT},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -103,7 +105,6 @@ fn is_adopted(cluster: &Cluster) -> bool {
 /// Whether a user has applied the whole Cluster, for example from a backup. It then no longer
 /// counts as adopted.
 pub(crate) fn is_reapplied(cluster: &Value) -> bool {
-    const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
     let entries = cluster.pointer("/metadata/managedFields").and_then(Value::as_array);
     let applied =
         |it: &Value| it["operation"] == "Apply" && it.pointer("/fieldsV1/f:spec").is_some();
@@ -163,8 +164,9 @@ pub(crate) fn facts_of(cluster: Cluster) -> Facts {
 
 /// Removes the labels and taints that only the hub may set. It sets them again itself.
 fn set_by_users(mut facts: Facts) -> Facts {
-    let is_own =
-        |key: &str| key.starts_with("kogge.dev/") || [NOT_READY, UNREACHABLE].contains(&key);
+    let is_own = |key: &str| {
+        key.starts_with("kogge.dev/") || [NOT_READY_TAINT, UNREACHABLE_TAINT].contains(&key)
+    };
     facts.labels.retain(|key, _| !is_own(key));
     facts.taints.retain(|it| !is_own(&it.key));
     facts
@@ -268,7 +270,7 @@ mod tests {
             .into();
         before.spec.region = "east".into();
         let taint = |key: &str| kogge_api::fleet::Taint { key: key.into(), ..Default::default() };
-        before.spec.taints = [UNREACHABLE, "gpu", "kogge.dev/leaving"].map(taint).into();
+        before.spec.taints = [UNREACHABLE_TAINT, "gpu", "kogge.dev/leaving"].map(taint).into();
         let facts = facts_of(before);
         let again = adopted_cluster("eu", "1", Timestamp::UNIX_EPOCH, facts.clone());
         let again: Cluster = serde_json::from_value(again).unwrap();

@@ -1,13 +1,12 @@
 //! Ends credentials: revokes client certificates, and reports the rotation of the hub's CA.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::{
     authn::revocation::Revoked,
     pki::{self, CurrentAuthority, PkiError},
 };
 use kogge_client::{Apply, Error};
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known::SYSTEM_NAMESPACE};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

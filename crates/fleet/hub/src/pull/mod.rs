@@ -18,7 +18,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kogge_apiserver::{User, pki::CurrentAuthority};
 use kogge_client::{Apply, Client, Error};
-use kogge_model::Resource;
+use kogge_model::{
+    Resource,
+    well_known::{CERTIFICATES_GROUP, RBAC_GROUP},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -148,18 +151,17 @@ pub fn token_secret(id: &str) -> String {
 /// Allows agents and holders of bootstrap tokens to request certificates. Restores the role and its
 /// binding if they were changed.
 pub(crate) async fn grant(client: &Client) -> Result<(), Error> {
-    const RBAC: &str = "rbac.authorization.k8s.io";
     const NAME: &str = "system:kogge:agents";
-    let api_version = format!("{RBAC}/v1");
-    let subject = |group: &str| json!({"apiGroup": RBAC, "kind": "Group", "name": group});
+    let api_version = format!("{RBAC_GROUP}/v1");
+    let subject = |group: &str| json!({"apiGroup": RBAC_GROUP, "kind": "Group", "name": group});
     let role = json!({
         "apiVersion": api_version, "kind": "ClusterRole", "metadata": {"name": NAME},
-        "rules": [{"apiGroups": ["certificates.k8s.io"],
+        "rules": [{"apiGroups": [CERTIFICATES_GROUP],
             "resources": ["certificatesigningrequests"], "verbs": ["create", "get"]}],
     });
     let binding = json!({
         "apiVersion": api_version, "kind": "ClusterRoleBinding", "metadata": {"name": NAME},
-        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": NAME},
+        "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": NAME},
         "subjects": [subject(BOOTSTRAPPERS), subject(CLUSTERS)],
     });
     let options = Apply { manager: "kogge-hub", force: true, dry_run: false };
@@ -168,7 +170,9 @@ pub(crate) async fn grant(client: &Client) -> Result<(), Error> {
         ("ClusterRoleBinding", "clusterrolebindings", binding),
     ];
     for (kind, plural, object) in objects {
-        client.apply(&Resource::new(RBAC, "v1", kind, plural, false), &object, options).await?;
+        client
+            .apply(&Resource::new(RBAC_GROUP, "v1", kind, plural, false), &object, options)
+            .await?;
     }
     Ok(())
 }

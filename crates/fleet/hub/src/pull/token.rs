@@ -3,12 +3,11 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_apiserver::{
     User,
     authn::{TokenAuthenticator, constant_time_eq},
 };
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 use super::{BOOTSTRAPPERS, Introduction, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};

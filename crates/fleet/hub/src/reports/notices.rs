@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_agent::link::{Notice, NoticeKind, Notices};
-use kogge_api::{Condition, set_condition};
+use kogge_api::{Condition, condition, set_condition};
 use kogge_model::{ObjectKey, shell::Command};
 use kogge_sync::steered::ANNOTATION;
 
@@ -12,9 +12,9 @@ use super::{ReportEvent, Reports};
 
 /// The type and the reason of each condition, and its notices.
 pub(crate) const CONDITIONS: [(&str, &str, &[NoticeKind]); 3] = [
-    ("DataLeft", "NotRequested", &[NoticeKind::Left, NoticeKind::InUse]),
-    ("DeletionsHang", "StillThere", &[NoticeKind::Hangs]),
-    ("FieldsContested", "RevertedRepeatedly", &[NoticeKind::Contested]),
+    (condition::DATA_LEFT, "NotRequested", &[NoticeKind::Left, NoticeKind::InUse]),
+    (condition::DELETIONS_HANG, "StillThere", &[NoticeKind::Hangs]),
+    (condition::FIELDS_CONTESTED, "RevertedRepeatedly", &[NoticeKind::Contested]),
 ];
 
 #[derive(Default)]

@@ -1,20 +1,17 @@
 //! Decides which objects are templates, and maps templates and bindings to each other.
 
 use kogge_api::work::BindingSpec;
-use kogge_apiserver::user::CLUSTER_ADMINS;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{
+        self, CLUSTER_ADMINS, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE, RBAC_GROUP,
+        ROOT_CA,
+    },
+};
 use kogge_placement::{Claim, Placement};
 use serde_json::Value;
 
 pub(crate) const GROUP: &str = "work.karmada.io";
-
-/// The annotation of a binding with the group of its policy's `clusterAffinities` that is in use.
-pub(crate) const AFFINITY_NAME: &str = "kogge.dev/affinity-name";
-
-/// Annotations in which Karmada records the policy that placed the template.
-pub(crate) const POLICY_NAME: &str = "propagationpolicy.karmada.io/name";
-pub(crate) const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespace";
-pub(crate) const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
 
 /// The annotation of a binding whose policy selects by `*`, and yields to a policy that names the
 /// template's kind. Earlier releases did not write it, so an upgrade moves nothing.
@@ -56,7 +53,7 @@ fn is_made_by_servers(key: &ObjectKey) -> bool {
     let name = (key.namespace.as_str(), key.name.as_str());
     match key.kind.as_str() {
         "Service" => key.group.is_empty() && name == ("default", "kubernetes"),
-        "ConfigMap" => key.name == "kube-root-ca.crt",
+        "ConfigMap" => key.name == ROOT_CA,
         _ => false,
     }
 }
@@ -64,10 +61,10 @@ fn is_made_by_servers(key: &ObjectKey) -> bool {
 /// Whether a policy may select the object. The hub's own objects, those in `kube-*` and Helm's
 /// releases are no templates.
 pub(crate) fn may_be_template(key: &ObjectKey) -> bool {
-    let reserved = |name: &str| name.starts_with("kube-") || name == kogge_agent::SYSTEM_NAMESPACE;
+    let reserved = |name: &str| name.starts_with("kube-") || name == well_known::SYSTEM_NAMESPACE;
     let in_reserved = reserved(&key.namespace) || (key.kind == "Namespace" && reserved(&key.name));
     let is_own_kind = OWN_KINDS.contains(&key.kind.as_str());
-    let is_own_role = key.group == "rbac.authorization.k8s.io"
+    let is_own_role = key.group == RBAC_GROUP
         && (key.name.starts_with("system:")
             || key.kind.starts_with("Cluster") && OWN_ROLES.contains(&key.name.as_str()));
     let is_release = key.group.is_empty()

@@ -1,11 +1,9 @@
 //! The stored form of deletions that clusters have not carried out: one ConfigMap for each object.
 
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::KUBE_SYSTEM};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-/// It exists on every hub, and no policy selects its objects.
-const NAMESPACE: &str = "kube-system";
 const PREFIX: &str = "kogge-deletion-";
 
 /// The key of the record about an object.
@@ -16,16 +14,16 @@ pub(crate) fn record_key(deleted: &ObjectKey) -> ObjectKey {
 
 /// All records have a key that starts like this one.
 pub(crate) fn prefix() -> ObjectKey {
-    ObjectKey::new("", "ConfigMap", NAMESPACE, PREFIX)
+    ObjectKey::new("", "ConfigMap", KUBE_SYSTEM, PREFIX)
 }
 
 pub(crate) fn is_record(key: &ObjectKey) -> bool {
-    key.name.starts_with(PREFIX) && key.namespace == NAMESPACE && key.kind == "ConfigMap"
+    key.name.starts_with(PREFIX) && key.namespace == KUBE_SYSTEM && key.kind == "ConfigMap"
 }
 
 pub(crate) fn record(deleted: &ObjectKey, clusters: &Value) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap",
-        "metadata": {"name": record_key(deleted).name, "namespace": NAMESPACE},
+        "metadata": {"name": record_key(deleted).name, "namespace": KUBE_SYSTEM},
         "data": {"object": json!(deleted).to_string(), "clusters": clusters.to_string()}})
 }
 

@@ -6,7 +6,7 @@
 //! on the hub, since most repositories contain Flux's own installation.
 
 use kogge_client::Client;
-use kogge_model::{ObjectKey, command, object};
+use kogge_model::{ObjectKey, command, object, well_known::DEFINITION_GROUP};
 use serde_json::Value;
 
 use super::{bindings, cache::Cache};
@@ -14,7 +14,6 @@ use super::{bindings, cache::Cache};
 /// The annotation of a CustomResourceDefinition. Its value is `true`.
 pub const ON_CLUSTERS: &str = "kogge.dev/flux-on-clusters";
 
-pub(crate) const DEFINITION_GROUP: &str = "apiextensions.k8s.io";
 pub(crate) const DEFINITION: &str = "CustomResourceDefinition";
 
 /// The kinds that a definition can replace, each with the name of that definition.

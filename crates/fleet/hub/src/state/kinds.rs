@@ -27,6 +27,3 @@ pub(crate) fn secret_fields(secret: &Value) -> kogge_fetch::SecretData {
     let names = secret["data"].as_object().into_iter().flat_map(|it| it.keys());
     names.filter_map(|name| Some((name.clone(), secret_data(secret, name)?))).collect()
 }
-
-/// The label that names the cluster of an object in the fleet view.
-pub(crate) const CLUSTER_LABEL: &str = "kogge.dev/cluster";

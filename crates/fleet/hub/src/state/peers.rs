@@ -5,10 +5,9 @@ use std::{
     sync::{Arc, RwLock},
 };
 
-use kogge_api::{find_condition, work::ResourceBinding};
+use kogge_api::{condition, find_condition, work::ResourceBinding};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::{Reason, workload_affinity::Peer};
-use kogge_sync::health::SCHEDULED;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -62,7 +61,7 @@ pub(crate) fn peer(binding: &Value) -> Option<(ObjectKey, Peer)> {
     let ResourceBinding { metadata, spec, status, .. } =
         ResourceBinding::deserialize(binding).ok()?;
     let is_current = status.scheduler_observed_generation == metadata.generation;
-    let scheduled = find_condition(&status.conditions, SCHEDULED).filter(|_| is_current);
+    let scheduled = find_condition(&status.conditions, condition::SCHEDULED).filter(|_| is_current);
     let peer = Peer {
         name: format!("{} {}", spec.resource.kind, spec.resource.name),
         groups: serde_json::from_value(spec.workload_affinity_groups?).ok()?,

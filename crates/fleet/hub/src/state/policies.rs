@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, RwLock},
 };
 
-use kogge_api::{ConditionStatus, find_condition, fleet};
+use kogge_api::{ConditionStatus, condition, find_condition, fleet};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::{Claim, Cluster, Policy, PolicyIndex, PolicySpec, Template, cluster::Taint};
 use serde_json::Value;
@@ -292,7 +292,7 @@ pub(crate) fn policy(object: &Value) -> Option<Policy> {
 
 pub(crate) fn cluster(object: Value) -> Option<Cluster> {
     let it: fleet::Cluster = serde_json::from_value(object).ok()?;
-    let ready = find_condition(&it.status.conditions, "Ready");
+    let ready = find_condition(&it.status.conditions, condition::READY);
     let apis = it.status.api_enablements.iter().map(|group| {
         let kinds = group.resources.iter().map(|it| it.kind.clone());
         (group.group_version.clone(), kinds.collect())

@@ -2,22 +2,19 @@
 
 use kogge_apiserver::depth;
 use kogge_client::{Client, Error, Fault};
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known::KUBE_SYSTEM};
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 
-/// The Namespace whose annotations are the marks. Nobody can delete it.
-const MARKED_NAMESPACE: &str = "kube-system";
-
 /// Whether a step of an upgrade was done for this store.
 pub(crate) async fn is_done(client: &Client, mark: &str) -> Result<bool, Error> {
-    let marked = client.get(&namespaces(), "", MARKED_NAMESPACE).await?;
+    let marked = client.get(&namespaces(), "", KUBE_SYSTEM).await?;
     Ok(object::annotation(&marked, mark).is_some())
 }
 
 /// Marks a step of an upgrade, so that no later start repeats it.
 pub(crate) async fn mark_done(client: &Client, mark: &str) -> Result<(), Error> {
-    annotate(client, &namespaces(), ("", MARKED_NAMESPACE), &json!({mark: "true"})).await
+    annotate(client, &namespaces(), ("", KUBE_SYSTEM), &json!({mark: "true"})).await
 }
 
 /// Lists all objects of a kind, also those that an older release stored with too many levels.

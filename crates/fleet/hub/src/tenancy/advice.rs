@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::{Condition, set_condition};
-use kogge_model::{command, names, rbac::TENANT_ROLE, shell::Command};
+use kogge_model::{
+    command, names, rbac::TENANT_ROLE, shell::Command, well_known::SYSTEM_NAMESPACE,
+};
 use serde_json::json;
 
 use super::{Action, Identity, LIST, remedy::Remedy};

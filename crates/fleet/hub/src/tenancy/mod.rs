@@ -12,9 +12,8 @@ mod restored;
 mod rights;
 mod upgrade;
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_git::Access;
-use kogge_model::{ObjectKey, Resource};
+use kogge_model::{ObjectKey, Resource, well_known::SYSTEM_NAMESPACE};
 
 pub(crate) use self::{
     advice::{no_account, report},

@@ -3,6 +3,8 @@
 //! A tenant chooses the namespaces and kinds in its Git repository, and administrators paste the
 //! commands of conditions. So a right that leads to further rights gets no command.
 
+use kogge_model::well_known::RBAC_GROUP;
+
 use super::Action;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +36,7 @@ pub(super) fn of(home: &str, action: &Action<'_>, facts: Facts) -> Remedy {
     let (namespace, is_read) = (action.scope(), matches!(action.verb, "get" | "list"));
     let (group, plural) = (action.resource.group.as_str(), action.resource.plural.as_str());
     // Workloads and Flux's kinds act as any ServiceAccount of their namespace.
-    let takes_identity = matches!(group, "rbac.authorization.k8s.io" | "apps" | "batch")
+    let takes_identity = matches!(group, RBAC_GROUP | "apps" | "batch")
         || group.ends_with(".fluxcd.io")
         || group.ends_with(".karmada.io")
         || matches!(plural, "pods" | "replicationcontrollers" | "serviceaccounts");

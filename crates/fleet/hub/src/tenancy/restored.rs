@@ -4,9 +4,9 @@
 //! trusted namespaces, so a restored Kustomization may have no rights, and a restored policy may be
 //! in a reserved namespace.
 
-use kogge_api::{Condition, find_condition, flux::Kustomization};
+use kogge_api::{Condition, condition, find_condition, flux::Kustomization};
 use kogge_client::{Client, Error};
-use kogge_model::{Resource, object, text::list};
+use kogge_model::{Resource, object, text::list, well_known};
 use serde_json::Value;
 
 use crate::state::{flux, policies, recovery, reserved::Reserved};
@@ -35,7 +35,8 @@ pub(super) async fn unrestored(
 /// The HelmReleases that the hub runs itself.
 async fn releases(client: &Client) -> Result<Vec<Value>, Error> {
     let resource = client.resource_of_kind(kogge_release::GROUP, "HelmRelease").await?;
-    let definitions = client.resource_of_kind(flux::DEFINITION_GROUP, flux::DEFINITION).await?;
+    let definitions =
+        client.resource_of_kind(well_known::DEFINITION_GROUP, flux::DEFINITION).await?;
     match client.get(&definitions, "", &format!("{}.{}", resource.plural, resource.group)).await {
         Ok(definition) if flux::is_on_clusters(&definition) => Ok(Vec::new()),
         Err(error) if !error.is_not_found() => Err(error),
@@ -84,7 +85,8 @@ fn message(
 /// Whether the hub has the objects of a Kustomization, or is not meant to have them.
 fn is_restored(object: &Value) -> bool {
     let Ok(it) = serde_json::from_value::<Kustomization>(object.clone()) else { return false };
-    let is_ready = find_condition(&it.status.conditions, "Ready").is_some_and(Condition::is_true)
+    let is_ready = find_condition(&it.status.conditions, condition::READY)
+        .is_some_and(Condition::is_true)
         && it.metadata.generation <= it.status.observed_generation;
     // A hub that never applied it does not have its objects.
     let is_stopped = it.spec.suspend && !it.status.last_applied_revision.is_empty();
@@ -93,7 +95,7 @@ fn is_restored(object: &Value) -> bool {
 
 /// Like [`is_restored`], for a HelmRelease.
 fn is_released(it: &Value) -> bool {
-    let is_ready = object::condition(it, "Ready").is_some_and(|it| it["status"] == "True")
+    let is_ready = object::condition(it, condition::READY).is_some_and(|it| it["status"] == "True")
         && it["metadata"]["generation"] == it["status"]["observedGeneration"];
     let is_stopped =
         it["spec"]["suspend"] == true && !object::items(it, "/status/history").is_empty();

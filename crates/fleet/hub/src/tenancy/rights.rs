@@ -1,12 +1,11 @@
 //! Checks the rights of ServiceAccounts with the API server, and creates clients with these rights
 //! only.
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::flux::{GitRepository, Kustomization};
 use kogge_apiserver::{ApiServer, RequestInfo, User};
 use kogge_client::{Client, Error};
 use kogge_git::Access;
-use kogge_model::{ObjectKey, object, rbac::TENANT_ROLE};
+use kogge_model::{ObjectKey, object, rbac::TENANT_ROLE, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 use super::{

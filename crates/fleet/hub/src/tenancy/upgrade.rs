@@ -6,9 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_client::{Apply, Client, Error};
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use super::{LIST, is_system, uses_machine};

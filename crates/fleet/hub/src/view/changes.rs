@@ -1,9 +1,8 @@
 //! Checks patches, deletions and evictions for an object of the view, and converts them for its
 //! cluster. Pure.
 
+use kogge_model::well_known::CLUSTER_LABEL;
 use serde_json::Value;
-
-use crate::state::kinds::CLUSTER_LABEL;
 
 /// The fields that a patch may change, or name as a precondition, as JSON pointers.
 const PATCHABLE: [&str; 6] = [

@@ -1,9 +1,8 @@
 //! The names of clusters' objects on the fleet: `NAME.CLUSTER`. Pure.
 
 use kogge_apiserver::Resource;
+use kogge_model::well_known::CLUSTER_LABEL;
 use serde_json::{Value, json};
-
-use crate::state::kinds::CLUSTER_LABEL;
 
 /// Splits a name into the name on the cluster and the cluster. Clusters have no dot in their name.
 pub(super) fn split(name: &str) -> Option<(&str, &str)> {

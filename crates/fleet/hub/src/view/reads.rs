@@ -10,13 +10,14 @@ use kogge_apiserver::{
     LabelColumn, Mirror, Reading, RequestInfo, Resource, Source, User, View, ViewRequest, Withheld,
     resource_metrics, status::Failure,
 };
+use kogge_model::well_known::CLUSTER_LABEL;
 use tokio::time::timeout;
 
 use super::{
     FleetView, Located, is_viewed, metrics, names,
     responses::{self, MAX_OBJECT},
 };
-use crate::{access::ClusterApi, state::kinds::CLUSTER_LABEL};
+use crate::access::ClusterApi;
 
 const COLUMN: LabelColumn = LabelColumn { name: "Cluster", label: CLUSTER_LABEL, absent: "<hub>" };
 

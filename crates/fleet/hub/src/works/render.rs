@@ -4,19 +4,13 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use kogge_agent::link::{Handling, Mode, Work};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{CONFLICT_RESOLUTION, NAMESPACE_NAME_LABEL, RETAIN_REPLICAS},
+};
 use serde_json::{Value, json};
 
 use crate::state::reserved::{ALLOW_OVERWRITE, RESERVED};
-
-/// Karmada's label of a workload whose replicas an autoscaler on the cluster sets.
-const RETAIN_REPLICAS: &str = "resourcetemplate.karmada.io/retain-replicas";
-
-/// Karmada's annotation of an object that overrides its policy's conflict resolution.
-const CONFLICT_RESOLUTION: &str = "work.karmada.io/conflict-resolution";
-
-/// The API server of each cluster sets this label itself.
-const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
 pub(crate) type Labels = BTreeMap<String, String>;
 
@@ -94,7 +88,7 @@ pub(crate) fn namespace(name: &str, on_hub: Option<&Value>, variant: &Variant) -
     for map in ["labels", "annotations"] {
         let Some(entries) = on_hub.and_then(|it| it["metadata"][map].as_object()) else { continue };
         let mut entries = entries.clone();
-        for own in [NAMESPACE_NAME, RESERVED, ALLOW_OVERWRITE] {
+        for own in [NAMESPACE_NAME_LABEL, RESERVED, ALLOW_OVERWRITE] {
             entries.remove(own);
         }
         if !entries.is_empty() {

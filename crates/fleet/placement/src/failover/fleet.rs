@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::{Millis, NOT_READY, Settings, UNREACHABLE};
+use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
+
+use super::{Millis, Settings};
 use crate::cluster::Taint;
 
 /// The state of the hub's own connection to a cluster.
@@ -211,7 +213,7 @@ fn dead_after(cluster: &ObservedCluster, settings: &Settings) -> Millis {
 
 /// A cluster that the hub or another member reaches is alive, whatever others report.
 fn health(now: Millis, it: &ObservedCluster, settings: &Settings) -> ClusterHealth {
-    let dead_taint = it.taints.iter().find(|it| has(&it.taint, UNREACHABLE, "NoExecute"));
+    let dead_taint = it.taints.iter().find(|it| has(&it.taint, UNREACHABLE_TAINT, "NoExecute"));
     let patience = it.dead_after.filter(|time| settings.dead_after < *time);
     let is_spared = dead_taint.is_none() && patience.is_some_and(|time| now - it.since < time);
     match (it.link, &it.peer_state) {
@@ -302,7 +304,7 @@ fn still_held(
 /// Returns the taints set by others unchanged, and the planner's own taints for this health.
 fn taints(now: Millis, cluster: &ObservedCluster, health: &ClusterHealth) -> Vec<TimedTaint> {
     let is_own = |it: &&TimedTaint| {
-        let keys = [NOT_READY, UNREACHABLE];
+        let keys = [NOT_READY_TAINT, UNREACHABLE_TAINT];
         it.policy.is_none()
             && keys.contains(&it.taint.key.as_str())
             && it.taint.effect != "PreferNoSchedule"
@@ -311,10 +313,10 @@ fn taints(now: Millis, cluster: &ObservedCluster, health: &ClusterHealth) -> Vec
         return cluster.taints.clone();
     }
     let own: BTreeSet<(&str, &str)> = match health {
-        ClusterHealth::NotReady => BTreeSet::from([(NOT_READY, "NoSchedule")]),
-        ClusterHealth::Unreachable { .. } => BTreeSet::from([(UNREACHABLE, "NoSchedule")]),
+        ClusterHealth::NotReady => BTreeSet::from([(NOT_READY_TAINT, "NoSchedule")]),
+        ClusterHealth::Unreachable { .. } => BTreeSet::from([(UNREACHABLE_TAINT, "NoSchedule")]),
         ClusterHealth::Dead { .. } => {
-            BTreeSet::from([(UNREACHABLE, "NoSchedule"), (UNREACHABLE, "NoExecute")])
+            BTreeSet::from([(UNREACHABLE_TAINT, "NoSchedule"), (UNREACHABLE_TAINT, "NoExecute")])
         }
         _ => BTreeSet::new(),
     };

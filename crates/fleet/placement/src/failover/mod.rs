@@ -24,8 +24,6 @@ pub use tasks::{Change, Task};
 /// Milliseconds since 1970.
 pub type Millis = i64;
 
-pub use crate::cluster::{NOT_READY, UNREACHABLE};
-
 /// Limits and times that policies cannot change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {

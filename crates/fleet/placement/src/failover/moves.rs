@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
+
 use super::fleet::{ClusterHealth, Fleet, TimedTaint, earliest};
 use super::status::MoveStatus;
 use super::tasks::{Change, Task, change};
-use super::{Millis, NOT_READY, Settings, UNREACHABLE};
+use super::{Millis, Settings};
 use crate::filter::{show, tolerates};
 use crate::policy::{ApplicationFailover, ClusterFailover, Toleration};
 
@@ -334,5 +336,5 @@ impl Planner<'_> {
 
 /// Whether the planner or a ClusterTaintPolicy has set this taint.
 fn is_automatic(it: &TimedTaint) -> bool {
-    it.policy.is_some() || matches!(it.taint.key.as_str(), NOT_READY | UNREACHABLE)
+    it.policy.is_some() || matches!(it.taint.key.as_str(), NOT_READY_TAINT | UNREACHABLE_TAINT)
 }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use kogge_api::reason;
+
 use super::Millis;
 use super::fleet::Guard;
 
@@ -42,7 +44,7 @@ impl MoveStatus {
             Self::WaitsForTurn => "WaitsForTurn",
             Self::WaitsForApproval(_) => "WaitsForApproval",
             Self::ToleratedForever(_) => "Tolerated",
-            Self::NowhereElse(_) => "NowhereElse",
+            Self::NowhereElse(_) => reason::NOWHERE_ELSE,
             Self::KeepsData => "KeepsData",
             Self::Finished => "Finished",
         }

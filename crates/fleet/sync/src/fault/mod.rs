@@ -12,6 +12,7 @@ mod symptom;
 #[cfg(test)]
 mod tests;
 
+use kogge_api::condition;
 use kogge_model::{
     object::{condition_in, items, text},
     terminal::is_control,
@@ -24,9 +25,6 @@ pub use self::{
     sign::{Cause, Sign},
     symptom::{Kind, PROVISION, SETTLE, START, Symptom, has_ended, symptoms},
 };
-
-/// The condition of a template whose pods have a lasting fault on a cluster.
-pub const POD_FAILURE: &str = "PodFailure";
 
 const MAX_EXCERPT_CHARS: usize = 300;
 
@@ -44,7 +42,7 @@ pub struct Fault {
 
 /// Returns the message of a template's condition [`POD_FAILURE`].
 pub fn of_template(template: &Value) -> Option<&str> {
-    let found = condition_in(&template["status"], POD_FAILURE)?;
+    let found = condition_in(&template["status"], condition::POD_FAILURE)?;
     (found["status"] == "True").then(|| text(found, "/message"))
 }
 

@@ -1,10 +1,7 @@
 //! The ConfigMaps, Secrets and volume claims that a pod needs.
 
-use kogge_model::json::items;
+use kogge_model::{json::items, well_known::ROOT_CA};
 use serde_json::Value;
-
-/// Kubernetes adds this ConfigMap to each namespace and pod.
-const ROOT_CA: &str = "kube-root-ca.crt";
 
 /// Returns the names of the objects of a kind without which a pod cannot start. A pod can start
 /// without its `imagePullSecrets`.

@@ -3,6 +3,7 @@
 //! The result does not depend on the present time. So a caller can drop the pod, and judge later.
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_api::condition;
 use kogge_model::object::{condition_in, number, text};
 use serde_json::Value;
 
@@ -127,7 +128,8 @@ fn slow_start(pod: &Value) -> Option<Symptom<'_>> {
 }
 
 fn unready(pod: &Value) -> Option<Symptom<'_>> {
-    let ready = condition_in(&pod["status"], "Ready").filter(|it| it["status"] == "False")?;
+    let ready =
+        condition_in(&pod["status"], condition::READY).filter(|it| it["status"] == "False")?;
     // A startup probe has its own deadline. A container that has completed is never ready.
     let is_excused = |it: Container| {
         let has_completed = it.status["state"]["terminated"]["exitCode"] == 0;

@@ -1,7 +1,6 @@
 //! The faults of workloads, from the statuses that kubelets write.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object::is_ready;
 use serde_json::{Value, json};
 
 use super::*;

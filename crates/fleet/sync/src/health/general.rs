@@ -2,6 +2,7 @@
 //!
 //! Each known condition or phase gives a state, and the worst one counts.
 
+use kogge_api::condition;
 use kogge_model::object::{condition_in, items, number, text};
 use serde_json::Value;
 
@@ -9,7 +10,7 @@ use super::{Health, State, by_progress, holds};
 
 /// Conditions that are true for a healthy object.
 const GOOD: [&str; 12] = [
-    "Ready",
+    condition::READY,
     "Synced",
     "Available",
     "Healthy",
@@ -28,8 +29,8 @@ const BAD: [&str; 6] = ["Degraded", "Failed", "Failure", "Error", "Invalid", "In
 
 /// Other conditions that are false or missing for a healthy object.
 const UNSETTLED: [&str; 8] = [
-    "Stalled",
-    "Reconciling",
+    condition::STALLED,
+    condition::RECONCILING,
     "NotReady",
     "Fallback",
     "Conflicted",
@@ -39,7 +40,7 @@ const UNSETTLED: [&str; 8] = [
 ];
 
 /// The conditions that count beside a true `Ready`. Some controllers keep others as a history.
-const BESIDE_READY: [&str; 3] = ["Ready", "Synced", "Degraded"];
+const BESIDE_READY: [&str; 3] = [condition::READY, "Synced", "Degraded"];
 
 /// The fields of a status that name its state in one word.
 pub(crate) const PHASE_FIELDS: [&str; 4] = ["phase", "state", "health", "status"];
@@ -67,7 +68,7 @@ pub fn general(object: &Value) -> Option<Health> {
     if let Some(found) = by_progress(status) {
         return Some(found);
     }
-    let is_ready = holds(status, "Ready").is_some();
+    let is_ready = holds(status, condition::READY).is_some();
     let conditions = items(status, "/conditions").iter();
     let conditions = conditions.filter(|it| !is_ready || BESIDE_READY.contains(&text(it, "/type")));
     let conditions = conditions.filter_map(|it| by_condition(it, generation.unwrap_or(0)));
@@ -144,7 +145,7 @@ pub fn cause(status: &Value) -> String {
         kind if GOOD.contains(&kind) => it["status"] != "True",
         kind => is_bad_sign(kind) && it["status"] == "True",
     };
-    let ready = condition_in(status, "Ready").filter(is_bad);
+    let ready = condition_in(status, condition::READY).filter(is_bad);
     let message = status["message"].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
     let message = message.or_else(|| ready.or(all_conditions(status).find(is_bad)).map(describe));
     phase.into_iter().chain(message).collect::<Vec<_>>().join(": ")

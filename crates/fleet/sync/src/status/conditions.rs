@@ -4,6 +4,7 @@
 use std::fmt::Display;
 
 use jiff::Timestamp;
+use kogge_api::condition;
 use kogge_model::{
     object::{condition_in, text},
     text::list,
@@ -11,7 +12,7 @@ use kogge_model::{
 use serde_json::{Map, Value, json};
 
 use super::{Report, Template};
-use crate::fault::{Fault, POD_FAILURE};
+use crate::fault::Fault;
 
 /// The number of different faults that a condition names.
 const MAX_FAULTS: usize = 3;
@@ -80,7 +81,7 @@ pub fn add_pod_failure(
     if !others.is_empty() {
         parts.push(format!("other faults on {}", listed(&others)));
     }
-    push(status, POD_FAILURE, true, &first.reason, &parts.join("; "));
+    push(status, condition::POD_FAILURE, true, &first.reason, &parts.join("; "));
     keep_times(template.status, status, template.kind == "Deployment", now);
 }
 

@@ -2,6 +2,7 @@
 //! that another cluster does not share.
 
 use jiff::Timestamp;
+use kogge_api::condition;
 use kogge_model::object::{condition_in, items, text};
 use serde_json::{Map, Value, json};
 
@@ -56,7 +57,7 @@ pub(super) fn furthest_behind(
             doubt(it, absent.cluster);
         }
     }
-    if !has_generation && condition_in(&status, "Ready").is_none() {
+    if !has_generation && condition_in(&status, condition::READY).is_none() {
         show_silence(template, reports, &mut status, now);
     }
     Some(status)
@@ -72,11 +73,12 @@ fn show_silence(
     let silent: Vec<&str> = reports.iter().filter(|it| it.is_silent).map(|it| it.cluster).collect();
     let Some(fields) = status.as_object_mut().filter(|_| !silent.is_empty()) else { return };
     if let Some(Value::Array(all)) = fields.get_mut("conditions") {
-        all.retain(|it| it["type"] != "Reconciling");
+        all.retain(|it| it["type"] != condition::RECONCILING);
     }
     guard::wait_for(&silent, fields);
     // Most schemas of conditions require the time.
-    let before = condition_in(template.status, "Reconciling").filter(|it| it["status"] == "True");
+    let before =
+        condition_in(template.status, condition::RECONCILING).filter(|it| it["status"] == "True");
     let since = before.and_then(|it| it.get("lastTransitionTime").cloned());
     if let Some(added) = conditions(status).last() {
         added["lastTransitionTime"] = since.unwrap_or_else(|| json!(format!("{now:.0}")));
@@ -127,7 +129,9 @@ fn combine(it: &mut Value, reports: &[Report<'_>]) -> bool {
 
 /// Adds the conditions of other clusters for which kstatus, and so Helm, waits.
 fn add_troubles(status: &mut Value, reports: &[Report<'_>]) {
-    for (kind, is_bad) in [("Stalled", true), ("Reconciling", true), ("Ready", false)] {
+    for (kind, is_bad) in
+        [(condition::STALLED, true), (condition::RECONCILING, true), (condition::READY, false)]
+    {
         let is_trouble = |it: &&Value| (it["status"] == "True") == is_bad;
         let mut others = reports.iter().filter_map(|it| condition_in(it.status?, kind));
         let own = condition_in(status, kind).filter(is_trouble);

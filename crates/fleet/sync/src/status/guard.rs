@@ -3,6 +3,7 @@
 //! Counts cannot show everything: a silent cluster, a missing DaemonSet, or pods beside a share of
 //! zero. The template then has the `observedGeneration` before its own, for which every client waits.
 
+use kogge_api::condition;
 use kogge_model::object::number;
 use serde_json::{Map, Value};
 
@@ -30,7 +31,7 @@ pub(super) fn holds_back(
 pub(super) fn wait_for(clusters: &[&str], status: &mut Map<String, Value>) {
     if !clusters.is_empty() {
         let message = format!("waits for {}", conditions::listed(clusters));
-        conditions::push(status, "Reconciling", true, WAITS_FOR_CLUSTERS, &message);
+        conditions::push(status, condition::RECONCILING, true, WAITS_FOR_CLUSTERS, &message);
     }
 }
 

@@ -1,5 +1,6 @@
 //! The kinds with a status on the hub, and the kinds with a status in reports.
 
+use kogge_model::well_known::{CERTIFICATES_GROUP, DEFINITION_GROUP, RBAC_GROUP};
 use serde_json::{Map, Value};
 
 use super::{Report, Template, counts, others, pod};
@@ -25,21 +26,21 @@ const RULES: &[(&str, &str, Rule)] = &[
 
 /// Built-in kinds with a status for each cluster but none on the template.
 const SHOWN: [(&str, &str); 2] =
-    [("apiextensions.k8s.io", "CustomResourceDefinition"), ("", "ResourceQuota")];
+    [(DEFINITION_GROUP, "CustomResourceDefinition"), ("", "ResourceQuota")];
 
 /// The API groups of Kubernetes itself. Other groups under `k8s.io`, such as the Gateway API's,
 /// contain custom resources.
 const BUILT_IN: [&str; 22] = [
     "",
     "admissionregistration.k8s.io",
-    "apiextensions.k8s.io",
+    DEFINITION_GROUP,
     "apiregistration.k8s.io",
     "apps",
     "authentication.k8s.io",
     "authorization.k8s.io",
     "autoscaling",
     "batch",
-    "certificates.k8s.io",
+    CERTIFICATES_GROUP,
     "coordination.k8s.io",
     "discovery.k8s.io",
     "events.k8s.io",
@@ -47,7 +48,7 @@ const BUILT_IN: [&str; 22] = [
     "networking.k8s.io",
     "node.k8s.io",
     "policy",
-    "rbac.authorization.k8s.io",
+    RBAC_GROUP,
     "resource.k8s.io",
     "scheduling.k8s.io",
     "storage.k8s.io",

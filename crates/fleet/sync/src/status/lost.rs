@@ -1,6 +1,7 @@
 //! The status of objects on a dead cluster. Their pods and addresses no longer serve, as with pods
 //! on a dead node in Kubernetes.
 
+use kogge_api::{condition, reason};
 use serde_json::{Value, json};
 
 /// Fields about serving pods and addresses, which are removed. Counts of existing pods stay.
@@ -29,9 +30,9 @@ pub fn of_dead_cluster(status: &Value) -> Value {
     }
     let conditions = fields.get_mut("conditions").and_then(Value::as_array_mut);
     for it in conditions.into_iter().flatten() {
-        if it["type"] == "Available" || it["type"] == "Ready" {
+        if it["type"] == "Available" || it["type"] == condition::READY {
             it["status"] = json!("Unknown");
-            it["reason"] = json!("ClusterDead");
+            it["reason"] = json!(reason::CLUSTER_DEAD);
             it["message"] = json!("the cluster is dead");
         }
     }

@@ -1,5 +1,6 @@
 //! The status of a Pod that is a template: that of the cluster that is furthest behind.
 
+use kogge_api::condition;
 use kogge_model::object::{condition_in, items, text};
 use serde_json::{Map, Value, json};
 
@@ -35,12 +36,14 @@ pub(super) fn pod(
     if !conditions.is_empty() {
         let failed = reports.iter().find(|it| it.status.is_some_and(|it| it["phase"] == "Failed"));
         let conditions = conditions.iter().map(|it| match failed {
-            Some(copy) if it["type"] == "Ready" && it["status"] == "True" => json!({
-                "type": "Ready", "status": "False", "reason": "PodFailed",
+            Some(copy) if it["type"] == condition::READY && it["status"] == "True" => json!({
+                "type": condition::READY, "status": "False", "reason": "PodFailed",
                 "message": format!("the copy on {} has failed", copy.cluster)}),
-            None if it["type"] == "Ready" && reports.iter().any(|it| it.is_silent) => json!({
-                "type": "Ready", "status": "Unknown", "reason": "ClusterSilent",
-                "message": "a cluster does not answer"}),
+            None if it["type"] == condition::READY && reports.iter().any(|it| it.is_silent) => {
+                json!({
+                "type": condition::READY, "status": "Unknown", "reason": "ClusterSilent",
+                "message": "a cluster does not answer"})
+            }
             _ => select(it, &CONDITION_FIELDS).into(),
         });
         status.insert("conditions".to_owned(), conditions.collect());
@@ -50,7 +53,7 @@ pub(super) fn pod(
 fn progress(status: &Value) -> (Option<usize>, bool, bool) {
     let holds = |kind| condition_in(status, kind).is_some_and(|it| it["status"] == "True");
     let phase = PHASES.iter().position(|it| *it == text(status, "/phase"));
-    (phase, holds("PodScheduled"), holds("Ready"))
+    (phase, holds("PodScheduled"), holds(condition::READY))
 }
 
 fn select(object: &Value, fields: &[&str]) -> Map<String, Value> {

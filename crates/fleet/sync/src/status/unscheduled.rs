@@ -2,10 +2,10 @@
 //! reason.
 
 use jiff::Timestamp;
+use kogge_api::condition;
 use serde_json::{Map, Value};
 
 use super::{Template, conditions, finish, has_ended, kinds};
-use crate::health::SCHEDULED;
 
 /// The reason for a template without a cluster.
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +32,7 @@ pub fn unscheduled(
     let mut status = Map::new();
     rule(template, &[], &mut status);
     if template.group == "apps" || template.kind == "Job" {
-        conditions::push(&mut status, SCHEDULED, false, why.reason, why.message);
+        conditions::push(&mut status, condition::SCHEDULED, false, why.reason, why.message);
     } else if template.kind == "Pod" {
         conditions::push(&mut status, "PodScheduled", false, why.reason, why.message);
     }

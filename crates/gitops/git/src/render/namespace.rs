@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::well_known::{CERTIFICATES_GROUP, DEFINITION_GROUP, RBAC_GROUP};
 use serde_json::Value;
 
 use super::{RenderedObject, identity};
@@ -16,13 +17,13 @@ const CLUSTER_SCOPED: [(&str, &[&str]); 11] = [
         "admissionregistration.k8s.io",
         &["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"],
     ),
-    ("apiextensions.k8s.io", &["CustomResourceDefinition"]),
+    (DEFINITION_GROUP, &["CustomResourceDefinition"]),
     ("apiregistration.k8s.io", &["APIService"]),
-    ("certificates.k8s.io", &["CertificateSigningRequest"]),
+    (CERTIFICATES_GROUP, &["CertificateSigningRequest"]),
     ("networking.k8s.io", &["IngressClass"]),
     ("node.k8s.io", &["RuntimeClass"]),
     ("policy", &["PodSecurityPolicy"]),
-    ("rbac.authorization.k8s.io", &["ClusterRole", "ClusterRoleBinding"]),
+    (RBAC_GROUP, &["ClusterRole", "ClusterRoleBinding"]),
     ("scheduling.k8s.io", &["PriorityClass"]),
     ("storage.k8s.io", &["CSIDriver", "CSINode", "StorageClass", "VolumeAttachment"]),
 ];
@@ -64,7 +65,7 @@ pub(super) fn set(objects: &mut [RenderedObject], namespace: &str) {
             ("apiregistration.k8s.io", "APIService") => {
                 update(value.pointer_mut("/spec/service"), &|_| true);
             }
-            ("apiextensions.k8s.io", "CustomResourceDefinition") => {
+            (DEFINITION_GROUP, "CustomResourceDefinition") => {
                 let service = value.pointer_mut("/spec/conversion/webhook/clientConfig/service");
                 update(service, &|it| it.get("namespace").is_some());
             }
@@ -73,7 +74,7 @@ pub(super) fn set(objects: &mut [RenderedObject], namespace: &str) {
                     update(webhook.pointer_mut("/clientConfig/service"), &|it| services.has(it));
                 }
             }
-            ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
+            (RBAC_GROUP, "RoleBinding" | "ClusterRoleBinding") => {
                 for subject in list(value, "subjects") {
                     update(Some(subject), &|it| it["name"] == "default" || accounts.has(it));
                 }

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_api::flux::{
-    InvalidField, Kustomization, OWNER_NAME, OWNER_NAMESPACE, STRICT_SUBSTITUTE, SubstituteStrategy,
-};
+use kogge_api::flux::{InvalidField, Kustomization, STRICT_SUBSTITUTE, SubstituteStrategy};
+use kogge_model::well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE};
 use kogge_sops::Keys;
 use serde_json::Value;
 
@@ -25,8 +24,8 @@ impl Options {
             spec.field("commonMetadata")?;
         let mut labels = common.remove("labels").unwrap_or_default();
         if !it.metadata.name.is_empty() {
-            labels.insert(OWNER_NAME.to_owned(), it.metadata.name.clone());
-            labels.insert(OWNER_NAMESPACE.to_owned(), it.metadata.namespace.clone());
+            labels.insert(KUSTOMIZATION_NAME.to_owned(), it.metadata.name.clone());
+            labels.insert(KUSTOMIZATION_NAMESPACE.to_owned(), it.metadata.namespace.clone());
         }
         Ok(Self {
             target_namespace: spec.target_namespace.clone(),

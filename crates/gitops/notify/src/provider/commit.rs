@@ -1,7 +1,7 @@
 //! The status of a commit on GitHub, GitLab and Gitea.
 
 use http::Uri;
-use kogge_api::flux::Alert;
+use kogge_api::{flux::Alert, reason};
 use kogge_cel::Expression;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -91,7 +91,7 @@ impl GitHost {
         let is_pending = if event.is_commit_status {
             !event.is_success()
         } else if reports_result(event) {
-            matches!(event.reason.as_str(), "DependencyNotReady" | "Progressing")
+            matches!(event.reason.as_str(), reason::DEPENDENCY_NOT_READY | "Progressing")
         } else {
             return None;
         };
@@ -131,7 +131,7 @@ impl GitHost {
 fn reports_result(event: &Event) -> bool {
     let is_repair = matches!(
         event.reason.as_str(),
-        "PendingRelease" | "RollbackSucceeded" | "UninstallSucceeded"
+        reason::PENDING_RELEASE | reason::ROLLBACK_SUCCEEDED | reason::UNINSTALL_SUCCEEDED
     );
     event.kind != "Kustomization" && !event.reason.starts_with("Drift") && !is_repair
 }

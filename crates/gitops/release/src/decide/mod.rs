@@ -18,18 +18,19 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kogge_api::{
     ConditionStatus::Unknown,
+    condition,
     flux::{DriftMode, HelmRelease, HelmReleaseStatus},
+    reason,
 };
-use kogge_model::duration;
+use kogge_model::{duration, well_known::REQUESTED_AT};
 
 pub use self::record::{Finished, record};
 use self::{
     next::{Next, next},
-    status::{DRIFTED, Draft, READY, RECONCILING, RELEASED, REMEDIATED, STALLED, TEST_SUCCESS},
+    status::{DRIFTED, Draft, RELEASED, REMEDIATED, TEST_SUCCESS},
 };
 use crate::{stored::Storage, target::Target, wanted::Wanted};
 
-const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 const FORCE_AT: &str = "reconcile.fluxcd.io/forceAt";
 const RESET_AT: &str = "reconcile.fluxcd.io/resetAt";
 
@@ -100,7 +101,10 @@ pub struct Obstacle {
 impl Plan {
     /// Whether the release is as wanted. Only then is it compared with the hub's objects.
     pub fn is_settled(&self) -> bool {
-        self.status.conditions.iter().all(|it| it.kind != RECONCILING && it.kind != STALLED)
+        self.status
+            .conditions
+            .iter()
+            .all(|it| it.kind != condition::RECONCILING && it.kind != condition::STALLED)
     }
 }
 
@@ -150,13 +154,13 @@ pub fn decide(seen: &Observed<'_>) -> Plan {
         Next::Settled => settle(&mut draft, seen),
         Next::Stalled(reason, message) => {
             draft.summarize();
-            draft.remove(RECONCILING);
-            draft.set(STALLED, true, reason, message);
+            draft.remove(condition::RECONCILING);
+            draft.set(condition::STALLED, true, reason, message);
         }
         Next::Conflict(message) => {
-            draft.remove(RECONCILING);
-            draft.set(READY, false, "ReleaseConflict", &message);
-            draft.set(STALLED, true, "ReleaseConflict", message);
+            draft.remove(condition::RECONCILING);
+            draft.set(condition::READY, false, "ReleaseConflict", &message);
+            draft.set(condition::STALLED, true, "ReleaseConflict", message);
         }
         Next::Gone => draft.forget_release(),
     }
@@ -167,19 +171,22 @@ pub fn decide(seen: &Observed<'_>) -> Plan {
 pub fn blocked(it: &HelmRelease, obstacle: &Obstacle, now: Timestamp) -> Plan {
     let mut draft = Draft::new(it, now);
     let Obstacle { reason, message } = obstacle.clone();
-    let is_new = draft.get(READY).is_none_or(|it| it.message != message);
+    let is_new = draft.get(condition::READY).is_none_or(|it| it.message != message);
     draft.status.observed_generation = it.metadata.generation;
     annotation(it, REQUESTED_AT).clone_into(&mut draft.status.last_handled_reconcile_at);
-    draft.set(READY, false, reason, &message);
-    if matches!(reason, "AccessDenied" | "InvalidCELExpression" | "Unsupported") {
-        draft.remove(RECONCILING);
-        draft.set(STALLED, true, reason, &message);
+    draft.set(condition::READY, false, reason, &message);
+    if matches!(
+        reason,
+        reason::ACCESS_DENIED | reason::INVALID_CEL_EXPRESSION | condition::UNSUPPORTED
+    ) {
+        draft.remove(condition::RECONCILING);
+        draft.set(condition::STALLED, true, reason, &message);
     } else {
-        draft.remove(STALLED);
-        draft.set(RECONCILING, true, "Progressing", "Fulfilling prerequisites");
+        draft.remove(condition::STALLED);
+        draft.set(condition::RECONCILING, true, "Progressing", "Fulfilling prerequisites");
     }
-    if is_new && reason != "SourceNotReady" {
-        draft.event(reason != "DependencyNotReady", reason, message);
+    if is_new && reason != reason::SOURCE_NOT_READY {
+        draft.event(reason != reason::DEPENDENCY_NOT_READY, reason, message);
     }
     draft.plan(None)
 }
@@ -270,11 +277,11 @@ impl Draft<'_> {
 fn start(draft: &mut Draft<'_>, action: Action, seen: &Observed<'_>) {
     let timeout = duration::format_millis(timeout(seen.release, action));
     let message = format!("Running '{}' action with timeout of {timeout}", action.name());
-    draft.remove(STALLED);
-    draft.set(RECONCILING, true, "Progressing", &message);
+    draft.remove(condition::STALLED);
+    draft.set(condition::RECONCILING, true, "Progressing", &message);
     match action {
         Action::Install | Action::Upgrade | Action::Uninstall | Action::TakeOver => {
-            draft.set(READY, Unknown, "Progressing", message);
+            draft.set(condition::READY, Unknown, "Progressing", message);
         }
         Action::Test => {
             confirm_release(draft);
@@ -296,8 +303,8 @@ fn settle(draft: &mut Draft<'_>, seen: &Observed<'_>) {
     } else {
         report_drift(draft, seen.drift);
     }
-    draft.remove(RECONCILING);
-    draft.remove(STALLED);
+    draft.remove(condition::RECONCILING);
+    draft.remove(condition::STALLED);
     draft.summarize();
 }
 

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_api::flux::{HelmRelease, ReleaseSnapshot};
+use kogge_api::{
+    flux::{HelmRelease, ReleaseSnapshot},
+    reason,
+};
 use kogge_model::duration;
 
 use super::{
@@ -162,7 +165,14 @@ fn rolled_back(draft: &mut Draft<'_>, done: &Finished, storage: &Storage, versio
     }
     let start = format!("Helm rollback to previous release {release} with chart {chart}");
     match &done.result {
-        Ok(_) => draft.report(REMEDIATED, true, "RollbackSucceeded", format!("{start} succeeded")),
+        Ok(_) => {
+            draft.report(
+                REMEDIATED,
+                true,
+                reason::ROLLBACK_SUCCEEDED,
+                format!("{start} succeeded"),
+            );
+        }
         Err(it) => {
             draft.report(REMEDIATED, false, "RollbackFailed", format!("{start} failed: {it}"));
         }
@@ -177,7 +187,7 @@ fn remediated(draft: &mut Draft<'_>, done: &Finished) -> bool {
         draft.report(REMEDIATED, false, "UninstallFailed", format!("{start} failed: {error}"));
         return false;
     }
-    draft.report(REMEDIATED, true, "UninstallSucceeded", format!("{start} succeeded"));
+    draft.report(REMEDIATED, true, reason::UNINSTALL_SUCCEEDED, format!("{start} succeeded"));
     draft.status.inventory = None;
     if let Some(entry) = draft.status.history.first_mut() {
         entry.status = "uninstalled".into();
@@ -198,8 +208,8 @@ fn uninstalled(draft: &mut Draft<'_>, done: &Finished) -> bool {
         return false;
     }
     let message = format!("Helm uninstall succeeded {about}");
-    draft.set(RELEASED, false, "UninstallSucceeded", &message);
-    draft.event(false, "UninstallSucceeded", message);
+    draft.set(RELEASED, false, reason::UNINSTALL_SUCCEEDED, &message);
+    draft.event(false, reason::UNINSTALL_SUCCEEDED, message);
     draft.forget_release();
     true
 }
@@ -223,8 +233,8 @@ fn unlocked(draft: &mut Draft<'_>, done: &Finished) -> bool {
         Err(error) => format!("Unlock of {about} failed: {error}"),
     };
     draft.remove(TEST_SUCCESS);
-    draft.set(RELEASED, false, "PendingRelease", &message);
-    draft.event(done.result.is_err(), "PendingRelease", message);
+    draft.set(RELEASED, false, reason::PENDING_RELEASE, &message);
+    draft.event(done.result.is_err(), reason::PENDING_RELEASE, message);
     done.result.is_ok()
 }
 

@@ -2,21 +2,18 @@
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ConditionStatus, find_condition,
+    Condition, ConditionStatus, condition, find_condition,
     flux::{HelmRelease, HelmReleaseStatus, ReleaseSnapshot},
-    set_condition, whole_seconds,
+    reason, set_condition, whole_seconds,
 };
 use kogge_model::duration;
 
 use super::{Action, Event, Plan, policy::Policy};
 use crate::stored::Stored;
 
-pub(super) const READY: &str = "Ready";
 pub(super) const RELEASED: &str = "Released";
 pub(super) const TEST_SUCCESS: &str = "TestSuccess";
 pub(super) const REMEDIATED: &str = "Remediated";
-pub(super) const RECONCILING: &str = "Reconciling";
-pub(super) const STALLED: &str = "Stalled";
 pub(super) const DRIFTED: &str = "Drifted";
 
 /// The entries of a history without an earlier success.
@@ -76,7 +73,7 @@ impl<'a> Draft<'a> {
         let last = self.get(REMEDIATED).or(tested).or(self.get(RELEASED)).cloned();
         if let Some(last) = last {
             let status = if last.kind == REMEDIATED { false.into() } else { last.status };
-            self.set(READY, status, &last.reason, last.message);
+            self.set(condition::READY, status, &last.reason, last.message);
         }
     }
 
@@ -84,9 +81,14 @@ impl<'a> Draft<'a> {
         self.summarize();
         let interval = Policy::active(self.release, &self.status).retry_interval();
         let message = interval.map(|it| format!("retrying after {}", duration::format_millis(it)));
-        let message = message.or_else(|| self.get(READY).map(|it| it.message.clone()));
-        self.remove(STALLED);
-        self.set(RECONCILING, true, "ProgressingWithRetry", message.unwrap_or_default());
+        let message = message.or_else(|| self.get(condition::READY).map(|it| it.message.clone()));
+        self.remove(condition::STALLED);
+        self.set(
+            condition::RECONCILING,
+            true,
+            reason::PROGRESSING_WITH_RETRY,
+            message.unwrap_or_default(),
+        );
     }
 
     /// Marks the latest revision as released. Returns the reason and the message.

@@ -1,6 +1,11 @@
 //! Plays HelmReleases against a model of Helm.
 
-use kogge_api::{find_condition, flux::TestHook};
+use kogge_api::{
+    condition::{READY, RECONCILING, STALLED},
+    find_condition,
+    flux::TestHook,
+};
+use kogge_model::well_known::REQUESTED_AT;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

@@ -10,6 +10,7 @@ use kogge_client::chain;
 use kogge_git::{Access, Confined, Directory, Options};
 use kogge_model::{
     object,
+    well_known::HELM_HOOK,
     yaml::{self, Reading},
 };
 use serde_json::{Value, json};
@@ -77,7 +78,7 @@ fn post_render(it: &HelmRelease, rendered: &str) -> Result<Vec<Value>, String> {
 }
 
 fn is_hook(it: &Value) -> bool {
-    object::annotation(it, "helm.sh/hook").is_some()
+    object::annotation(it, HELM_HOOK).is_some()
 }
 
 fn for_helm(mut objects: Vec<Value>) -> String {

@@ -10,6 +10,7 @@ use futures::{StreamExt as _, stream};
 use http::{Response, Uri, header::CONTENT_LENGTH};
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::body::Frame;
+use kogge_api::condition;
 use serde_json::{Value, json};
 
 use super::gateway::Body;
@@ -74,11 +75,14 @@ fn show(it: &mut Value, judge: &Judge) {
     let condition = |kind, message| json!({"type": kind, "status": "True", "message": message});
     let first = match readiness {
         Readiness::Ready => None,
-        Readiness::InProgress(message) => Some(condition("Reconciling", message)),
-        Readiness::Failed(message) => Some(condition("Stalled", message)),
+        Readiness::InProgress(message) => Some(condition(condition::RECONCILING, message)),
+        Readiness::Failed(message) => Some(condition(condition::STALLED, message)),
     };
-    let is_generic =
-        |it: &&Value| ["Ready", "Reconciling", "Stalled"].iter().any(|kind| it["type"] == *kind);
+    let is_generic = |it: &&Value| {
+        [condition::READY, condition::RECONCILING, condition::STALLED]
+            .iter()
+            .any(|kind| it["type"] == *kind)
+    };
     let others =
         kogge_model::object::items(it, "/status/conditions").iter().filter(|it| !is_generic(it));
     let conditions: Vec<Value> = first.into_iter().chain(others.cloned()).collect();

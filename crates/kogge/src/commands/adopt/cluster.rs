@@ -1,10 +1,12 @@
 //! A cluster of the estate, and its join to the fleet.
 
 use anyhow::Context as _;
+use kogge_api::{condition, reason};
 use kogge_client::{Client, Credentials};
 use kogge_model::{
     command,
     object::{self, is_ready},
+    well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT},
 };
 use serde_json::{Value, json};
 
@@ -12,7 +14,7 @@ use super::requests::{find, merge, wait};
 use crate::commands::join::{Facts, Join};
 
 /// The hub sets these taints by its own observations.
-const HEALTH_TAINTS: [&str; 2] = ["cluster.karmada.io/not-ready", "cluster.karmada.io/unreachable"];
+const HEALTH_TAINTS: [&str; 2] = [NOT_READY_TAINT, UNREACHABLE_TAINT];
 
 pub struct Cluster {
     pub name: String,
@@ -99,7 +101,7 @@ pub fn facts(original: &Value, on_hub: &Value) -> Value {
 
 /// Returns a ready Cluster with these facts, and with the APIs of `known`.
 fn expected(known: &Value, facts: &Value) -> Value {
-    let ready = json!({"type": "Ready", "status": "True", "reason": "ClusterReady", "message": "",
+    let ready = json!({"type": condition::READY, "status": "True", "reason": reason::CLUSTER_READY, "message": "",
         "lastTransitionTime": known["metadata"]["creationTimestamp"]});
     let mut cluster = json!({"apiVersion": known["apiVersion"], "kind": known["kind"],
         "metadata": known["metadata"], "spec": facts["spec"],

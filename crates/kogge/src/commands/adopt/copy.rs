@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, ensure};
 use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
 use kogge_hub::{ON_CLUSTERS, RECOVERED, handed_over, pull::RECOVERY_PATH};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::LAST_APPLIED};
 use kogge_sync::{fields::entries, order, strip::strip};
 use serde_json::{Value, json};
 
 use super::requests::{MANAGER, all, create, find, merge, resource_of, wait};
 
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 const JOB_TTL: &str = "ttlSecondsAfterFinished";
 
 pub const POLICIES: [&str; 4] =

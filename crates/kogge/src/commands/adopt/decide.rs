@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kogge_agent::{FIELD_MANAGER, link::Mode};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::NAMESPACE_NAME_LABEL};
 use kogge_sync::{diff::changed_fields, fields::entries, strip::strip};
 use serde_json::{Map, Value};
 
@@ -143,9 +143,8 @@ fn own_fields(object: &Value) -> Option<&Value> {
 
 /// The part of an object that the takeover must not change.
 fn content(tool: &Tool, object: &Value, wanted: &Wanted) -> Value {
-    let is_mark = |it: &str| {
-        (tool.is_record)(it) || tool::is_kogges(it) || it == "kubernetes.io/metadata.name"
-    };
+    let is_mark =
+        |it: &str| (tool.is_record)(it) || tool::is_kogges(it) || it == NAMESPACE_NAME_LABEL;
     let mut content = strip(tool::without(object.clone(), is_mark));
     if let Some(Value::Object(spec)) = content.get_mut("spec") {
         spec.retain(|name, _| !wanted.initial.contains(name));

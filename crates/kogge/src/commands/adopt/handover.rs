@@ -4,9 +4,9 @@
 //! cannot delete it before the hub has its template. The agent's first apply adds the label.
 
 use anyhow::anyhow;
-use kogge_agent::{FIELD_MANAGER, MANAGED_LABEL};
+use kogge_agent::FIELD_MANAGER;
 use kogge_client::{Client, Error};
-use kogge_model::{command, object};
+use kogge_model::{command, object, well_known::MANAGED_LABEL};
 use kogge_sync::fields::{owns, paths};
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kogge_agent::{FIELD_MANAGER, link::Work};
 use kogge_client::{Apply, Client, Error};
 use kogge_hub::Rehearsal;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, well_known};
 use kogge_sync::{
     cluster_fields::{self, Ownership, Scaler},
     env,
@@ -78,7 +78,7 @@ async fn dry_run(
     kept: &mut Vec<String>,
 ) -> Result<Trial, Error> {
     env::remove_duplicates(&mut manifest);
-    manifest["metadata"]["labels"][kogge_agent::MANAGED_LABEL] = "true".into();
+    manifest["metadata"]["labels"][well_known::MANAGED_LABEL] = "true".into();
     let scaler =
         if cluster_fields::is_scaled_by_program(live) { Scaler::Program } else { Scaler::None };
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };

@@ -10,7 +10,7 @@ use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::{Error, Fault};
 use kogge_hub::pull::APPROVED_WITH_WARNING;
-use kogge_model::{Resource, backoff::Backoff, object};
+use kogge_model::{Resource, backoff::Backoff, object, well_known::CERTIFICATES_GROUP};
 use kube::Client;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
@@ -73,7 +73,7 @@ async fn send(hub: &Client, request: http::Result<http::Request<Vec<u8>>>) -> ku
 
 fn requests() -> Resource {
     let kind = "CertificateSigningRequest";
-    Resource::new("certificates.k8s.io", "v1", kind, "certificatesigningrequests", false)
+    Resource::new(CERTIFICATES_GROUP, "v1", kind, "certificatesigningrequests", false)
 }
 
 /// Returns the certificate, PEM. The request may exist already.

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use kogge_apiserver::pki;
 use kogge_client::Client;
 use kogge_hub::pull::{AUTHORITY_PATH, Introduction};
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known::KUBE_SYSTEM};
 use tokio::time::sleep;
 
 use super::{
@@ -118,7 +118,7 @@ impl Args {
 async fn cluster_id(member: &Client) -> String {
     let namespaces = Resource::namespaces();
     loop {
-        match member.get(&namespaces, "", "kube-system").await {
+        match member.get(&namespaces, "", KUBE_SYSTEM).await {
             Ok(found) => return object::uid(&found).to_owned(),
             Err(error) => {
                 tracing::warn!(error = error.chain(), "waiting for the cluster");

@@ -89,7 +89,7 @@ fn progress_of(parts: &[Backup]) -> String {
     let (done, running): (Vec<_>, Vec<_>) =
         parts.iter().partition(|it| it.status.phase.is_finished());
     let objects = parts.iter().filter_map(|it| it.status.progress).map(|it| it.items_backed_up);
-    let objects = count(objects.sum(), "object");
+    let objects = count(objects.sum::<u64>(), "object");
     let waits = running.iter().map(|it| &it.status.message).find(|it| !it.is_empty());
     let waits = waits.map(|it| format!("; {it}")).unwrap_or_default();
     format!("{} of {} done, {objects}{waits}", done.len(), parts.len())

@@ -3,8 +3,8 @@
 use std::io::Write;
 
 use anyhow::{Context as _, bail};
-use kogge_backup::names::{self, API_VERSION, NAMESPACE};
-use kogge_model::object;
+use kogge_backup::names::{self, API_VERSION};
+use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use super::{
@@ -38,7 +38,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
 
 async fn delete(hub: &Hub, name: &str) -> anyhow::Result<()> {
     let request = json!({"apiVersion": API_VERSION, "kind": "DeleteBackupRequest",
-        "metadata": {"generateName": format!("{name}-"), "namespace": NAMESPACE,
+        "metadata": {"generateName": format!("{name}-"), "namespace": SYSTEM_NAMESPACE,
             "labels": {names::BACKUP_NAME_LABEL: names::label_value(name)}},
         "spec": {"backupName": name}});
     let request = hub.create(Kind::DeleteRequest, &request).await?;

@@ -3,15 +3,17 @@
 use std::{collections::BTreeSet, io::Write, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use kogge_backup::names::{BACKUP_USER, RESTORE_USER};
 use kogge_client::{Apply, Client};
-use kogge_model::{ObjectKey, Resource, command, object, terminal::printable, yaml};
+use kogge_model::{
+    ObjectKey, Resource, command, object,
+    terminal::printable,
+    well_known::{BACKUP_USER, RBAC_GROUP, RESTORE_USER},
+    yaml,
+};
 use serde_json::{Value, json};
 
 use super::{access::hub::Hub, follow::poll, request};
 use crate::{commands::placing, kubeconfig::Target};
-
-const RBAC: &str = "rbac.authorization.k8s.io";
 
 const CLUSTER_NAMES: &str = "/spec/placement/clusterAffinity/clusterNames";
 
@@ -32,7 +34,7 @@ pub struct Args {
     /// Clusters to add, as a,b or eu-* [default: that of the context, or all, also future ones]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = request::pattern)]
     cluster: Vec<String>,
-    /// Only print the RBAC objects, which the owner of a cluster can apply there
+    /// Only print the RBAC_GROUP objects, which the owner of a cluster can apply there
     #[arg(long, conflicts_with = "cluster")]
     print: bool,
 }
@@ -102,7 +104,7 @@ async fn grant(
 ) -> anyhow::Result<String> {
     let clusters = request::clusters(hub, patterns).await?;
     let added = (!patterns.is_empty()).then_some(clusters.as_slice());
-    // The policy is first, so that no wider policy places the RBAC objects.
+    // The policy is first, so that no wider policy places the RBAC_GROUP objects.
     for object in [&right.policy(old, added)].into_iter().chain(rbac) {
         let resource =
             hub.resource(object::text(object, "/apiVersion"), object::text(object, "/kind"));
@@ -181,13 +183,13 @@ impl Right {
             }
             Self::Write => json!([{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]),
         };
-        let (api_version, metadata) = (format!("{RBAC}/v1"), json!({"name": self.name()}));
+        let (api_version, metadata) = (format!("{RBAC_GROUP}/v1"), json!({"name": self.name()}));
         [
             json!({"apiVersion": api_version, "kind": "ClusterRole", "metadata": metadata,
                 "rules": rules}),
             json!({"apiVersion": api_version, "kind": "ClusterRoleBinding", "metadata": metadata,
-                "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": self.name()},
-                "subjects": [{"apiGroup": RBAC, "kind": "User", "name": self.user()}]}),
+                "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": self.name()},
+                "subjects": [{"apiGroup": RBAC_GROUP, "kind": "User", "name": self.user()}]}),
         ]
     }
 

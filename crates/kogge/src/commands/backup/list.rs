@@ -87,7 +87,7 @@ fn unprotected(sources: &[Protection], now: Timestamp) -> String {
 }
 
 fn with_titles(titles: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
-    let mut table = vec![titles.iter().map(|it| it.to_uppercase()).collect()];
+    let mut table: Vec<Vec<String>> = vec![titles.iter().map(|it| it.to_uppercase()).collect()];
     table.extend(rows.into_iter().map(|row| row.iter().map(|it| printable(it)).collect()));
     Table::KUBECTL.format(&table)
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{bail, ensure};
 use kogge_backup::{BackupSpec, GoDuration, names};
 use kogge_client::Client;
-use kogge_model::{duration::parse_flag, glob::Syntax, object};
+use kogge_model::{duration::parse_flag, glob::Syntax, object, well_known};
 
 use super::{
     access::{
@@ -58,7 +58,7 @@ impl Request {
     /// Returns the annotations that select the sources.
     pub fn annotations(&self, hub: &Hub) -> BTreeMap<String, String> {
         let (key, value) = match self.single_cluster(hub) {
-            Some(cluster) => (names::CLUSTER, cluster.clone()),
+            Some(cluster) => (well_known::CLUSTER_LABEL, cluster.clone()),
             None if self.hub_only => return BTreeMap::new(),
             None if self.clusters.is_empty() => (names::CLUSTERS, "*".to_owned()),
             None => (names::CLUSTERS, self.clusters.join(",")),

@@ -1,9 +1,9 @@
 //! The output of `-o json`, `-o yaml` and `-o name`. Pure.
 
 use kogge_model::{
-    ObjectKey,
-    object::{self, CLUSTER_LABEL},
+    ObjectKey, object,
     terminal::{filtered, printable},
+    well_known::CLUSTER_LABEL,
 };
 use serde_json::{Value, json};
 

@@ -2,7 +2,6 @@
 
 use std::{path::Path, time::Duration};
 
-use jiff::{Span, SpanRelativeTo};
 use kogge_archive::Bounds;
 use kogge_hub::Hub;
 use kogge_model::{Quantity, duration::parse_flag};

@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use jiff::{SignedDuration, Timestamp};
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_client::Client;
 use kogge_hub::ACCOUNT;
-use kogge_model::{Resource, object};
+use kogge_model::{
+    Resource, object,
+    well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, RBAC_GROUP, SYSTEM_NAMESPACE},
+};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::{changes::Changes, namespace_object};
 use crate::clock;
-
-const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// The requested lifetime of the hub's token. The cluster may issue a shorter one.
 const TOKEN_SECONDS: u32 = 365 * 24 * 3600;
@@ -35,11 +35,12 @@ pub(super) async fn create(cluster: &Client, changes: &mut Changes) -> anyhow::R
     let binding = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
         "metadata": {"name": ACCOUNT},
-        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "cluster-admin"},
+        "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": "cluster-admin"},
         "subjects": [{"kind": "ServiceAccount", "name": ACCOUNT, "namespace": SYSTEM_NAMESPACE}],
     });
     let accounts = Resource::service_accounts();
-    let bindings = Resource::new(RBAC, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
+    let bindings =
+        Resource::new(RBAC_GROUP, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
     let failed = "could not create the hub's account on the cluster";
     changes.apply(cluster, &Resource::namespaces(), &namespace_object()).await.context(failed)?;
     changes.apply(cluster, &accounts, &account).await.context(failed)?;
@@ -79,9 +80,9 @@ pub(super) async fn create(cluster: &Client, changes: &mut Changes) -> anyhow::R
 async fn from_secret(cluster: &Client, changes: &mut Changes) -> anyhow::Result<String> {
     let secrets = Resource::secrets();
     let secret = json!({"apiVersion": "v1", "kind": "Secret",
-        "type": "kubernetes.io/service-account-token",
+        "type": ACCOUNT_TOKEN_TYPE,
         "metadata": {"name": SECRET, "namespace": SYSTEM_NAMESPACE,
-            "annotations": {"kubernetes.io/service-account.name": ACCOUNT}}});
+            "annotations": {ACCOUNT_NAME: ACCOUNT}}});
     changes.apply(cluster, &secrets, &secret).await?;
     let filled = async {
         loop {

@@ -17,14 +17,17 @@ use std::{
 
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_agent::SYSTEM_NAMESPACE;
-use kogge_apiserver::user::CLUSTER_ADMINS;
 use kogge_client::{Apply, Client, Credentials};
 use kogge_hub::{
     ENDPOINT, EndpointRecord,
     pull::{IDENTITY_PATH, set_location},
 };
-use kogge_model::{Resource, command, duration::parse_flag, object::text};
+use kogge_model::{
+    Resource, command,
+    duration::parse_flag,
+    object::text,
+    well_known::{CLUSTER_ADMINS, KUBE_SYSTEM, SYSTEM_NAMESPACE},
+};
 use serde_json::{Value, json};
 
 use self::{changes::Changes, ready::Readiness};
@@ -284,7 +287,7 @@ pub async fn check_version(cluster: &Client) -> anyhow::Result<()> {
 pub async fn cluster_id(cluster: &Client) -> anyhow::Result<String> {
     let namespaces = Resource::namespaces();
     let system = cluster
-        .get(&namespaces, "", "kube-system")
+        .get(&namespaces, "", KUBE_SYSTEM)
         .await
         .context("could not read namespace kube-system, whose uid identifies the cluster")?;
     Ok(kogge_model::object::uid(&system).to_owned())

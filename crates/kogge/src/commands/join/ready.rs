@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use kogge_api::condition;
 use kogge_client::Client;
 use kogge_model::{Resource, object};
 use serde_json::Value;
@@ -59,7 +60,7 @@ impl<'a> Readiness<'a> {
 
 /// Returns the reason why a cluster is not Ready.
 fn fault(cluster: &Value) -> Option<String> {
-    let Some(ready) = object::condition(cluster, "Ready") else {
+    let Some(ready) = object::condition(cluster, condition::READY) else {
         return Some("the hub has not examined it".to_owned());
     };
     let text = |pointer| object::text(ready, pointer);

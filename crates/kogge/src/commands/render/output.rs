@@ -1,7 +1,7 @@
 //! Prints the objects. Users compare this output between releases, so it must not change.
 
 use kogge_git::RenderedObject;
-use kogge_model::{ObjectKey, yaml};
+use kogge_model::{ObjectKey, well_known::DEFINITION_GROUP, yaml};
 use serde_json::{Value, json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -12,7 +12,7 @@ pub enum Format {
 
 /// These come first, so that `kubectl apply` accepts the output.
 const FIRST: [(&str, &str); 2] =
-    [("apiextensions.k8s.io", "CustomResourceDefinition"), ("", "Namespace")];
+    [(DEFINITION_GROUP, "CustomResourceDefinition"), ("", "Namespace")];
 
 pub fn text(objects: Vec<RenderedObject>, format: Format) -> String {
     let mut objects: Vec<Value> = objects.into_iter().map(|it| it.value).collect();

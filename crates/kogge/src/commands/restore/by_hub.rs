@@ -5,7 +5,7 @@ use std::io::Write;
 use anyhow::{Context as _, bail, ensure};
 use kogge_backup::{Mode, Report, Restore, RestorePhase, RestoreStatus, Results, Source, names};
 use kogge_bucket::{File, read_restore_file};
-use kogge_model::text::count;
+use kogge_model::{text::count, well_known};
 use serde_json::json;
 
 use crate::commands::backup::{
@@ -24,7 +24,7 @@ pub async fn run(
     output: Output,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
-    let key = if *target == Source::Hub { names::TARGET } else { names::CLUSTER };
+    let key = if *target == Source::Hub { names::TARGET } else { well_known::CLUSTER_LABEL };
     wanted.metadata.annotations.insert(key.to_owned(), target.name().to_owned());
     let name = start(hub, wanted).await?;
     let mut line = ProgressLine::start();

@@ -19,12 +19,9 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use kogge_apiserver::{
-    User,
-    authn::StaticTokens,
-    user::{ADMIN, CLUSTER_ADMINS},
-};
+use kogge_apiserver::{User, authn::StaticTokens, user::ADMIN};
 use kogge_hub::Tenancy;
+use kogge_model::well_known::CLUSTER_ADMINS;
 use kogge_store::Embedded;
 use serde_json::json;
 use tokio::task::JoinSet;

@@ -5,11 +5,13 @@ use std::{fs, path::Path};
 use anyhow::Context as _;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_client::{Apply, Client};
 use kogge_git::Author;
 use kogge_hub::{ENDPOINT, EndpointRecord};
-use kogge_model::yaml::{self, Reading};
+use kogge_model::{
+    well_known::{OS_LABEL, SYSTEM_NAMESPACE},
+    yaml::{self, Reading},
+};
 use serde_json::{Value, json};
 
 use super::members::Member;
@@ -100,7 +102,7 @@ fn sample_objects(url: &str) -> [Value; 4] {
             "metadata": {"name": "kubernetes-autoscaler"},
             "spec": {
                 "scaleDownUnneededWorkloads": true,
-                "nodeSelector": {"kubernetes.io/os": "linux"},
+                "nodeSelector": {OS_LABEL: "linux"},
                 "minAvailable": 1, "maxAvailable": 10, "minPods": 5, "maxPods": 50,
                 "scaleDownUnneededTime": "10s",
             },

@@ -2,9 +2,12 @@
 
 use std::{io::Write, time::Duration};
 
-use kogge_agent::SYSTEM_NAMESPACE;
+use kogge_api::condition;
 use kogge_client::Client;
-use kogge_model::object::{self, is_true};
+use kogge_model::{
+    object::{self, is_true},
+    well_known::SYSTEM_NAMESPACE,
+};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -33,7 +36,7 @@ pub fn clusters(members: &[Member]) -> Step<'_> {
         kind: "Cluster",
         namespace: "",
         names: members.iter().map(|it| it.name.as_str()).collect(),
-        condition: "Ready",
+        condition: condition::READY,
     }
 }
 
@@ -45,7 +48,7 @@ pub fn sample() -> [Step<'static>; 2] {
             kind: "Kustomization",
             namespace: SYSTEM_NAMESPACE,
             names: vec![PROJECT],
-            condition: "Ready",
+            condition: condition::READY,
         },
         Step {
             text: "the sample runs on every cluster",

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, bail};
 use kogge_client::{Client, Error};
 use kogge_model::{
-    ObjectKey, Resource, command,
-    object::{self, CLUSTER_LABEL},
+    ObjectKey, Resource, command, object,
+    well_known::{CLUSTER_LABEL, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use kogge_why::{Observed, VolumeClaim, volume_claims};
 use serde_json::Value;
@@ -16,9 +16,6 @@ use crate::kinds::resource_named;
 const CLUSTER_VERSION: &str = "cluster.karmada.io/v1alpha1";
 const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
 const SOURCE_VERSION: &str = "kustomize.toolkit.fluxcd.io/v1";
-/// The label of objects that a Kustomization created.
-const SOURCE_NAME: &str = "kustomize.toolkit.fluxcd.io/name";
-const SOURCE_NAMESPACE: &str = "kustomize.toolkit.fluxcd.io/namespace";
 
 /// The kinds that are placed together with the workloads that refer to them.
 const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim"];
@@ -155,7 +152,8 @@ async fn clusters(client: &Client, found: &Value, binding: &Value) -> Result<Vec
 /// Returns the Kustomization that created an object, or null.
 async fn source(client: &Client, found: &Value) -> Result<Value, Error> {
     let label = |key| object::label(found, key);
-    let (Some(name), Some(namespace)) = (label(SOURCE_NAME), label(SOURCE_NAMESPACE)) else {
+    let (Some(name), Some(namespace)) = (label(KUSTOMIZATION_NAME), label(KUSTOMIZATION_NAMESPACE))
+    else {
         return Ok(Value::Null);
     };
     let resource = client.resource(SOURCE_VERSION, "Kustomization").await?;

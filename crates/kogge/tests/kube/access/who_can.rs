@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use futures::{StreamExt as _, stream};
 use kogge_checks::{
-    Cluster, Object, Snapshot, Target, items,
+    Cluster, Object, Snapshot, Target,
     rbac::{self, Request},
-    text,
 };
+use kogge_model::json::{items, text};
 use serde_json::json;
 
 use super::{

@@ -1,5 +1,6 @@
 //! HorizontalPodAutoscalers that cannot scale, and disruption budgets that block every drain.
 
+use kogge_api::{condition, reason};
 use kogge_model::{
     json::{count, text},
     object::group_of,
@@ -39,18 +40,18 @@ pub const BUDGET_BLOCKS: Rule = Rule {
 
 fn inactive(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let finding = |hpa: &Object| {
-        let mut failures = ["AbleToScale", "ScalingActive"]
+        let mut failures = [condition::ABLE_TO_SCALE, condition::SCALING_ACTIVE]
             .into_iter()
             .filter_map(|it| condition_is(hpa, it, "False"));
         // A target without replicas turns its autoscaler off.
         let failure = failures.find(|it| {
-            it["reason"] != "ScalingDisabled" && has_lasted(it, PROVISION, snapshot.now)
+            it["reason"] != reason::SCALING_DISABLED && has_lasted(it, PROVISION, snapshot.now)
         })?;
         let (reason, message) = (text(&failure["reason"]), text(&failure["message"]));
         let finding =
             described(hpa, format!("The autoscaler cannot scale: {}", explanation(failure)))
                 .cause(reason);
-        Some(if reason == "FailedGetScale" {
+        Some(if reason == reason::FAILED_GET_SCALE {
             finding.advice("Correct scaleTargetRef.")
         } else if message.contains("missing request") || message.contains("missing pod-level") {
             // The workload needs the change, so the finding is about it.
@@ -86,11 +87,13 @@ fn target(hpa: &Object) -> Key {
 
 fn at_maximum(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let finding = |hpa: &Object| {
-        let (limited, most) =
-            (condition_is(hpa, "ScalingLimited", "True")?, count(&hpa["spec"]["maxReplicas"]));
+        let (limited, most) = (
+            condition_is(hpa, condition::SCALING_LIMITED, "True")?,
+            count(&hpa["spec"]["maxReplicas"]),
+        );
         let has_range = hpa["spec"]["minReplicas"].as_i64().unwrap_or(1) < most;
         (has_range
-            && limited["reason"] == "TooManyReplicas"
+            && limited["reason"] == reason::TOO_MANY_REPLICAS
             && has_lasted(limited, START, snapshot.now))
         .then(|| {
             described(hpa, format!("The load needs more than the maximum of {most} replicas."))

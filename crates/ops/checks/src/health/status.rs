@@ -1,7 +1,7 @@
 //! Conditions and times of objects, and the parts that all health rules share.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::{json::text, object::condition};
+use kogge_model::{json::text, object::condition, well_known::MANAGED_LABEL};
 pub use kogge_sync::fault::{PROVISION, SETTLE, START, excerpt};
 use serde_json::Value;
 
@@ -75,7 +75,7 @@ pub fn described(object: &Object, message: impl Into<String>) -> Finding {
 /// manages `user`, so that it mends all clusters.
 pub fn create_for(user: Option<&Object>, arguments: &[&str]) -> Mend {
     let words = ["kubectl", "create"].iter().chain(arguments);
-    Mend::Run(if user.is_some_and(|it| it.label("kogge.dev/managed") == Some("true")) {
+    Mend::Run(if user.is_some_and(|it| it.label(MANAGED_LABEL) == Some("true")) {
         Command::line(words)
     } else {
         Command::kubectl(words.skip(1))

@@ -1,7 +1,7 @@
 //! Volume claims without a volume.
 
 use jiff::Timestamp;
-use kogge_model::json::text;
+use kogge_model::{json::text, well_known::SELECTED_NODE};
 use kogge_sync::fault::references::required;
 
 use super::events::Warnings;
@@ -88,7 +88,7 @@ fn pending<'a>(
     };
     // Such a claim is pending by design until the scheduler has selected a node for its first pod.
     let is_due = class["volumeBindingMode"] != "WaitForFirstConsumer"
-        || claim.annotation("volume.kubernetes.io/selected-node").is_some()
+        || claim.annotation(SELECTED_NODE).is_some()
             && cluster.within(POD, claim.namespace()).iter().any(waits_for_it);
     is_due.then(|| {
         let message =

@@ -11,7 +11,10 @@ use std::{
     net::IpAddr,
 };
 
-use kogge_model::{Labels, labels_of};
+use kogge_model::{
+    Labels, labels_of,
+    well_known::{KUBE_SYSTEM, NAMESPACE_NAME_LABEL},
+};
 
 use super::{
     policy::{Direction, Peer, Policy, Rule},
@@ -98,7 +101,7 @@ impl<'a> Network<'a> {
             let object = cluster.get(kinds::NAMESPACE, "", name);
             let mut labels =
                 object.map(|it| labels_of(&it["metadata"]["labels"])).unwrap_or_default();
-            labels.insert("kubernetes.io/metadata.name".to_owned(), name.to_owned());
+            labels.insert(NAMESPACE_NAME_LABEL.to_owned(), name.to_owned());
             (name.to_owned(), labels)
         };
         let namespaces = names.into_iter().map(labels).collect();
@@ -108,7 +111,7 @@ impl<'a> Network<'a> {
     /// The pods of the cluster's DNS.
     pub fn dns(&self) -> impl Iterator<Item = &Pods> {
         let is_dns = |it: &&Pods| it.labels.get(DNS_LABEL.0).is_some_and(|it| it == DNS_LABEL.1);
-        self.pods.iter().filter(|it| it.workload.namespace == "kube-system").filter(is_dns)
+        self.pods.iter().filter(|it| it.workload.namespace == KUBE_SYSTEM).filter(is_dns)
     }
 
     /// The policies that restrict these pods in a direction, with their rules.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::text;
+use kogge_model::{text, well_known::SYSTEM_NAMESPACE};
 
 use super::{
     flow::{Bound, Endpoint, KINDS, Network, allowed},
@@ -69,7 +69,7 @@ fn unprotected(network: &Network<'_>) -> Vec<Finding> {
     let mut namespaces: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for pods in &network.pods {
         let Key { namespace, name, .. } = &pods.workload;
-        let is_system = namespace.starts_with("kube-") || namespace == "kogge-system";
+        let is_system = namespace.starts_with("kube-") || namespace == SYSTEM_NAMESPACE;
         if !is_system && !pods.host_network && is_open(network, pods) {
             namespaces.entry(namespace).or_default().insert(name);
         }

@@ -10,6 +10,9 @@ use kogge_model::{
     Selector,
     json::{items, text},
     labels_of,
+    well_known::{
+        AUTHENTICATED, BOOTSTRAPPING_LABEL, CLUSTER_ADMINS, KUBE_SYSTEM, MASTERS, SYSTEM_NAMESPACE,
+    },
 };
 use serde_json::{Value, json};
 
@@ -25,8 +28,8 @@ static ASSUMED_ROLES: LazyLock<[Object; 6]> = LazyLock::new(|| {
     let role = |kind: &str, name: &str, verb: &str, group: &str, resource: &str| {
         Object::from(json!({
             "kind": kind,
-            "metadata": {"name": name, "namespace": "kube-system",
-                "labels": {"kubernetes.io/bootstrapping": "rbac-defaults"}},
+            "metadata": {"name": name, "namespace": KUBE_SYSTEM,
+                "labels": {BOOTSTRAPPING_LABEL: "rbac-defaults"}},
             "rules": [{"verbs": [verb], "apiGroups": [group], "resources": [resource]}],
         }))
     };
@@ -85,7 +88,7 @@ impl Subject {
 
     /// Whether the subject covers every user or every ServiceAccount.
     pub fn is_everyone(&self) -> bool {
-        self.is_group("system:authenticated") || self.is_group("system:serviceaccounts")
+        self.is_group(AUTHENTICATED) || self.is_group("system:serviceaccounts")
     }
 
     pub fn is_group(&self, name: &str) -> bool {
@@ -229,12 +232,12 @@ impl<'a> Binding<'a> {
         let is_builtin = is_builtin(self.object) || self.name.starts_with("kubeadm:");
         match subject {
             _ if subject.is_anonymous() || subject.is_everyone() => false,
-            _ if subject.is_group("kogge:cluster-admins") => true,
-            _ if self.name == "cluster-admin" => subject.is_group("system:masters"),
+            _ if subject.is_group(CLUSTER_ADMINS) => true,
+            _ if self.name == "cluster-admin" => subject.is_group(MASTERS),
             Subject::ServiceAccount { namespace, name } => {
                 let is_hub = (self.name, namespace.as_str(), name.as_str())
-                    == ("kogge", "kogge-system", "kogge");
-                is_hub || is_kogges || (is_builtin && namespace == "kube-system")
+                    == ("kogge", SYSTEM_NAMESPACE, "kogge");
+                is_hub || is_kogges || (is_builtin && namespace == KUBE_SYSTEM)
             }
             Subject::User(name) | Subject::Group(name) => {
                 let is_reserved = name.starts_with("system:") || name.starts_with("kubeadm:");
@@ -246,7 +249,7 @@ impl<'a> Binding<'a> {
 
 /// Whether the API server has created this role or binding.
 pub fn is_builtin(object: &Object) -> bool {
-    object.label("kubernetes.io/bootstrapping") == Some("rbac-defaults")
+    object.label(BOOTSTRAPPING_LABEL) == Some("rbac-defaults")
 }
 
 /// A manifest may have a namespace on a cluster-wide kind, or none on a namespaced one.

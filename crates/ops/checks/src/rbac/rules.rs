@@ -1,6 +1,10 @@
 //! The findings on roles and bindings. A binding gets only the finding of its worst risk.
 
-use kogge_model::{json::items, rbac::TENANT_ROLE};
+use kogge_model::{
+    json::items,
+    rbac::TENANT_ROLE,
+    well_known::{KUBE_PUBLIC, KUBE_SYSTEM, MASTERS, SYSTEM_NAMESPACE},
+};
 
 use super::{
     grants::{Binding, Grants, KINDS, Subject, is_builtin},
@@ -10,7 +14,7 @@ use super::{
 use crate::{Cluster, Command, Finding, Group, Key, Mend, Rule, Severity, Snapshot, Target, kinds};
 
 /// Namespaces with ServiceAccounts or Secrets that control the whole cluster.
-const PRIVILEGED_NAMESPACES: [&str; 2] = ["kube-system", "kogge-system"];
+const PRIVILEGED_NAMESPACES: [&str; 2] = [KUBE_SYSTEM, SYSTEM_NAMESPACE];
 
 /// Rights that lead to more rights: a text, and the verbs and resources that are each enough.
 const ESCALATIONS: [(&str, &[&str], &[&str]); 7] = [
@@ -136,7 +140,7 @@ fn anonymous(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 
 /// Whether a rule reveals only data that Kubernetes and kubeadm publish.
 fn is_public(binding: &Binding<'_>, rule: &PolicyRule) -> bool {
-    let is_cluster_info = binding.namespace == "kube-public"
+    let is_cluster_info = binding.namespace == KUBE_PUBLIC
         && rule.resources == ["configmaps"]
         && rule.names == ["cluster-info"];
     let has_public_paths =
@@ -223,7 +227,7 @@ fn allows_by_name<'a>(grants: &Grants<'a>, binding: &Binding<'a>, request: &Requ
     let mut rules = grants.rules(binding).filter(|it| it.allows_some_name(request));
     let name = match (request.verb.as_str(), request.resource.as_str()) {
         ("bind", "clusterroles") => "cluster-admin",
-        ("impersonate", "groups") => "system:masters",
+        ("impersonate", "groups") => MASTERS,
         ("escalate", _) => return rules.next().is_some(),
         // Many controllers renew the CA of their own webhook, or a token of their own account.
         _ if request.group.starts_with("admission") || !request.subresource.is_empty() => {

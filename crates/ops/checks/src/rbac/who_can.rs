@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::well_known::MASTERS;
+
 use super::{
     grants::{Binding, Grants, KINDS, Subject},
     indirect::{self, Index},
@@ -17,9 +19,6 @@ const LIMITS: [&str; 3] = [
     "The members of a group, since the identity provider has them.",
     "Ways of several steps, such as from a pod to its node, or from a workload on the hub to a cluster.",
 ];
-
-/// The API server allows this group everything, with or without a binding.
-const MASTERS: &str = "system:masters";
 
 pub fn who_can(snapshot: &Snapshot, request: &Request) -> Answer {
     let mut request = request.clone();

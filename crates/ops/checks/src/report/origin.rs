@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use kogge_model::{
     json::{items, text},
     object,
+    well_known::MANAGED_LABEL,
 };
 use serde_json::Value;
 
@@ -11,9 +12,6 @@ use crate::kinds::{DEPLOYMENT, HELM_RELEASE, KUSTOMIZATION, Kind, REPLICA_SET};
 use crate::object::{Key, Object};
 use crate::rule::Rule;
 use crate::snapshot::{Cluster, Snapshot, Target};
-
-/// The label of each object that an agent owns.
-const MANAGED: &str = "kogge.dev/managed";
 
 /// The place where a change of an object lasts.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,7 +60,9 @@ pub(super) fn origin(snapshot: &Snapshot, cluster: &Cluster, key: &Key) -> Origi
     let (object, on_hub) = match (cluster.target, cluster.find(key)) {
         (Target::Manifests, _) => return Origin::Manifest,
         (Target::Hub, object) => (object, true),
-        (Target::Cluster, Some(object)) => (Some(object), object.label(MANAGED) == Some("true")),
+        (Target::Cluster, Some(object)) => {
+            (Some(object), object.label(MANAGED_LABEL) == Some("true"))
+        }
         // The caller may see a cluster's pods and the hub's templates, but not the cluster's copies.
         (Target::Cluster, None) => {
             let template = snapshot.hub.as_ref().and_then(|it| it.find(key));

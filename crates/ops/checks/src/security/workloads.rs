@@ -1,6 +1,9 @@
 //! Selects the objects whose pods the rules check, so that each fault is reported once.
 
-use kogge_model::json::items;
+use kogge_model::{
+    json::items,
+    well_known::{KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM},
+};
 use serde_json::Value;
 
 use super::template::Template;
@@ -23,7 +26,7 @@ pub const KINDS: [Kind; 8] = [
 
 /// Whether Kubernetes or its distribution fills the namespace, so that users cannot mend its objects.
 pub fn is_system(namespace: &str) -> bool {
-    ["kube-system", "kube-public", "kube-node-lease"].contains(&namespace)
+    [KUBE_SYSTEM, KUBE_PUBLIC, KUBE_NODE_LEASE].contains(&namespace)
         || ["openshift-", "gke-"].iter().any(|it| namespace.starts_with(it))
 }
 

@@ -1,7 +1,11 @@
 //! The obstacle of a cluster without a recent backup, by the hub or by its own Velero.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::{command, json::text};
+use kogge_model::{
+    command,
+    json::text,
+    well_known::{CLUSTER_LABEL, SYSTEM_NAMESPACE},
+};
 
 use super::plan::{Level, Obstacle};
 use crate::{Cluster, Command, Kind, Object, kinds};
@@ -11,18 +15,14 @@ pub const BACKUP: Kind = Kind::namespaced("velero.io", "v1", "Backup", "backups"
 const CHECK: &str = "backup";
 const MAX_AGE: SignedDuration = SignedDuration::from_hours(24);
 
-/// The hub runs the Backups of this namespace. Others are templates.
-const HUB_NAMESPACE: &str = "kogge-system";
-/// The annotation with the cluster that a Backup of kogge has saved.
-const SOURCE: &str = "kogge.dev/cluster";
 /// An annotation of all Backups of kogge.
 const FLEET: &str = "kogge.dev/fleet-id";
 /// The hub's mark on a Backup of another fleet, which may have a cluster of the same name.
 const FOREIGN: &str = "kogge.dev/foreign";
 
 pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obstacle> {
-    let is_source = |it: &&Object| it.annotation(SOURCE) == Some(&cluster.name);
-    let on_hub = hub.within(BACKUP, HUB_NAMESPACE).iter().filter(is_source);
+    let is_source = |it: &&Object| it.annotation(CLUSTER_LABEL) == Some(&cluster.name);
+    let on_hub = hub.within(BACKUP, SYSTEM_NAMESPACE).iter().filter(is_source);
     let by_hub: Vec<_> = on_hub.filter(|it| it.annotation(FOREIGN).is_none()).collect();
     // A Velero that shares the hub's bucket also lists the backups of other sources.
     let is_own = |it: &&Object| is_source(it) || it.annotation(FLEET).is_none();
@@ -84,7 +84,7 @@ mod tests {
     }
 
     fn of_kogge(namespace: &str, cluster: &str, status: &str) -> String {
-        backup(namespace, &format!("{FLEET}: f, {SOURCE}: {cluster}"), status)
+        backup(namespace, &format!("{FLEET}: f, {CLUSTER_LABEL}: {cluster}"), status)
     }
 
     fn fleet(hub: &str, cluster: &str) -> Snapshot {
@@ -102,17 +102,17 @@ mod tests {
 
     #[test]
     fn recent_backup_of_the_hub_or_of_velero_suffices() {
-        check(&of_kogge(HUB_NAMESPACE, "eu-1", RECENT), &backup("velero", "", OLD), None);
-        check(&of_kogge(HUB_NAMESPACE, "eu-1", OLD), &backup("velero", "", RECENT), None);
+        check(&of_kogge(SYSTEM_NAMESPACE, "eu-1", RECENT), &backup("velero", "", OLD), None);
+        check(&of_kogge(SYSTEM_NAMESPACE, "eu-1", OLD), &backup("velero", "", RECENT), None);
     }
 
     #[test]
     fn old_or_incomplete_backup_blocks() {
         for status in [OLD, PARTIAL, &format!("{RECENT}, progress: {{}}")] {
-            check(&of_kogge(HUB_NAMESPACE, "eu-1", status), "", Some(Level::Blocker));
+            check(&of_kogge(SYSTEM_NAMESPACE, "eu-1", status), "", Some(Level::Blocker));
             check("", &backup("velero", "", status), Some(Level::Blocker));
         }
-        let old = found(&fleet(&of_kogge(HUB_NAMESPACE, "eu-1", OLD), "")).unwrap();
+        let old = found(&fleet(&of_kogge(SYSTEM_NAMESPACE, "eu-1", OLD), "")).unwrap();
         insta::assert_snapshot!([old.message, old.advice, old.show.unwrap()].join("\n"), @r"
         The newest complete backup is older than a day: Backup kogge-system/b, from 2026-05-31T11:59:59Z.
         Run: kogge backup create --cluster eu-1
@@ -122,10 +122,10 @@ mod tests {
 
     #[test]
     fn backups_of_other_sources_and_templates_do_not_count() {
-        check(&of_kogge(HUB_NAMESPACE, "us-1", RECENT), "", Some(Level::NotAssessable));
-        check(&backup(HUB_NAMESPACE, "", RECENT), "", Some(Level::NotAssessable));
-        let foreign = format!("{SOURCE}: eu-1, {FOREIGN}: 'true'");
-        check(&backup(HUB_NAMESPACE, &foreign, RECENT), "", Some(Level::NotAssessable));
+        check(&of_kogge(SYSTEM_NAMESPACE, "us-1", RECENT), "", Some(Level::NotAssessable));
+        check(&backup(SYSTEM_NAMESPACE, "", RECENT), "", Some(Level::NotAssessable));
+        let foreign = format!("{CLUSTER_LABEL}: eu-1, {FOREIGN}: 'true'");
+        check(&backup(SYSTEM_NAMESPACE, &foreign, RECENT), "", Some(Level::NotAssessable));
         check(&of_kogge("velero", "eu-1", RECENT), "", Some(Level::NotAssessable));
         check("", &of_kogge("velero", "us-1", RECENT), Some(Level::Blocker));
         check("", &backup("velero", &format!("{FLEET}: f"), RECENT), Some(Level::Blocker));
@@ -135,7 +135,7 @@ mod tests {
     fn unread_backups_matter_only_without_a_recent_one() {
         let unread = Unread { reason: "Denied.".to_owned(), cure: String::new() };
         for (status, expected) in [(RECENT, None), (OLD, Some("Backups: Denied."))] {
-            let mut fleet = fleet(&of_kogge(HUB_NAMESPACE, "eu-1", status), "");
+            let mut fleet = fleet(&of_kogge(SYSTEM_NAMESPACE, "eu-1", status), "");
             fleet.clusters[0].unread.insert(BACKUP, unread.clone());
             assert_eq!(found(&fleet).map(|it| it.message).as_deref(), expected);
         }

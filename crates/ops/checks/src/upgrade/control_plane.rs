@@ -1,7 +1,10 @@
 //! The obstacles to any upgrade of a control plane: backups, webhooks and stored versions.
 
 use jiff::Timestamp;
-use kogge_model::json::{items, text};
+use kogge_model::{
+    json::{items, text},
+    well_known::SERVICE_NAME_LABEL,
+};
 use serde_json::Value;
 
 use super::{
@@ -76,7 +79,7 @@ fn is_served(cluster: &Cluster, service: &Value) -> bool {
     let (namespace, name) = (text(&service["namespace"]), text(&service["name"]));
     let service = cluster.get(kinds::SERVICE, namespace, name);
     let slices = cluster.within(kinds::ENDPOINT_SLICE, namespace).iter();
-    let own = slices.filter(|it| it.label("kubernetes.io/service-name") == Some(name));
+    let own = slices.filter(|it| it.label(SERVICE_NAME_LABEL) == Some(name));
     let mut endpoints = own.flat_map(|it| items(&it["endpoints"]));
     service.is_some_and(|it| it["spec"]["type"] == "ExternalName")
         || endpoints.any(|it| it["conditions"]["ready"] != false)

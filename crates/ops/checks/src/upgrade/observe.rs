@@ -121,10 +121,7 @@ fn placement(binding: &Object) -> (Key, BTreeSet<String>) {
 
 /// A cluster that is not ready cannot stand in for another, so it is in no group.
 fn groups(hub: &Cluster) -> Groups {
-    let is_ready = |cluster: &&Object| {
-        let mut conditions = items(&cluster["status"]["conditions"]).iter();
-        conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
-    };
+    let is_ready = |cluster: &&Object| kogge_model::object::is_ready(cluster);
     let mut regions = BTreeMap::<_, BTreeSet<String>>::new();
     for cluster in hub.all(kinds::CLUSTER).iter().filter(is_ready) {
         regions.entry(text(&cluster["spec"]["region"])).or_default().insert(cluster.name().into());

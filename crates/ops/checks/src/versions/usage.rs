@@ -6,6 +6,7 @@ use kogge_model::{
     command,
     glob::matches,
     json::{items, text},
+    well_known::LAST_APPLIED,
 };
 
 use serde_json::Value;
@@ -13,7 +14,6 @@ use serde_json::Value;
 use super::{Api, Apis, Minor, Tables};
 use crate::{Command, Key, Object, Unread, kinds};
 
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 const METRIC: &str = "apiserver_requested_deprecated_apis{";
 /// These field managers are part of Kubernetes, and change their APIs with it.
 const OWN_MANAGERS: [&str; 5] = [

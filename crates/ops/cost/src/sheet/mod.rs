@@ -8,7 +8,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use kogge_model::{Error, Selector};
+use kogge_model::{Error, Selector, well_known};
 
 use crate::{
     fields::GIB,
@@ -159,7 +159,7 @@ impl Sheet {
 }
 
 fn unpriced(cluster: &str, node: &Node) -> Error {
-    let kind = node.labels.get(read::INSTANCE_TYPE);
+    let kind = node.labels.get(well_known::INSTANCE_TYPE_LABEL);
     let kind = kind.map_or("no instance type".to_owned(), |it| format!("instance type {it:?}"));
     let reason = format!(
         "no entry matches node {} of cluster {cluster}, which has {kind}; add an entry, or set cpu \

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use kogge_model::{
     Error, Labels, Selector, names,
+    well_known::INSTANCE_TYPE_LABEL,
     yaml::{self, Reading},
 };
 use serde_json::{Map, Value};
 
 use super::{NodeEntry, NodePrice, Prices, Sheet};
 use crate::money::{MONTH, Rate};
-
-pub(super) const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type";
 
 /// The highest price for an hour. It leaves room for currencies with small units.
 const MAX_PRICE: f64 = 1e9;
@@ -118,7 +117,9 @@ fn node_entry(mut fields: Fields) -> Result<NodeEntry, Error> {
         .map_err(|it| Error::new(fields.path("selector"), it.to_string()))?;
     if let Some(kind) = fields.text("instanceType")? {
         names::label_value(&kind).map_err(|it| Error::new(fields.path("instanceType"), it))?;
-        selector.0.extend(Selector::of_labels(&Labels::from([(INSTANCE_TYPE.into(), kind)])).0);
+        selector
+            .0
+            .extend(Selector::of_labels(&Labels::from([(INSTANCE_TYPE_LABEL.into(), kind)])).0);
     }
     let spot = fields.take("spot", "true or false", Value::as_bool)?;
     let units = [fields.price("cpu")?, fields.price("memory")?];

@@ -158,7 +158,10 @@ fn nonsense_is_refused_with_its_field() {
 fn asset_without_a_price_is_an_error() {
     let error = |text, object| Bill::of(&fleet(&[("eu", &[object])]), &sheet(text)).unwrap_err();
     let errors = [
-        error("nodes: [{instanceType: a, price: 1}]", labelled(json!({read::INSTANCE_TYPE: "b"}))),
+        error(
+            "nodes: [{instanceType: a, price: 1}]",
+            labelled(json!({well_known::INSTANCE_TYPE_LABEL: "b"})),
+        ),
         error("{cpu: 1, memory: 1}", gpu_node()),
         error("nodes: [{price: 1, gpu: 2}]", gpu_node()),
         error("{}", volume("data", "1Gi", "Bound")),

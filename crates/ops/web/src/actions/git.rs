@@ -1,6 +1,6 @@
 //! Sync now, suspend and resume, as the `flux` command does them, and approvals.
 
-use kogge_model::{command, object};
+use kogge_model::{command, object, well_known::REQUESTED_AT};
 use kogge_plan::Approval;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -17,7 +17,6 @@ use crate::{
 };
 
 const SUSPENDED: &str = "It is suspended. Resume it first.";
-const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 
 /// The hub lists this many held objects at most.
 const MAX_HELD: usize = 50;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::condition;
 use kogge_model::{
     ObjectKey, command,
     object::{self, condition, items, text},
@@ -90,7 +91,7 @@ async fn choices(
 }
 
 fn reasons(binding: &Value) -> &str {
-    condition(binding, "Scheduled").map_or("", |it| text(it, "/message"))
+    condition(binding, condition::SCHEDULED).map_or("", |it| text(it, "/message"))
 }
 
 /// Returns the workload's policy if the move may change it, or else a new one.

@@ -2,8 +2,11 @@
 
 use std::cmp::Reverse;
 
-use kogge_model::{ObjectKey, Resource, command, object, text::list};
-use kogge_sync::strip::REVISION;
+use kogge_model::{
+    ObjectKey, Resource, command, object,
+    text::list,
+    well_known::{CHANGE_CAUSE, DEPLOYMENT_REVISION, RESTARTED_AT},
+};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
@@ -16,7 +19,6 @@ use crate::{
     ui::form,
 };
 
-const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 const PAUSED: &str = "The Deployment is paused. Run kubectl rollout resume first.";
 
 #[derive(PartialEq)]
@@ -33,7 +35,7 @@ impl Row for Revision {
         if let Some(fields) = template.as_object_mut() {
             fields.remove("$patch");
         }
-        let annotated = || object::annotation(it, REVISION)?.parse().ok();
+        let annotated = || object::annotation(it, DEPLOYMENT_REVISION)?.parse().ok();
         Self {
             owner_uid: object::text(it, "/metadata/ownerReferences/0/uid").to_owned(),
             number: it["revision"].as_i64().or_else(annotated).unwrap_or(0),
@@ -59,7 +61,7 @@ pub(super) async fn restart(request: &Request<'_>) -> Result<Plan> {
     if request.object["spec"]["paused"] == true {
         return Ok(Plan::nothing(Markup::default(), PAUSED));
     }
-    let annotations = json!({"kubectl.kubernetes.io/restartedAt": format!("{:.0}", request.time)});
+    let annotations = json!({RESTARTED_AT: format!("{:.0}", request.time)});
     let patch = json!({"spec": {"template": {"metadata": {"annotations": annotations}}}});
     Ok(Plan {
         summary: replacement(request).await?,

@@ -1,6 +1,6 @@
 //! Changes the replicas of a workload.
 
-use kogge_model::{command, object};
+use kogge_model::{command, object, well_known::RETAIN_REPLICAS};
 use maud::html;
 use serde_json::json;
 
@@ -9,8 +9,6 @@ use super::{
     plan::{Plan, Request, Write},
 };
 use crate::problem::{Optional as _, Result};
-
-const RETAIN_REPLICAS: &str = "resourcetemplate.karmada.io/retain-replicas";
 
 pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, object, .. } = request;

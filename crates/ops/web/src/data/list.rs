@@ -7,7 +7,7 @@ use kogge_client::{
     Client, encode,
     watch::{Scope, WatchEvent, watch_as},
 };
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known};
 use serde_json::Value;
 use tokio::sync::watch::Sender;
 
@@ -62,7 +62,7 @@ impl Query {
     pub fn clusters(self, names: &[&str]) -> Self {
         let mut names = names.to_vec();
         names.sort_unstable();
-        self.labels(&format!("{} in ({})", object::CLUSTER_LABEL, names.join(",")))
+        self.labels(&format!("{} in ({})", well_known::CLUSTER_LABEL, names.join(",")))
     }
 
     pub fn field(mut self, path: &str, value: &str) -> Self {

@@ -15,7 +15,7 @@ mod upgrade;
 mod workloads;
 
 use futures::FutureExt as _;
-use kogge_model::Resource;
+use kogge_model::{Resource, well_known};
 
 use crate::{
     actions,
@@ -58,7 +58,7 @@ pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
     let sees_git = !visit.namespaces(&kinds::kustomizations()).await?.is_empty();
     let backups = backups::resource("Backup");
     let sees_backups = may_list(backups.clone())
-        || visit.rights(kogge_backup::names::NAMESPACE).await?.allow("list", &backups, "");
+        || visit.rights(well_known::SYSTEM_NAMESPACE).await?.allow("list", &backups, "");
     let sections = [
         (Section::FLEET, may_list(kinds::clusters())),
         (Section::WORKLOADS, true),

@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
+use kogge_api::condition;
 use kogge_client::encode;
 use kogge_model::{
     ObjectKey, Resource,
     object::{self, condition, items, number, text},
-    text,
+    text, well_known,
 };
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -51,7 +52,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         hours.ok_or_else(|| Problem::invalid("hours: it must be a number from 1 to 24"))?;
     let (autoscalers, nodes) = tokio::join!(
         visit.list::<Value>(Query::all(kinds::autoscalers())),
-        visit.list::<Node>(Query::all(Resource::nodes()).labels(object::CLUSTER_LABEL)),
+        visit.list::<Node>(Query::all(Resource::nodes()).labels(well_known::CLUSTER_LABEL)),
     );
     let autoscalers = autoscalers.optional()?;
     let nodes = if autoscalers.is_some() { nodes.optional()? } else { Some(nodes?) };
@@ -119,7 +120,7 @@ async fn autoscaler(visit: &Visit, it: &Value, hours: i64) -> Result<Markup> {
     };
     let now = visit.now.as_second();
     let seconds = history.since.clamp(now - hours * 3600, now - MIN_SPAN)..now;
-    let ready = condition(it, "Ready").unwrap_or(&Value::Null);
+    let ready = condition(it, condition::READY).unwrap_or(&Value::Null);
     let aside = html! {
         (parts::status(
             if ready["status"] == "True" { Tone::Good } else { Tone::Warn },

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use kogge_api::condition;
 use kogge_model::{
     ObjectKey,
     object::{self, condition, items, text},
@@ -115,7 +116,8 @@ impl Row for Binding {
         Self {
             key: ObjectKey::of(binding),
             policy: policy(binding),
-            is_scheduled: condition(binding, "Scheduled").is_none_or(|it| it["status"] == "True"),
+            is_scheduled: condition(binding, condition::SCHEDULED)
+                .is_none_or(|it| it["status"] == "True"),
             division: division(&binding["spec"]),
             shares: shares(&template.kind, binding),
             template,

@@ -1,5 +1,6 @@
 //! A cluster of the fleet.
 
+use kogge_api::{condition, reason};
 use kogge_model::{
     Quantity,
     object::{self, condition, number, text},
@@ -86,14 +87,14 @@ impl Row for Cluster {
             region: text(cluster, "/spec/region").to_owned(),
             provider: text(cluster, "/spec/provider").to_owned(),
             version: text(cluster, "/status/kubernetesVersion").to_owned(),
-            is_ready: condition(cluster, "Ready").is_some_and(|it| it["status"] == "True"),
+            is_ready: condition(cluster, condition::READY).is_some_and(|it| it["status"] == "True"),
             status: status(cluster),
             nodes: Usage { used: nodes("readyNum"), total: nodes("totalNum") },
             milli_cpu: usage("cpu", Quantity::milli),
             memory_bytes: usage("memory", Quantity::units),
             pods: usage("pods", Quantity::units),
-            relay: condition(cluster, "Connected")
-                .filter(|it| it["reason"] == "ThroughMember")
+            relay: condition(cluster, condition::CONNECTED)
+                .filter(|it| it["reason"] == reason::THROUGH_MEMBER)
                 .cloned(),
             holds: Hold::all_of(cluster),
         }
@@ -103,7 +104,7 @@ impl Row for Cluster {
 fn status(cluster: &Value) -> Status {
     let status = |kind| condition(cluster, kind).map(|it| text(it, "/status"));
     let problem = object::items(cluster, "/status/conditions").iter().find(|it| is_problem(it));
-    match (status("Dead"), status("Ready"), problem) {
+    match (status(condition::DEAD), status(condition::READY), problem) {
         (Some("True"), ..) => Status::new(Tone::Bad, "dead"),
         (_, None, _) => Status::new(Tone::Idle, "joining"),
         (_, Some("True"), None) => Status::new(Tone::Good, "ready"),

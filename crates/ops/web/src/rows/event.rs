@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use jiff::Timestamp;
 use kogge_model::{
     ObjectKey, Resource,
-    object::{self, CLUSTER_LABEL, text},
+    object::{self, text},
+    well_known::CLUSTER_LABEL,
 };
 use serde_json::Value;
 

@@ -1,5 +1,6 @@
 //! A source or a Kustomization, and the commits that a Kustomization has applied.
 
+use kogge_api::{condition, reason};
 use kogge_model::{
     ObjectKey,
     object::{self, condition, items, text},
@@ -63,8 +64,8 @@ impl Commit {
     fn of(entry: &Value) -> Self {
         let field = |name: &str| entry["metadata"][name].as_str().unwrap_or_default().to_owned();
         let status = match text(entry, "/lastReconciledStatus") {
-            "ReconciliationSucceeded" => Status::new(Tone::Good, "applied"),
-            "PruneHeld" => Status::new(Tone::Warn, "held"),
+            reason::RECONCILIATION_SUCCEEDED => Status::new(Tone::Good, "applied"),
+            condition::PRUNE_HELD => Status::new(Tone::Warn, "held"),
             "Progressing" => Status::new(Tone::Busy, "syncing"),
             reason => Status::new(Tone::Bad, reason),
         };
@@ -102,12 +103,13 @@ impl GitObject {
 impl Row for GitObject {
     fn of(it: &Value) -> Self {
         let first = |pointers: [&str; 2]| pointers.iter().find_map(|at| it.pointer(at)?.as_str());
-        let (ready, holds) = (condition(it, "Ready").unwrap_or(&Value::Null), Hold::all_of(it));
+        let (ready, holds) =
+            (condition(it, condition::READY).unwrap_or(&Value::Null), Hold::all_of(it));
         let status = match (text(ready, "/status"), text(ready, "/reason")) {
             _ if it["spec"]["suspend"] == true => Status::new(Tone::Idle, "suspended"),
             _ if !holds.is_empty() => Status::new(Tone::Warn, "held"),
             ("True", _) => Status::new(Tone::Good, "synced"),
-            ("False", "DependencyNotReady") => Status::new(Tone::Busy, "waiting"),
+            ("False", reason::DEPENDENCY_NOT_READY) => Status::new(Tone::Busy, "waiting"),
             ("False", reason) => Status::new(Tone::Bad, reason),
             _ => Status::new(Tone::Busy, "syncing"),
         };

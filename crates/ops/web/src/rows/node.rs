@@ -1,8 +1,10 @@
 //! A node of the fleet view.
 
+use kogge_api::condition;
 use kogge_model::{
     ObjectKey, Quantity,
-    object::{self, CLUSTER_LABEL, condition, text},
+    object::{self, condition, text},
+    well_known::CLUSTER_LABEL,
 };
 use serde_json::Value;
 
@@ -30,7 +32,7 @@ impl Node {
 
 impl Row for Node {
     fn of(node: &Value) -> Self {
-        let is_ready = condition(node, "Ready").is_some_and(|it| it["status"] == "True");
+        let is_ready = condition(node, condition::READY).is_some_and(|it| it["status"] == "True");
         let status = match (is_ready, node["spec"]["unschedulable"] == true) {
             (false, _) => Status::new(Tone::Bad, "not ready"),
             (true, true) => Status::new(Tone::Warn, "cordoned"),

@@ -1,8 +1,10 @@
 //! A pod of the fleet view.
 
+use kogge_api::condition;
 use kogge_model::{
     ObjectKey,
-    object::{self, CLUSTER_LABEL, condition, items, text},
+    object::{self, condition, items, text},
+    well_known::CLUSTER_LABEL,
 };
 use serde_json::Value;
 
@@ -89,7 +91,7 @@ fn state(pod: &Value) -> (Tone, &str, &str) {
     let described = |tone, it| (tone, text(it, "/reason"), text(it, "/message"));
     let failure = statuses(pod).find_map(failure);
     let unscheduled = condition(pod, "PodScheduled").filter(|it| it["status"] == "False");
-    let is_ready = condition(pod, "Ready").is_some_and(|it| it["status"] == "True");
+    let is_ready = condition(pod, condition::READY).is_some_and(|it| it["status"] == "True");
     match (text(pod, "/status/phase"), failure, unscheduled) {
         _ if object::is_deleting(pod) => (Tone::Idle, "Terminating", ""),
         ("Succeeded", ..) => (Tone::Good, "Completed", ""),

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, f64::consts::TAU};
 
+use kogge_api::condition;
 use kogge_net::MemberReport;
 use maud::{Markup, html};
 
@@ -23,7 +24,7 @@ pub fn status(member: &MemberReport) -> Status {
         ("Alive", "Serving") => Status::new(Tone::Good, "alive"),
         ("Alive", health) => Status::new(Tone::Warn, format!("alive, {}", health.to_lowercase())),
         ("Suspect", _) => Status::new(Tone::Warn, "suspect"),
-        ("Dead", _) => Status::new(Tone::Bad, "dead"),
+        (condition::DEAD, _) => Status::new(Tone::Bad, "dead"),
         (state, _) => Status::new(Tone::Idle, state.to_lowercase()),
     }
 }

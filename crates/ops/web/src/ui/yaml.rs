@@ -1,6 +1,6 @@
 //! Objects as YAML, and the difference between two of them. Neither shows a secret.
 
-use kogge_model::yaml;
+use kogge_model::{well_known::LAST_APPLIED, yaml};
 use maud::{Markup, html};
 use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
@@ -8,7 +8,6 @@ use similar::{ChangeTag, TextDiff};
 use crate::text::without_credentials;
 
 const HIDDEN: &str = "(hidden)";
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The limit for the search of the shortest difference. After it, the result is only longer.
 const DIFF_TIME: std::time::Duration = std::time::Duration::from_millis(200);

@@ -1,12 +1,12 @@
 //! The objects in an event. Managed fields are omitted if the policy says so. Values of Secrets and
 //! tokens are never logged. No IO.
 
+use kogge_model::well_known::LAST_APPLIED;
 use serde_json::Value;
 
 use crate::request::RequestInfo;
 
 const HIDDEN: &str = "REDACTED";
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Fields that contain no secret values: those of Secrets, lists, tables, `Status` and
 /// `DeleteOptions`. A field with another name may be a value with the wrong indentation.

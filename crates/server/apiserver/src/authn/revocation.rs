@@ -5,13 +5,13 @@
 //! signature into another valid one.
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_model::well_known::SYSTEM_NAMESPACE;
 use kogge_store::Store;
 use serde_json::{Value, json};
 
 use super::{CertifiedUser, accounts};
 use crate::{object::meta, pki::digest};
 
-const NAMESPACE: &str = "kogge-system";
 const LABEL: &str = "kogge.dev/revoked";
 const UNTIL: &str = "issuedUntil";
 
@@ -66,7 +66,7 @@ impl Revoked {
         let (field, value) = self.field();
         let mut object = json!({
             "apiVersion": "v1", "kind": "ConfigMap", "data": {field: value},
-            "metadata": {"name": self.name(), "namespace": NAMESPACE, "labels": {LABEL: field}},
+            "metadata": {"name": self.name(), "namespace": SYSTEM_NAMESPACE, "labels": {LABEL: field}},
         });
         if let Self::Holder { uid, .. } = self {
             object["data"]["uid"] = uid.as_str().into();
@@ -78,7 +78,7 @@ impl Revoked {
     }
 
     fn stored(&self, store: &dyn Store) -> Option<Value> {
-        accounts::stored(store, "ConfigMap", NAMESPACE, &self.name())
+        accounts::stored(store, "ConfigMap", SYSTEM_NAMESPACE, &self.name())
     }
 }
 
@@ -125,7 +125,7 @@ mod tests {
         };
         let (before, other) = (issue("a & b"), issue("a"));
         let revoked = Revoked::from_query(&Revoked::User("a & b".into()).query()).unwrap();
-        let key = format!("/core/configmaps/{NAMESPACE}/{}", revoked.name());
+        let key = format!("/core/configmaps/{SYSTEM_NAMESPACE}/{}", revoked.name());
         let change = Change::Put(revoked.object(now).to_string().into());
         store.txn(vec![Op { key: key.into(), expect: Expect::Absent, change }]).await.unwrap();
         let found = [before, other, issue("a & b")].map(|it| is_revoked(&store, &it));

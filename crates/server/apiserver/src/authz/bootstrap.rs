@@ -1,5 +1,6 @@
 //! The default roles and bindings of every cluster.
 
+use kogge_model::well_known::{AUTHENTICATED, BOOTSTRAPPING_LABEL, MASTERS, RBAC_GROUP};
 use serde_json::{Value, json};
 
 const API: &str = "rbac.authorization.k8s.io/v1";
@@ -65,7 +66,7 @@ const EDIT: &[Grant] = &[
 
 const ADMIN: &[Grant] = &[
     (CREATE, "authorization.k8s.io", "localsubjectaccessreviews"),
-    (READ_WRITE, "rbac.authorization.k8s.io", "rolebindings roles"),
+    (READ_WRITE, RBAC_GROUP, "rolebindings roles"),
 ];
 
 const BASIC_USER: &[Grant] = &[
@@ -125,11 +126,11 @@ pub fn objects() -> Vec<Value> {
         aggregate("view", &["edit"]),
         aggregate("edit", &["admin"]),
         aggregate("admin", &[]),
-        binding("cluster-admin", &["system:masters"]),
-        binding("system:discovery", &["system:authenticated"]),
-        binding("system:basic-user", &["system:authenticated"]),
+        binding("cluster-admin", &[MASTERS]),
+        binding("system:discovery", &[AUTHENTICATED]),
+        binding("system:basic-user", &[AUTHENTICATED]),
         binding("system:monitoring", &["system:monitoring"]),
-        binding("system:public-info-viewer", &["system:authenticated", "system:unauthenticated"]),
+        binding("system:public-info-viewer", &[AUTHENTICATED, "system:unauthenticated"]),
     ]
 }
 
@@ -145,7 +146,7 @@ fn label_of(role: &str) -> String {
 fn metadata(name: &str) -> Value {
     json!({
         "name": name,
-        "labels": {"kubernetes.io/bootstrapping": "rbac-defaults"},
+        "labels": {BOOTSTRAPPING_LABEL: "rbac-defaults"},
         "annotations": {"rbac.authorization.kubernetes.io/autoupdate": "true"},
     })
 }
@@ -167,12 +168,12 @@ fn aggregate(name: &str, part_of: &[&str]) -> Value {
 }
 
 fn binding(name: &str, groups: &[&str]) -> Value {
-    let subject = |name: &&str| json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": name});
+    let subject = |name: &&str| json!({"apiGroup": RBAC_GROUP, "kind": "Group", "name": name});
     json!({
         "apiVersion": API,
         "kind": "ClusterRoleBinding",
         "metadata": metadata(name),
-        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name},
+        "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": name},
         "subjects": groups.iter().map(subject).collect::<Vec<Value>>(),
     })
 }

@@ -1,8 +1,9 @@
 //! Prevents privilege escalation: users can only grant rights that they have.
 
+use kogge_model::well_known::RBAC_GROUP;
 use serde_json::Value;
 
-use super::{Authorizer, Rbac, Rule, rbac::GROUP};
+use super::{Authorizer, Rbac, Rule};
 use crate::{object::remove_meta, request::RequestInfo, status::Failure, user::User};
 
 /// A write of a role or binding.
@@ -50,7 +51,7 @@ impl EscalationCheck {
         let aggregates = has_aggregation_rule(write.object) || has_aggregation_rule(write.old);
         if aggregates && self.has_all(write, &everything()).is_err() {
             return Err(Failure::forbidden(format!(
-                "{}.{GROUP} {:?} is forbidden: must have cluster-admin privileges to use the \
+                "{}.{RBAC_GROUP} {:?} is forbidden: must have cluster-admin privileges to use the \
                  aggregationRule",
                 write.resource, write.name
             )));
@@ -74,7 +75,7 @@ impl EscalationCheck {
         let rules = self
             .rbac
             .role_rules(namespace, name)
-            .ok_or_else(|| Failure::not_found(GROUP, resource, name))?;
+            .ok_or_else(|| Failure::not_found(RBAC_GROUP, resource, name))?;
         self.has_all(write, &rules)
     }
 
@@ -82,7 +83,7 @@ impl EscalationCheck {
         let info = RequestInfo {
             is_resource: true,
             verb: verb.into(),
-            group: GROUP.into(),
+            group: RBAC_GROUP.into(),
             version: "v1".into(),
             resource: resource.into(),
             name: Some(name.into()),
@@ -105,7 +106,7 @@ impl EscalationCheck {
         }
         let groups: Vec<String> = write.user.groups.iter().map(|it| format!("{it:?}")).collect();
         Err(Failure::forbidden(format!(
-            "{}.{GROUP} {:?} is forbidden: user {:?} (groups=[{}]) is attempting to grant RBAC \
+            "{}.{RBAC_GROUP} {:?} is forbidden: user {:?} (groups=[{}]) is attempting to grant RBAC \
              permissions not currently held:\n{}",
             write.resource,
             write.name,

@@ -5,13 +5,11 @@ use std::{
     sync::{Arc, RwLock},
 };
 
-use kogge_model::locks;
+use kogge_model::{locks, well_known::RBAC_GROUP};
 use serde_json::Value;
 
 use super::{Authorizer, Decision, Rule};
 use crate::{request::RequestInfo, user::User};
-
-pub const GROUP: &str = "rbac.authorization.k8s.io";
 
 /// Role-based access control. A request is denied unless a role allows it. `system:masters` may do
 /// everything.
@@ -304,7 +302,7 @@ impl Grant<'_> {
 
     fn missing_role(&self) -> String {
         let kind = self.role_kind().to_ascii_lowercase();
-        format!("{kind}.{GROUP} {:?} not found", self.binding.role)
+        format!("{kind}.{RBAC_GROUP} {:?} not found", self.binding.role)
     }
 }
 

@@ -8,13 +8,13 @@ use std::{
 
 use futures::{StreamExt as _, stream::select};
 use kogge_metrics::ControllerMetrics;
+use kogge_model::well_known::ROOT_CA;
 use kogge_store::RangeQuery;
 use serde_json::{Value, json};
 
 use super::caller::{Caller, ResponseError};
 use crate::{object, pki::CurrentAuthority, server::ApiServer, state::State};
 
-const NAME: &str = "kube-root-ca.crt";
 const KEY: &str = "ca.crt";
 const NAMESPACES: &str = "/core/namespaces/";
 const MAPS: &str = "/core/configmaps/";
@@ -78,7 +78,7 @@ async fn follow(
 
 /// The namespace that a change of `key` affects.
 fn affected_namespace(key: &str) -> Option<&str> {
-    let in_namespace = |key: &'_ str| key.split_once('/').is_some_and(|it| it.1 == NAME);
+    let in_namespace = |key: &'_ str| key.split_once('/').is_some_and(|it| it.1 == ROOT_CA);
     key.strip_prefix(NAMESPACES).or_else(|| {
         let rest = key.strip_prefix(MAPS).filter(|it| in_namespace(it))?;
         rest.split('/').next()
@@ -94,18 +94,18 @@ async fn publish(caller: &Caller, namespace: &str, authority: &str) -> Result<()
         return Ok(());
     }
     let maps = format!("/api/v1/namespaces/{namespace}/configmaps");
-    let written = match stored(&format!("{MAPS}{namespace}/{NAME}")) {
+    let written = match stored(&format!("{MAPS}{namespace}/{ROOT_CA}")) {
         Some(map) if map["data"] == json!({KEY: authority}) => return Ok(()),
         Some(_) => {
             let patch = json!([{"op": "add", "path": "/data", "value": {KEY: authority}}]);
-            caller.json_patch(&format!("{maps}/{NAME}"), &patch).await
+            caller.json_patch(&format!("{maps}/{ROOT_CA}"), &patch).await
         }
         None => {
             let why = "Contains a CA bundle that can be used to verify the API server when using \
                        internal endpoints such as the internal service IP or \
                        kubernetes.default.svc.";
             let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {KEY: authority},
-                "metadata": {"name": NAME, "annotations": {"kubernetes.io/description": why}}});
+                "metadata": {"name": ROOT_CA, "annotations": {"kubernetes.io/description": why}}});
             caller.post(&maps, &map).await
         }
     };

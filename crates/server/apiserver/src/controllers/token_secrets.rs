@@ -13,6 +13,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::{StreamExt as _, stream::select};
 use jiff::Timestamp;
 use kogge_metrics::ControllerMetrics;
+use kogge_model::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, ACCOUNT_UID};
 use kogge_store::RangeQuery;
 use serde_json::{Value, json};
 
@@ -25,9 +26,6 @@ use crate::{
     state::State,
 };
 
-const TYPE: &str = "kubernetes.io/service-account-token";
-const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
-const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 const SECRETS: &str = "/core/secrets/";
 const ACCOUNTS: &str = "/core/serviceaccounts/";
 const USER: &str = "system:kogge:token-controller";
@@ -102,7 +100,9 @@ impl Controller {
         let state = self.server.upgrade()?;
         self.accounts.remove(key);
         let secret = state.store.get(key).map(|it| object::parse(&it.value, it.modified, "v1"));
-        let Some(secret) = secret.filter(|it| it["type"] == TYPE) else { return Some(()) };
+        let Some(secret) = secret.filter(|it| it["type"] == ACCOUNT_TOKEN_TYPE) else {
+            return Some(());
+        };
         let namespace = meta(&secret, "namespace");
         let name = secret["metadata"]["annotations"][ACCOUNT_NAME].as_str().unwrap_or_default();
         self.accounts.insert(key.to_owned(), format!("{ACCOUNTS}{namespace}/{name}"));

@@ -1,3 +1,4 @@
+use kogge_model::well_known::LAST_APPLIED;
 use serde_json::json;
 
 use super::*;

@@ -1,5 +1,6 @@
 //! Server-side apply. The rules: docs/internals/server-side-apply.md.
 
+use kogge_model::well_known::LAST_APPLIED;
 use serde_json::{Value, json};
 
 use crate::{
@@ -19,7 +20,6 @@ use crate::{
 /// The field manager of kubectl. It takes over the fields of kubectl's client-side apply, which
 /// this annotation records.
 const KUBECTL: &str = "kubectl";
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Applies `config` for `write.manager`. Returns the new object with its `managedFields`.
 ///

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use kogge_model::well_known::CERTIFICATES_GROUP;
+
 use super::{KindRow, Resource, ScalePaths, Scope, VersionRow};
 use crate::{
     convert,
@@ -108,7 +110,7 @@ fn selectable(row: &ResourceRow) -> &'static [&'static str] {
         ("", "secrets") => &["type"],
         ("", "services") => &["spec.clusterIP", "spec.type"],
         ("batch", "jobs") => &["status.successful"],
-        ("certificates.k8s.io", "certificatesigningrequests") => &["spec.signerName"],
+        (CERTIFICATES_GROUP, "certificatesigningrequests") => &["spec.signerName"],
         _ => &[],
     }
 }

@@ -3,6 +3,7 @@
 //! An approver writes the conditions Approved and Denied through `approval`. A signer writes the
 //! certificate through `status`. Each also needs its verb on the signer: `approve` or `sign`.
 
+use kogge_model::well_known::CERTIFICATES_GROUP;
 use serde_json::Value;
 
 use crate::{
@@ -14,13 +15,12 @@ use crate::{
     status::{Cause, Failure},
 };
 
-const GROUP: &str = "certificates.k8s.io";
 const DECISIONS: [&str; 2] = ["Approved", "Denied"];
 /// Conditions that stay once they are set.
 const FINAL: [&str; 3] = ["Approved", "Denied", "Failed"];
 
 pub(super) fn is_signing_request(resource: &Resource) -> bool {
-    resource.is(GROUP, "certificatesigningrequests")
+    resource.is(CERTIFICATES_GROUP, "certificatesigningrequests")
 }
 
 /// Checks a write to `approval` or `status`, and sets missing times of conditions.
@@ -42,7 +42,7 @@ pub(super) fn checked(call: &Call, mut request: Value, live: &Value) -> Result<V
     };
     let causes: Vec<Cause> = faults.into_iter().filter_map(cause).collect();
     if !causes.is_empty() {
-        return Err(Failure::invalid(GROUP, &call.resource.kind, call.name(), causes));
+        return Err(Failure::invalid(CERTIFICATES_GROUP, &call.resource.kind, call.name(), causes));
     }
     set_times(&mut request, &object::time(call.state.now()));
     Ok(request)
@@ -54,7 +54,7 @@ fn check_right(call: &Call, verb: &str, signer: &str) -> Result<(), Failure> {
         let info = RequestInfo {
             is_resource: true,
             verb: verb.into(),
-            group: GROUP.into(),
+            group: CERTIFICATES_GROUP.into(),
             resource: "signers".into(),
             name: Some(name.to_owned()),
             ..RequestInfo::default()

@@ -1,10 +1,11 @@
 //! Checks and metadata that all kinds share when an object is written.
 
+use kogge_model::well_known;
 use serde_json::{Map, Value};
 
 use super::input;
 use crate::{
-    authz::{EscalationCheck, escalation::RoleWrite, rbac},
+    authz::{EscalationCheck, escalation::RoleWrite},
     call::Call,
     crd, depth,
     fields::{self, Write},
@@ -229,7 +230,7 @@ fn warn(call: &mut Call, object: &Value, live: Option<&Value>) {
 
 /// Checks that a role or binding grants only rights that the caller has.
 fn check_escalation(call: &Call, object: &Value, live: Option<&Value>) -> Result<(), Failure> {
-    if call.resource.group != rbac::GROUP {
+    if call.resource.group != well_known::RBAC_GROUP {
         return Ok(());
     }
     let rights = EscalationCheck { rbac: call.state.rbac.clone() };

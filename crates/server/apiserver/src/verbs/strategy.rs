@@ -2,6 +2,9 @@
 //!
 //! These functions select kinds by group and plural. All other code treats kinds alike.
 
+use kogge_model::well_known::{
+    CERTIFICATES_GROUP, DEFINITION_GROUP, KUBE_PUBLIC, KUBE_SYSTEM, NAMESPACE_NAME_LABEL,
+};
 use serde_json::{Value, json};
 
 use super::{qos, services};
@@ -14,7 +17,6 @@ use crate::{
     user::User,
 };
 
-const CERTIFICATES: &str = "certificates.k8s.io";
 const REQUESTS: &str = "certificatesigningrequests";
 
 /// Sets the initial status, the generation and the fields of some kinds.
@@ -43,7 +45,7 @@ pub(super) fn on_create(resource: &Resource, object: &mut Value) {
             object["status"]["phase"] = "Pending".into();
             object["status"]["qosClass"] = class.into();
         }
-        ("apiextensions.k8s.io", "customresourcedefinitions") => {
+        (DEFINITION_GROUP, "customresourcedefinitions") => {
             let versions = object["spec"]["versions"].as_array();
             let stored = versions.into_iter().flatten().filter(|it| it["storage"] == true);
             let stored: Value = stored.map(|it| it["name"].clone()).collect();
@@ -59,7 +61,7 @@ pub(super) fn on_create(resource: &Resource, object: &mut Value) {
 
 /// Sets the requester of a CertificateSigningRequest to the authenticated user.
 pub(super) fn set_requester(resource: &Resource, object: &mut Value, user: &User) {
-    if !resource.is(CERTIFICATES, REQUESTS) {
+    if !resource.is(CERTIFICATES_GROUP, REQUESTS) {
         return;
     }
     let requester = [
@@ -85,7 +87,7 @@ fn on_every_write(resource: &Resource, object: &mut Value) {
 fn label_with_name(resource: &Resource, object: &mut Value) {
     if resource.is("", "namespaces") {
         let name = object::meta(object, "name").to_owned();
-        object["metadata"]["labels"]["kubernetes.io/metadata.name"] = name.into();
+        object["metadata"]["labels"][NAMESPACE_NAME_LABEL] = name.into();
     }
 }
 
@@ -100,7 +102,7 @@ pub(super) fn on_update(resource: &Resource, object: &mut Value, live: &Value) {
     }
     // Only the finalize subresource can remove a namespace's finalizers. The spec of a
     // CertificateSigningRequest is immutable.
-    if resource.is("", "namespaces") || resource.is(CERTIFICATES, REQUESTS) {
+    if resource.is("", "namespaces") || resource.is(CERTIFICATES_GROUP, REQUESTS) {
         object["spec"] = live["spec"].clone();
     }
     if resource.is("", "services") {
@@ -142,7 +144,7 @@ pub(super) fn has_generation(resource: &Resource) -> bool {
         | "networking.k8s.io"
         | "policy"
         | "discovery.k8s.io"
-        | "apiextensions.k8s.io"
+        | DEFINITION_GROUP
         | "admissionregistration.k8s.io"
         | "autoscaling"
         | "scheduling.k8s.io"
@@ -165,7 +167,7 @@ pub(super) fn grace_seconds(resource: &Resource, object: &Value, asked: Option<i
 /// The error 403 for namespaces that every cluster needs.
 pub(super) fn may_be_deleted(resource: &Resource, name: &str) -> Result<(), Failure> {
     let kept =
-        resource.is("", "namespaces") && matches!(name, "default" | "kube-system" | "kube-public");
+        resource.is("", "namespaces") && matches!(name, "default" | KUBE_SYSTEM | KUBE_PUBLIC);
     if !kept {
         return Ok(());
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_model::object;
+use kogge_model::{object, well_known::CHANGE_CAUSE};
 use serde_json::{Value, json};
 
 use super::{
@@ -50,8 +50,8 @@ pub(super) fn of<'a>(cache: &'a Cache, set: &'a Value) -> Revisions<'a> {
     let object = json!({
         "apiVersion": "apps/v1", "kind": "ControllerRevision",
         "metadata": {"name": name, "namespace": object::namespace(set), "labels": labels,
-            "annotations": set["metadata"]["annotations"]["kubernetes.io/change-cause"].as_str()
-                .map(|it| json!({"kubernetes.io/change-cause": it})),
+            "annotations": set["metadata"]["annotations"][CHANGE_CAUSE].as_str()
+                .map(|it| json!({CHANGE_CAUSE: it})),
             "ownerReferences": [controller_ref(set)]},
         "data": data, "revision": next,
     });

@@ -3,7 +3,7 @@
 //! Simulated volumes store nothing, so any node can mount any of them. A class with the binding
 //! mode `WaitForFirstConsumer` provisions a volume when a pod uses the claim.
 
-use kogge_model::{Quantity, object};
+use kogge_model::{Quantity, object, well_known::BIND_COMPLETED};
 use serde_json::{Value, json};
 
 use super::{
@@ -126,7 +126,7 @@ fn fitting<'a>(cache: &'a Cache, claim: &Value) -> Option<&'a Value> {
 fn bind(key: &Key, claim: &Value, volume: &Value) -> Vec<Effect> {
     let spec = json!({
         "metadata": {"uid": object::uid(claim),
-            "annotations": {"pv.kubernetes.io/bind-completed": "yes"}},
+            "annotations": {BIND_COMPLETED: "yes"}},
         "spec": {"volumeName": object::name(volume)},
     });
     let status = json!({"status": {

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use kogge_apiserver::resource_metrics::{GROUP, VERSION};
 use kogge_client::{Apply, Client, DeleteOptions, Error};
-use kogge_model::Resource;
+use kogge_model::{Resource, object::is_true, well_known::KUBE_SYSTEM};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-const NAMESPACE: &str = "kube-system";
 const SERVICE: &str = "kogge-sim-metrics";
 /// Time for the API server to reach the metrics.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -29,7 +28,7 @@ pub async fn register_metrics(client: &Client, port: u16) -> Result<bool, Error>
     // Endpoints may not have a loopback address, but an external name may be one.
     let service = json!({
         "apiVersion": "v1", "kind": "Service",
-        "metadata": {"name": SERVICE, "namespace": NAMESPACE},
+        "metadata": {"name": SERVICE, "namespace": KUBE_SYSTEM},
         "spec": {"type": "ExternalName", "externalName": "127.0.0.1"},
     });
     let api_service = json!({
@@ -64,7 +63,7 @@ pub async fn unregister_metrics(client: &Client, port: u16) -> Result<(), Error>
         Some(_) => client.delete(&api_services(), "", &name(), &options).await?,
         None => {}
     }
-    match client.delete(&services(), NAMESPACE, SERVICE, &options).await {
+    match client.delete(&services(), KUBE_SYSTEM, SERVICE, &options).await {
         Err(error) if error.is_not_found() => Ok(()),
         deleted => deleted,
     }
@@ -80,8 +79,7 @@ async fn registered_service(client: &Client) -> Result<Option<Value>, Error> {
 
 async fn is_available(client: &Client) -> Result<bool, Error> {
     let api_service = client.get(&api_services(), "", &name()).await?;
-    let mut conditions = api_service["status"]["conditions"].as_array().into_iter().flatten();
-    Ok(conditions.any(|it| it["type"] == "Available" && it["status"] == "True"))
+    Ok(is_true(&api_service, "Available"))
 }
 
 fn name() -> String {
@@ -89,7 +87,7 @@ fn name() -> String {
 }
 
 fn reference(port: u16) -> Value {
-    json!({"namespace": NAMESPACE, "name": SERVICE, "port": port})
+    json!({"namespace": KUBE_SYSTEM, "name": SERVICE, "port": port})
 }
 
 fn services() -> Resource {

@@ -23,6 +23,7 @@ use kogge_client::{
     Client, Error,
     watch::{Scope, WatchEvent, watch},
 };
+use kogge_model::well_known;
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
@@ -115,7 +116,8 @@ fn ignore_conflict<T>(created: Result<T, Error>) -> Result<(), Error> {
 
 async fn run_groups(mut state: State) {
     let client = state.config.client.clone();
-    let labelled = Scope { label_selector: kinds::GROUP_LABEL.to_owned(), ..Scope::default() };
+    let labelled =
+        Scope { label_selector: well_known::NODE_GROUP_LABEL.to_owned(), ..Scope::default() };
     let mut groups = Box::pin(watch(client.clone(), kinds::node_groups(), Scope::default()));
     let mut nodes = Box::pin(watch(client, kinds::nodes(), labelled));
     let mut faults = state.config.faults.watch();

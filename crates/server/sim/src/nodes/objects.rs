@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use kogge_api::Row;
+use kogge_model::well_known::{
+    ARCH_LABEL, HOSTNAME_LABEL, INSTANCE_TYPE_LABEL, KUBE_NODE_LEASE, NODE_GROUP_LABEL, OS_LABEL,
+};
 use serde_json::{Value, json};
 
 use crate::{
     config::GroupSpec,
-    kinds::{GROUP_LABEL, LEASE_NAMESPACE, SIMULATED_LABEL},
+    kinds::SIMULATED_LABEL,
     time::{micros, seconds},
 };
 
@@ -65,11 +68,11 @@ pub(super) fn node(name: &str, group: &Value) -> Value {
     let group_name = kogge_model::object::name(group);
     let template = &group["spec"]["template"];
     let mut labels: BTreeMap<String, String> = [
-        (GROUP_LABEL, group_name),
-        ("kubernetes.io/hostname", name),
-        ("kubernetes.io/os", "linux"),
-        ("kubernetes.io/arch", "amd64"),
-        ("node.kubernetes.io/instance-type", group_name),
+        (NODE_GROUP_LABEL, group_name),
+        (HOSTNAME_LABEL, name),
+        (OS_LABEL, "linux"),
+        (ARCH_LABEL, "amd64"),
+        (INSTANCE_TYPE_LABEL, group_name),
     ]
     .map(|(key, value)| (key.to_owned(), value.to_owned()))
     .into();
@@ -148,7 +151,7 @@ pub(super) fn conditions(now: Timestamp, since: Timestamp) -> Value {
 pub(super) fn lease(name: &str, node_uid: &str, now: Timestamp) -> Value {
     json!({
         "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
-        "metadata": {"name": name, "namespace": LEASE_NAMESPACE, "ownerReferences": [
+        "metadata": {"name": name, "namespace": KUBE_NODE_LEASE, "ownerReferences": [
             {"apiVersion": "v1", "kind": "Node", "name": name, "uid": node_uid}]},
         "spec": {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": micros(now)},
     })

@@ -6,7 +6,10 @@ use futures::{FutureExt as _, StreamExt as _, stream};
 use jiff::Timestamp;
 use kogge_api::{Condition, nodes::NodeGroupStatus, set_condition};
 use kogge_client::{DeleteOptions, Error};
-use kogge_model::object::{self, is_ready};
+use kogge_model::{
+    object::{self, is_ready},
+    well_known::{DELETE_NODE, KUBE_NODE_LEASE, NODE_GROUP_LABEL},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -19,7 +22,7 @@ use super::{
 };
 use crate::{
     config::NodesConfig,
-    kinds::{self, DELETE_ANNOTATION, GROUP_LABEL, LEASE_NAMESPACE},
+    kinds,
     kubelet::{Kubelet, Recorder, SimulatedNodes},
     time::micros,
 };
@@ -124,11 +127,11 @@ impl State {
     fn nodes_of(&self, group: &str) -> Vec<ObservedNode> {
         let nodes = self.nodes.iter().flat_map(BTreeMap::values);
         nodes
-            .filter(|it| object::label(it, GROUP_LABEL) == Some(group))
+            .filter(|it| object::label(it, NODE_GROUP_LABEL) == Some(group))
             .map(|it| ObservedNode {
                 name: object::name(it).to_owned(),
                 ready: is_ready(it),
-                deletable: object::annotation(it, DELETE_ANNOTATION) == Some("true"),
+                deletable: object::annotation(it, DELETE_NODE) == Some("true"),
             })
             .collect()
     }
@@ -194,7 +197,7 @@ impl State {
     async fn complete(&mut self, group: &Value) -> Result<(), Error> {
         let nodes = self.nodes.iter().flat_map(BTreeMap::values);
         let incomplete: Vec<String> = nodes
-            .filter(|it| object::label(it, GROUP_LABEL) == Some(object::name(group)))
+            .filter(|it| object::label(it, NODE_GROUP_LABEL) == Some(object::name(group)))
             .filter(|it| it["status"]["addresses"].is_null())
             .map(|it| object::name(it).to_owned())
             .collect();
@@ -285,7 +288,7 @@ impl State {
         let (name, now) = (object::name(node), (self.config.now)());
         let patch = json!({"spec": {"renewTime": micros(now)}});
         let client = &self.config.client;
-        let renewed = client.merge(&kinds::leases(), LEASE_NAMESPACE, name, None, &patch).await;
+        let renewed = client.merge(&kinds::leases(), KUBE_NODE_LEASE, name, None, &patch).await;
         let renewed = match renewed {
             Err(error) if error.is_not_found() => {
                 let lease = objects::lease(name, object::uid(node), now);
@@ -327,8 +330,9 @@ impl State {
         let groups: Vec<&str> =
             groups.filter(|it| it["spec"]["provider"] == PROVIDER).map(object::name).collect();
         let nodes = self.nodes.iter().flat_map(BTreeMap::values);
-        let is_simulated =
-            |node: &&Value| object::label(node, GROUP_LABEL).is_some_and(|it| groups.contains(&it));
+        let is_simulated = |node: &&Value| {
+            object::label(node, NODE_GROUP_LABEL).is_some_and(|it| groups.contains(&it))
+        };
         let simulated = nodes.filter(is_simulated);
         let addresses = simulated.map(|it| (object::name(it).to_owned(), address(it).to_owned()));
         self.simulated.set(addresses.collect());

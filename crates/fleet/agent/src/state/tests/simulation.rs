@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, well_known::MANAGED_LABEL};
 use kogge_sync::prune::too_many;
 use proptest::sample::Index;
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::{client, state};
 use crate::{
-    FIELD_MANAGER, MANAGED_LABEL,
+    FIELD_MANAGER,
     effects::{ApplyResult, EffectResult, FailureKind},
     link::{Data, Desired, Handling, Mode, Propagation, Work},
     state::{State, Step},

@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition,
+    Condition, condition,
     nodes::{ClusterAutoscaler, ClusterAutoscalerSpec, ClusterAutoscalerStatus, ClusterNodeCounts},
-    set_condition,
+    reason, set_condition,
 };
 use kogge_placement::{Cluster, policy::ClusterAffinity};
 use serde_json::{Value, json};
@@ -20,8 +20,13 @@ pub(super) struct Observed {
 }
 
 /// Reasons in agents' reports that make the autoscaler unready, the worst first.
-const UNREADY: [&str; 5] =
-    ["InvalidSpec", "NodeGroupsRefused", "Overlap", "MinAvailableNotReached", "AboveMaxAvailable"];
+const UNREADY: [&str; 5] = [
+    "InvalidSpec",
+    reason::NODE_GROUPS_REFUSED,
+    "Overlap",
+    reason::MIN_AVAILABLE_NOT_REACHED,
+    reason::ABOVE_MAX_AVAILABLE,
+];
 
 /// The clusters that an autoscaler covers. Without an affinity it covers all.
 #[derive(Clone, Debug, Default)]
@@ -63,7 +68,7 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
         .collect();
     let mut conditions = autoscaler.status.conditions.clone();
     let ready = match &coverage {
-        Err(message) => Condition::new("Ready", false, "InvalidSpec", message),
+        Err(message) => Condition::new(condition::READY, false, "InvalidSpec", message),
         Ok(_) => broken(&counts).unwrap_or_else(|| ready(&covered, &silent)),
     };
     set_condition(&mut conditions, ready, seen.now);
@@ -85,14 +90,15 @@ fn broken(counts: &[ClusterNodeCounts]) -> Option<Condition> {
         let reporting = counts.iter().filter(|it| it.reason == reason);
         let messages: Vec<String> =
             reporting.map(|it| format!("{}: {}", it.name, it.message)).collect();
-        (!messages.is_empty()).then(|| Condition::new("Ready", false, reason, messages.join("; ")))
+        (!messages.is_empty())
+            .then(|| Condition::new(condition::READY, false, reason, messages.join("; ")))
     })
 }
 
 fn ready(covered: &[&Cluster], silent: &[&str]) -> Condition {
     if covered.is_empty() {
         return Condition::new(
-            "Ready",
+            condition::READY,
             false,
             "NoClusters",
             "spec.clusterAffinity selects no cluster",
@@ -100,10 +106,10 @@ fn ready(covered: &[&Cluster], silent: &[&str]) -> Condition {
     }
     if silent.is_empty() {
         let message = format!("active on {} clusters", covered.len());
-        return Condition::new("Ready", true, "Active", message);
+        return Condition::new(condition::READY, true, "Active", message);
     }
     let message = format!("waiting for the first report of {}", silent.join(", "));
-    Condition::new("Ready", false, "Waiting", message)
+    Condition::new(condition::READY, false, "Waiting", message)
 }
 
 #[cfg(test)]

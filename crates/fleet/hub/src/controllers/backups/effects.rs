@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::API_VERSION;
 use kogge_backup::Metadata;
 use kogge_client::{DeleteOptions, Error};
-use kogge_model::object;
+use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use super::{Backups, objects};

@@ -8,12 +8,11 @@ use std::{io, sync::Arc};
 use bytes::Bytes;
 use futures::{TryStreamExt as _, future::BoxFuture};
 use http::{HeaderValue, Request, Response, header};
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::{FILES, GROUP, RESTORE};
 use kogge_apiserver::{Body, Delegate, RequestInfo, User, status::Failure};
 use kogge_backup::Backup;
 use kogge_bucket::{Error, File, Files as _};
-use kogge_model::object;
+use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 
 use super::{Backups, objects};
 

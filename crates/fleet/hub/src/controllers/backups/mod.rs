@@ -27,9 +27,9 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_api::velero::{BACKUP_USER, RESTORE_USER};
 use kogge_apiserver::User;
 use kogge_client::Client;
+use kogge_model::well_known::{BACKUP_USER, RESTORE_USER};
 
 use self::storage::Failure;
 pub(crate) use self::{

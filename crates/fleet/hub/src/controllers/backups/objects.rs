@@ -1,9 +1,8 @@
 //! Reads Velero's objects in `kogge-system` from the cache.
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::{BACKUP, GROUP, LOCATION, RESTORE, SCHEDULE};
 use kogge_backup::{Backup, Location, Restore, Schedule, names::FLEET_ID};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 use crate::state::{

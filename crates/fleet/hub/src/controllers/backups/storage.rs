@@ -2,10 +2,9 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::LOCATION;
 use kogge_bucket::{FILESYSTEM, KEY_SECRET, Keys, Secrets};
-use kogge_model::{ObjectKey, object::text};
+use kogge_model::{ObjectKey, object::text, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 use super::{Backups, faults::Faults, objects};

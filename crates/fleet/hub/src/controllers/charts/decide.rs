@@ -4,20 +4,19 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ObjectMeta, find_condition,
+    Condition, ObjectMeta, condition, find_condition,
     flux::{Artifact, HelmChartStatus},
-    set_condition, whole_seconds,
+    reason, set_condition, whole_seconds,
 };
+use kogge_model::well_known::REQUESTED_AT;
 
 use super::failure::{CONDITIONS, Failure};
-use crate::controllers::source::{REQUESTED_AT, Unsupported, time_until_fetch};
+use crate::controllers::source::{Unsupported, time_until_fetch};
 
 /// The shortest interval between two requests to a server.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
-const READY: &str = "Ready";
-const IN_STORAGE: &str = "ArtifactInStorage";
-const PROGRESS: [&str; 2] = ["Reconciling", "Stalled"];
+const PROGRESS: [&str; 2] = [condition::RECONCILING, condition::STALLED];
 
 pub(super) struct Observed<'a> {
     pub metadata: &'a ObjectMeta,
@@ -85,7 +84,7 @@ pub(super) fn current<'a>(
     status: &'a HelmChartStatus,
     metadata: &ObjectMeta,
 ) -> Option<&'a Artifact> {
-    let stored = find_condition(&status.conditions, IN_STORAGE)?;
+    let stored = find_condition(&status.conditions, condition::ARTIFACT_IN_STORAGE)?;
     status.artifact.as_ref().filter(|_| stored.observed_generation == Some(metadata.generation))
 }
 
@@ -108,12 +107,16 @@ fn record_artifact(
         status.observed_values_files.clone_from(&new.values_files);
     }
     let conditions = &mut status.conditions;
-    let stored = new.map(|it| Condition::new(IN_STORAGE, true, it.reason, it.message.as_str()));
-    let Some(stored) = stored.or_else(|| find_condition(conditions, IN_STORAGE).cloned()) else {
+    let stored = new.map(|it| {
+        Condition::new(condition::ARTIFACT_IN_STORAGE, true, it.reason, it.message.as_str())
+    });
+    let Some(stored) =
+        stored.or_else(|| find_condition(conditions, condition::ARTIFACT_IN_STORAGE).cloned())
+    else {
         return;
     };
     conditions.retain(|it| !CONDITIONS.iter().chain(&PROGRESS).any(|kind| it.kind == *kind));
-    for kind in [READY, IN_STORAGE] {
+    for kind in [condition::READY, condition::ARTIFACT_IN_STORAGE] {
         let it = Condition::new(kind, true, stored.reason.as_str(), stored.message.as_str());
         set_condition(conditions, it.observed(generation), now);
     }
@@ -128,20 +131,25 @@ fn record_failure(
     let holding = [failure.condition(), PROGRESS[usize::from(failure.is_stalled())]];
     let ended = || CONDITIONS.iter().chain(&PROGRESS).filter(|it| !holding.contains(it));
     conditions.retain(|it| !ended().any(|kind| it.kind == *kind));
-    for kind in [READY].into_iter().chain(holding) {
-        let it = Condition::new(kind, kind != READY, failure.reason, failure.message.as_str());
+    for kind in [condition::READY].into_iter().chain(holding) {
+        let it = Condition::new(
+            kind,
+            kind != condition::READY,
+            failure.reason,
+            failure.message.as_str(),
+        );
         set_condition(conditions, it.observed(generation), now);
     }
 }
 
 /// Reports a new artifact, a new failure, and the end of a failure.
 fn event(seen: &Observed<'_>, after: &HelmChartStatus) -> Option<(bool, String, String)> {
-    let ready = find_condition(&after.conditions, READY)?;
-    let before = find_condition(&seen.status.conditions, READY);
+    let ready = find_condition(&after.conditions, condition::READY)?;
+    let before = find_condition(&seen.status.conditions, condition::READY);
     let digest = |it: &HelmChartStatus| it.artifact.as_ref().map(|it| it.digest.clone());
     let is_new = digest(seen.status) != digest(after);
     let is_index = after.observed_chart_name.is_empty();
-    let reason = if is_new && is_index { "NewArtifact" } else { &ready.reason };
+    let reason = if is_new && is_index { reason::NEW_ARTIFACT } else { &ready.reason };
     let is_warning = seen.outcome.as_ref().is_err_and(|it| !it.waits_for_source());
     (is_new || before.is_none_or(|it| it.message != ready.message))
         .then(|| (is_warning, reason.to_owned(), ready.message.clone()))
@@ -149,7 +157,7 @@ fn event(seen: &Observed<'_>, after: &HelmChartStatus) -> Option<(bool, String, 
 
 /// `None` for a registry, which has no conditions.
 fn next_check(seen: &Observed<'_>, after: &HelmChartStatus) -> Option<Duration> {
-    find_condition(&after.conditions, READY)?;
+    find_condition(&after.conditions, condition::READY)?;
     let retry = seen.outcome.as_ref().err().map(|it| it.retry);
     let source = (seen.metadata, seen.status.conditions.as_slice());
     Some(time_until_fetch(seen.interval, retry, source, seen.now).max(MIN_INTERVAL))

@@ -1,12 +1,10 @@
 //! The failures of a HelmRepository and a HelmChart, with Flux's reasons.
 
+use kogge_api::{condition, reason};
 use kogge_charts::Error;
 use kogge_client::chain;
 use kogge_fetch::Retry;
 
-pub(super) const UNSUPPORTED: &str = "Unsupported";
-pub(super) const AUTHENTICATION: &str = "AuthenticationFailed";
-pub(super) const INVALID_URL: &str = "URLInvalid";
 pub(super) const NO_SOURCE: &str = "SourceUnavailable";
 pub(super) const NO_ARTIFACT: &str = "NoSourceArtifact";
 const REFERENCE: &str = "InvalidChartReference";
@@ -16,7 +14,8 @@ const VALUES: &str = "ValuesFilesError";
 const DEPENDENCY: &str = "DependencyBuildError";
 
 /// The conditions that name the step that failed.
-pub(super) const CONDITIONS: [&str; 3] = ["FetchFailed", "BuildFailed", "StorageOperationFailed"];
+pub(super) const CONDITIONS: [&str; 3] =
+    [condition::FETCH_FAILED, reason::BUILD_FAILED, reason::STORAGE_OPERATION_FAILED];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
@@ -50,8 +49,8 @@ impl Failure {
     /// `download` is the reason of a failed request.
     fn of(error: &Error, download: &'static str) -> Self {
         let reason = match error {
-            Error::Fetch(it) if it.is_about_credentials() => AUTHENTICATION,
-            Error::Fetch(kogge_fetch::Error::BadUrl { .. }) => INVALID_URL,
+            Error::Fetch(it) if it.is_about_credentials() => reason::AUTHENTICATION_FAILED,
+            Error::Fetch(kogge_fetch::Error::BadUrl { .. }) => reason::URL_INVALID,
             Error::Fetch(kogge_fetch::Error::Store(_)) => STORAGE,
             Error::Fetch(_) => download,
             Error::Index { .. } => "IndexationFailed",
@@ -75,7 +74,7 @@ impl Failure {
 
     /// Whether only a change of the object or its source helps.
     pub fn is_stalled(&self) -> bool {
-        [UNSUPPORTED, INVALID_URL, REFERENCE].contains(&self.reason)
+        [condition::UNSUPPORTED, reason::URL_INVALID, REFERENCE].contains(&self.reason)
     }
 
     /// A source is often applied together with its chart, so this is no fault yet.

@@ -16,7 +16,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_api::{Object, flux::HelmChartStatus};
+use kogge_api::{Object, condition, flux::HelmChartStatus};
 use kogge_client::Error;
 use kogge_git::Quota as _;
 use kogge_model::{ObjectKey, locks};
@@ -155,6 +155,8 @@ impl Charts {
 impl<Spec> Stored<Spec> {
     /// Fails if an unsupported field would change the result.
     fn check_support(&self) -> Result<(), Failure> {
-        self.unsupported.refusal().map_or(Ok(()), |it| Err(Failure::new(failure::UNSUPPORTED, it)))
+        self.unsupported
+            .refusal()
+            .map_or(Ok(()), |it| Err(Failure::new(condition::UNSUPPORTED, it)))
     }
 }

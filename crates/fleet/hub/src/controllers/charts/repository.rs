@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kogge_api::{LocalReference, flux::HelmRepositorySpec};
+use kogge_api::{LocalReference, flux::HelmRepositorySpec, reason};
 use kogge_charts::{Index, Repository, Settings};
 use kogge_client::Error;
 use kogge_fetch::{Options, Saved, SecretData, Tls};
@@ -11,7 +11,7 @@ use kogge_model::{ObjectKey, duration, locks, object};
 use super::{
     Charts, GROUP, REPOSITORY, Stored,
     decide::{NewArtifact, Outcome, current},
-    failure::{Failure, INVALID_URL},
+    failure::Failure,
 };
 use crate::{
     engine::runner::{Controller, Requeue},
@@ -162,6 +162,6 @@ impl StoredRepository {
             (true, false) => "spec.type: oci needs a URL with oci://",
             _ => return self.check_support(),
         };
-        Err(Failure::new(INVALID_URL, message.to_owned()))
+        Err(Failure::new(reason::URL_INVALID, message.to_owned()))
     }
 }

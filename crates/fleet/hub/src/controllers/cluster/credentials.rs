@@ -7,13 +7,13 @@
 use std::fmt;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_api::{LocalReference, fleet::Cluster};
+use kogge_api::{LocalReference, fleet::Cluster, reason};
 use kogge_client::{
     Client, ConnectError, Credentials, Dial, Proxy,
     kubeconfig::{CLUSTERS, CONTEXTS, USERS, single},
 };
 use kogge_model::{
-    ObjectKey, Resource, command, object,
+    ObjectKey, Resource, command, object, well_known,
     yaml::{Reading, documents},
 };
 use serde_json::Value;
@@ -140,12 +140,12 @@ pub(crate) fn access(
         message: format!("{what}; run: {command}"),
     };
     let Some(reference) = &cluster.spec.secret_ref else {
-        return Err(missing("NoCredentials", "the cluster has no spec.secretRef".into()));
+        return Err(missing(reason::NO_CREDENTIALS, "the cluster has no spec.secretRef".into()));
     };
     let key = secret_key(reference);
     let place = format!("Secret {}/{}", key.namespace, key.name);
     let Some(secret) = find(&key) else {
-        return Err(missing("NoCredentials", format!("{place} does not exist")));
+        return Err(missing(reason::NO_CREDENTIALS, format!("{place} does not exist")));
     };
     endpoint::check(cluster, &key, &secret)?;
     let line = |key| Some(String::from_utf8_lossy(&secret_data(&secret, key)?).trim().to_owned());
@@ -161,11 +161,11 @@ pub(crate) fn access(
     }
     let Some(kubeconfig) = secret_data(&secret, "kubeconfig") else {
         let what = format!("{place} holds neither token nor kubeconfig");
-        return Err(missing("NoCredentials", what));
+        return Err(missing(reason::NO_CREDENTIALS, what));
     };
     let text = String::from_utf8_lossy(&kubeconfig);
     from_kubeconfig(&text, &cluster.spec.api_endpoint)
-        .map_err(|why| missing("BadCredentials", format!("kubeconfig in {place}: {why}")))
+        .map_err(|why| missing(reason::BAD_CREDENTIALS, format!("kubeconfig in {place}: {why}")))
 }
 
 /// A Secret that has no record yet of the server that its credentials are for.
@@ -231,7 +231,7 @@ pub(super) fn comparable_url(url: &str) -> &str {
 
 /// The key of a referenced Secret. The default namespace is the hub's own.
 pub(crate) fn secret_key(reference: &LocalReference) -> ObjectKey {
-    let namespace = reference.namespace.as_deref().unwrap_or(kogge_agent::SYSTEM_NAMESPACE);
+    let namespace = reference.namespace.as_deref().unwrap_or(well_known::SYSTEM_NAMESPACE);
     ObjectKey::new("", "Secret", namespace, &reference.name)
 }
 

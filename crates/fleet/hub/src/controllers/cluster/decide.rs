@@ -1,31 +1,23 @@
 //! The rules for one Cluster. Pure.
 
 use jiff::Timestamp;
-use kogge_agent::{
-    MANAGED_LABEL, SYSTEM_NAMESPACE,
-    link::{ClusterState, NOT_REACHABLE, Notices, Unready},
-};
+use kogge_agent::link::{ClusterState, Notices, Unready};
 use kogge_api::{
     Condition,
     ConditionStatus::{False, True, Unknown},
-    find_condition,
+    condition, find_condition,
     fleet::{
         ApiEnablement, ApiResource, Cluster, ClusterStatus, NodeSummary, ResourceSummary, SyncMode,
     },
-    set_condition,
+    reason, set_condition,
 };
-use kogge_model::{ObjectKey, command};
+use kogge_model::{
+    ObjectKey, command,
+    well_known::{APPROVE_DELETIONS, MANAGED_LABEL, SYSTEM_NAMESPACE},
+};
 
 use super::credentials::{Access, Missing, Unrecorded, join_command, secret_key};
 use super::{notices, recovery, route, silence};
-
-const HELD: &str = "DeletionsHeld";
-
-/// Reason: an older Cluster is the same cluster.
-pub(crate) const DUPLICATE: &str = "Duplicate";
-
-/// The annotation that approves held deletions.
-pub(super) const APPROVE_DELETIONS: &str = "kogge.dev/approve-deletions";
 
 /// One Cluster and the hub's state about it, at one instant.
 #[derive(Clone, Debug)]
@@ -198,7 +190,8 @@ fn clean_up(seen: &Observed, deleted: &Cluster) -> Vec<Effect> {
 /// and would deliver nothing for minutes.
 fn is_reachable_again(seen: &Observed) -> bool {
     let known = seen.cluster.as_ref().map(|it| &it.status.conditions[..]).unwrap_or_default();
-    let was_away = find_condition(known, "Ready").is_some_and(|it| it.reason == NOT_REACHABLE);
+    let was_away = find_condition(known, condition::READY)
+        .is_some_and(|it| it.reason == reason::CLUSTER_NOT_REACHABLE);
     was_away && seen.state.as_ref().is_some_and(|it| it.ready == Some(Ok(())))
 }
 
@@ -213,7 +206,7 @@ fn status(seen: &Observed, cluster: &Cluster) -> ClusterStatus {
     if let Some(all) = &seen.notices {
         notices::update(&mut status.conditions, &cluster.metadata.name, all, seen.now);
     }
-    let known = status.conditions.iter().any(|it| it.kind == HELD);
+    let known = status.conditions.iter().any(|it| it.kind == condition::DELETIONS_HELD);
     let waiting = seen.held.filter(|_| !is_approved(seen));
     if known || waiting.is_some() {
         let held = held(&cluster.metadata.name, waiting);
@@ -225,7 +218,7 @@ fn status(seen: &Observed, cluster: &Cluster) -> ClusterStatus {
 fn held(cluster: &str, held: Option<(usize, usize)>) -> Condition {
     match held {
         Some((count, owned)) => Condition::new(
-            HELD,
+            condition::DELETIONS_HELD,
             True,
             "WaitsForApproval",
             format!(
@@ -236,7 +229,7 @@ fn held(cluster: &str, held: Option<(usize, usize)>) -> Condition {
                     command!("kubectl annotate cluster {} {}=true", cluster, APPROVE_DELETIONS)
             ),
         ),
-        None => Condition::new(HELD, False, "NothingHeld", ""),
+        None => Condition::new(condition::DELETIONS_HELD, False, "NothingHeld", ""),
     }
 }
 
@@ -247,7 +240,7 @@ fn ready(seen: &Observed, cluster: &Cluster) -> Condition {
              kube-system; delete one of the two Clusters",
             cluster.spec.id
         );
-        return Condition::new("Ready", False, DUPLICATE, message);
+        return Condition::new(condition::READY, False, reason::DUPLICATE, message);
     }
     match (cluster.spec.sync_mode, &seen.access) {
         (SyncMode::Pull, _) => {
@@ -256,20 +249,26 @@ fn ready(seen: &Observed, cluster: &Cluster) -> Condition {
             }
         }
         (SyncMode::Push, Err(missing)) => {
-            return Condition::new("Ready", False, missing.reason, &missing.message);
+            return Condition::new(condition::READY, False, missing.reason, &missing.message);
         }
         (SyncMode::Push, Ok(_)) => {}
     }
     match seen.state.as_ref().and_then(|it| it.ready.as_ref()) {
-        None => {
-            Condition::new("Ready", Unknown, "Connecting", "waiting for the cluster's first answer")
-        }
-        Some(Ok(())) => {
-            Condition::new("Ready", True, "ClusterReady", "the cluster answers and is in sync")
-        }
+        None => Condition::new(
+            condition::READY,
+            Unknown,
+            reason::CONNECTING,
+            "waiting for the cluster's first answer",
+        ),
+        Some(Ok(())) => Condition::new(
+            condition::READY,
+            True,
+            reason::CLUSTER_READY,
+            "the cluster answers and is in sync",
+        ),
         Some(Err(Unready { reason, message })) => {
             let mut message = message.clone();
-            if reason == "CredentialsRefused" {
+            if reason == reason::CREDENTIALS_REFUSED {
                 let help = match cluster.spec.sync_mode {
                     SyncMode::Push => {
                         let command = join_command(&cluster.metadata.name);
@@ -279,7 +278,7 @@ fn ready(seen: &Observed, cluster: &Cluster) -> Condition {
                 };
                 message.push_str(&help);
             }
-            Condition::new("Ready", False, reason.as_ref(), message)
+            Condition::new(condition::READY, False, reason.as_ref(), message)
         }
     }
 }

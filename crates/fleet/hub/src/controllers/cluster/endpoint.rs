@@ -5,9 +5,8 @@
 //! server. Credentials without a record are new: the hub records the server before it sends them
 //! there.
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::fleet::Cluster;
-use kogge_model::{ObjectKey, command, object};
+use kogge_model::{ObjectKey, command, object, well_known::SYSTEM_NAMESPACE};
 use kogge_sync::canonical;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

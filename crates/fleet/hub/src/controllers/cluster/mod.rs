@@ -24,22 +24,25 @@ use std::{
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_client::{Client, DeleteOptions, Error};
-use kogge_model::{ObjectKey, Resource, locks, object};
+use kogge_model::{
+    ObjectKey, Resource, locks, object,
+    well_known::{APPROVE_DELETIONS, KUBE_SYSTEM},
+};
 use serde_json::{Value, json};
 use tokio::{sync::watch, task::JoinSet};
 
 pub(crate) use self::credentials::{Access, access, secret_key};
+pub(crate) use self::endpoint::missing_record;
 pub use self::{
     credentials::member_client,
     endpoint::{ENDPOINT, Record},
 };
 use self::{
     credentials::{Missing, Unrecorded},
-    decide::{APPROVE_DELETIONS, Effect, Observed, Plan, decide},
+    decide::{Effect, Observed, Plan, decide},
     duplicates::Duplicates,
     silence::time_until_silent,
 };
-pub(crate) use self::{decide::DUPLICATE, endpoint::missing_record};
 use crate::{
     access::Connection,
     connectors::{self, ClusterConnector},
@@ -270,7 +273,7 @@ impl ClusterController {
             return Ok(false);
         }
         let namespaces = Resource::namespaces();
-        let request = client.get(&namespaces, "", "kube-system");
+        let request = client.get(&namespaces, "", KUBE_SYSTEM);
         // The agent cannot change a cluster that does not answer. It starts anyway and reports the
         // cause.
         let Ok(Ok(found)) = tokio::time::timeout(REQUEST_TIMEOUT, request).await else {

@@ -1,13 +1,9 @@
 //! Conditions of a cluster while the hub recovers its state, and adopted Clusters. Pure.
 
-use kogge_api::{Condition, fleet::Cluster, set_condition};
+use kogge_api::{Condition, condition, fleet::Cluster, reason, set_condition};
 
 use super::decide::{Effect, Observed};
 use crate::pull::adopt::{self, ADOPTED};
-
-/// The condition while the hub recovers its state. Until then its objects do not change the
-/// cluster.
-const RECOVERING: &str = "HubRecovering";
 
 /// The condition of a Cluster that the hub recreated from its agent's certificate.
 const WAS_ADOPTED: &str = "Adopted";
@@ -27,10 +23,11 @@ pub(super) fn adoption(seen: &Observed) -> Option<Effect> {
 /// Sets the conditions that apply and removes the others.
 pub(super) fn update(conditions: &mut Vec<Condition>, seen: &Observed, cluster: &Cluster) {
     if let Some(why) = &seen.recovering {
-        let condition = Condition::new(RECOVERING, true, "WaitsForState", why);
+        let condition =
+            Condition::new(condition::HUB_RECOVERING, true, reason::WAITS_FOR_STATE, why);
         set_condition(conditions, condition, seen.now);
     } else {
-        conditions.retain(|it| it.kind != RECOVERING);
+        conditions.retain(|it| it.kind != condition::HUB_RECOVERING);
     }
     if cluster.metadata.annotations.contains_key(ADOPTED) {
         let message = adopt::message(&cluster.metadata.name);

@@ -3,15 +3,13 @@
 use kogge_api::{
     Condition,
     ConditionStatus::{False, True, Unknown},
+    condition,
     fleet::{Cluster, SyncMode},
-    set_condition,
+    reason, set_condition,
 };
 
 use super::decide::Observed;
 use crate::reports::is_silent;
-
-/// True: hub and agent reach each other directly.
-const CONNECTED: &str = "Connected";
 
 /// Updates the condition. A cluster that the hub dials has it only while a member relays the
 /// traffic.
@@ -19,7 +17,7 @@ pub(super) fn update(conditions: &mut Vec<Condition>, seen: &Observed, cluster: 
     let condition = match cluster.spec.sync_mode {
         SyncMode::Pull => for_dialling_agent(seen, cluster),
         SyncMode::Push if seen.relay.is_none() => {
-            conditions.retain(|it| it.kind != CONNECTED);
+            conditions.retain(|it| it.kind != condition::CONNECTED);
             None
         }
         SyncMode::Push => seen.relay.as_ref().map(|member| {
@@ -35,7 +33,7 @@ pub(super) fn update(conditions: &mut Vec<Condition>, seen: &Observed, cluster: 
 fn through_member(cluster: &str, member: &str, why: &str) -> Condition {
     let message =
         format!("member {member} relays the traffic between the hub and {cluster}: {why}");
-    Condition::new(CONNECTED, False, "ThroughMember", message)
+    Condition::new(condition::CONNECTED, False, reason::THROUGH_MEMBER, message)
 }
 
 /// The condition of a cluster whose agent dials the hub.
@@ -44,11 +42,13 @@ fn for_dialling_agent(seen: &Observed, cluster: &Cluster) -> Option<Condition> {
     let last = seen.last_contact.unwrap_or(seen.hub_started);
     if is_silent(last, seen.now) {
         let message = format!("the agent of {name} has not contacted the hub since {last:.0}");
-        return Some(Condition::new(CONNECTED, Unknown, "Silent", message));
+        return Some(Condition::new(condition::CONNECTED, Unknown, "Silent", message));
     }
     // A hub that has just started keeps the stored condition.
     seen.last_contact?;
-    let direct = || Condition::new(CONNECTED, True, "Direct", "its agent reaches the hub directly");
+    let direct = || {
+        Condition::new(condition::CONNECTED, True, "Direct", "its agent reaches the hub directly")
+    };
     let relayed =
         |member: &String| through_member(name, member, "its agent does not reach the hub directly");
     Some(seen.relay.as_ref().map_or_else(direct, relayed))

@@ -3,7 +3,11 @@
 use std::time::Duration;
 
 use kogge_api::{
-    Condition, ConditionStatus::Unknown, find_condition, fleet::Cluster, fleet::SyncMode,
+    Condition,
+    ConditionStatus::Unknown,
+    condition, find_condition,
+    fleet::{Cluster, SyncMode},
+    reason,
 };
 
 use super::decide::Observed;
@@ -24,15 +28,16 @@ pub(super) fn ready(seen: &Observed, cluster: &Cluster) -> Option<Condition> {
         };
         let message =
             format!("{cause}; check that kogge agent runs on the cluster and reaches the hub");
-        return Some(Condition::new("Ready", Unknown, AGENT_SILENT, message));
+        return Some(Condition::new(condition::READY, Unknown, AGENT_SILENT, message));
     }
     let has_reported = seen.state.as_ref().is_some_and(|it| it.ready.is_some());
     if seen.last_contact.is_some() && has_reported {
         return None;
     }
     // A hub that has just started keeps the stored condition.
-    let known = find_condition(&cluster.status.conditions, "Ready").cloned();
-    let connecting = || Condition::new("Ready", Unknown, "Connecting", "waiting for its agent");
+    let known = find_condition(&cluster.status.conditions, condition::READY).cloned();
+    let connecting =
+        || Condition::new(condition::READY, Unknown, reason::CONNECTING, "waiting for its agent");
     Some(known.unwrap_or_else(connecting))
 }
 

@@ -1,15 +1,15 @@
 //! Assesses all clusters, and writes their taints and conditions.
 
 use jiff::Timestamp;
-use kogge_api::{Condition, fleet};
+use kogge_api::{Condition, condition, fleet};
 use kogge_client::Error;
-use kogge_model::{ObjectKey, locks, object};
+use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_FAILOVER};
 use kogge_placement::failover::{Fleet, Millis, ObservedCluster, assess};
 use serde_json::{Value, json};
 
 use super::{
     FailoverController,
-    decide::{APPROVE, DEAD, Effect, HELD, observed_cluster, reflect},
+    decide::{Effect, observed_cluster, reflect},
     taint_policy::{self, POLICY_TAINTS, TaintPolicies},
 };
 use crate::{
@@ -77,7 +77,7 @@ impl FailoverController {
                 written => written,
             },
             Effect::RemoveApproval => {
-                let none = json!({"metadata": {"annotations": {APPROVE: null}}});
+                let none = json!({"metadata": {"annotations": {APPROVE_FAILOVER: null}}});
                 self.patch(&key, &none).await
             }
             Effect::RecordEvent { warning, reason, message } => {
@@ -114,7 +114,10 @@ impl FailoverController {
 /// The patch that sets this controller's conditions in one version of a Cluster, and no others.
 fn own_conditions(cluster: &Value, assessed: &[Condition]) -> Value {
     let mut all = object::items(cluster, "/status/conditions").to_vec();
-    for own in assessed.iter().filter(|it| it.kind == DEAD || it.kind == HELD) {
+    for own in assessed
+        .iter()
+        .filter(|it| it.kind == condition::DEAD || it.kind == condition::FAILOVER_HELD)
+    {
         match all.iter_mut().find(|it| it["type"] == own.kind) {
             Some(stored) => *stored = json!(own),
             None => all.push(json!(own)),
@@ -132,9 +135,11 @@ mod tests {
     fn old_copy_of_a_cluster_changes_only_own_conditions() {
         let ready = |holds| Condition::new("Ready", holds, "Reason", "");
         let stored = json!({"metadata": {"resourceVersion": "7"},
-            "status": {"conditions": [ready(false), Condition::new(DEAD, false, "Back", "")]}});
-        let (dead, held) =
-            (Condition::new(DEAD, true, "Gone", ""), Condition::new(HELD, true, "Many", ""));
+            "status": {"conditions": [ready(false), Condition::new(condition::DEAD, false, "Back", "")]}});
+        let (dead, held) = (
+            Condition::new(condition::DEAD, true, "Gone", ""),
+            Condition::new(condition::FAILOVER_HELD, true, "Many", ""),
+        );
         let patch = own_conditions(&stored, &[ready(true), dead.clone(), held.clone()]);
         assert_eq!(patch["metadata"]["resourceVersion"], "7");
         assert_eq!(patch["status"]["conditions"], json!([ready(false), dead, held]));

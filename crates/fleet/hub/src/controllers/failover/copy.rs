@@ -1,12 +1,12 @@
 //! Runs a failover in the copy of the hub that computes a plan.
 
 use jiff::Timestamp;
-use kogge_api::{Condition, find_condition, work::ResourceBinding};
+use kogge_api::{Condition, condition, find_condition, work::ResourceBinding};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::failover::{Millis, MoveStatus, Placed};
 
-use super::{FailoverController, decide::DEAD, memory::Subject};
+use super::{FailoverController, memory::Subject};
 use crate::{
     engine::{context::Shared, runner::Controller as _},
     reports::{
@@ -40,7 +40,9 @@ impl FailoverController {
         let mut memory = locks::lock(&it.memory);
         memory.unhealthy.clear();
         for (name, cluster) in &memory.clusters {
-            if find_condition(&cluster.status.conditions, DEAD).is_some_and(Condition::is_true) {
+            if find_condition(&cluster.status.conditions, condition::DEAD)
+                .is_some_and(Condition::is_true)
+            {
                 let dead = PeerHealth::Dead { since: Timestamp::UNIX_EPOCH, observers: Vec::new() };
                 it.fleet_health.set(name, Some(dead));
             }

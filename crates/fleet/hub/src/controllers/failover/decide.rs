@@ -2,38 +2,29 @@
 //! effects. Pure.
 
 use jiff::Timestamp;
-use kogge_agent::link::NOT_REACHABLE;
 use kogge_api::{
     Condition,
     ConditionStatus::{self, False, True},
-    find_condition, fleet, set_condition,
+    condition, find_condition, fleet, reason, set_condition,
 };
-use kogge_model::{command, duration};
+use kogge_model::{
+    command, duration,
+    well_known::{APPROVE_FAILOVER, UNREACHABLE_TAINT},
+};
 use kogge_placement::{
     cluster::Taint,
     failover::{
         Assessment, ClusterHealth, DeclaredBy, Guard, HoldReason, Link, Millis, ObservedCluster,
-        PeerState, TimedTaint, UNREACHABLE,
+        PeerState, TimedTaint,
     },
 };
 
 use super::taint_policy::{self, POLICY_TAINTS};
-use crate::{
-    controllers::cluster::DUPLICATE, reports::peer_health::PeerHealth, state::kinds::LEAVING,
-};
+use crate::{reports::peer_health::PeerHealth, state::kinds::LEAVING};
 
-/// The annotation that approves the failover of a cluster, for one outage.
-pub(super) const APPROVE: &str = "kogge.dev/approve-failover";
 /// The annotation with the time after which the hub alone declares an unreachable cluster dead: a
 /// duration, or `never`. A time above the default also binds observers.
 const DEAD_AFTER: &str = "kogge.dev/dead-after";
-
-/// The conditions of a Cluster that this controller sets.
-pub(super) const DEAD: &str = "Dead";
-pub(super) const HELD: &str = "FailoverHeld";
-
-/// The cluster controller's reason until the cluster's first answer.
-const CONNECTING: &str = "Connecting";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Effect {
@@ -56,11 +47,12 @@ pub(super) fn observed_cluster(
     peer_state: PeerState,
 ) -> ObservedCluster {
     let spec = &cluster.spec;
-    let ready = find_condition(&cluster.status.conditions, "Ready");
+    let ready = find_condition(&cluster.status.conditions, condition::READY);
     let link = link(ready);
     let taints: Vec<TimedTaint> = spec.taints.iter().map(|it| timed(cluster, it)).collect();
     // `Ready` does not record since when its reason holds. The taint does.
-    let silent = |it: &&TimedTaint| it.taint.key == UNREACHABLE && it.taint.effect == "NoSchedule";
+    let silent =
+        |it: &&TimedTaint| it.taint.key == UNREACHABLE_TAINT && it.taint.effect == "NoSchedule";
     let since = match link {
         Link::Unreachable => {
             taints.iter().find(silent).and_then(|it| it.since).map(|it| it.max(started))
@@ -68,19 +60,22 @@ pub(super) fn observed_cluster(
         _ => ready.and_then(|it| it.last_transition_time).map(Timestamp::as_millisecond),
     };
     let condition = |kind| find_condition(&cluster.status.conditions, kind);
-    let is_duplicate = ready.is_some_and(|it| it.reason == DUPLICATE);
+    let is_duplicate = ready.is_some_and(|it| it.reason == reason::DUPLICATE);
     ObservedCluster {
         name: cluster.metadata.name.clone(),
         link,
         since: since.unwrap_or(now),
         peer_state,
         dead_after: dead_after(cluster),
-        held: condition(HELD).filter(|it| it.is_true()).and_then(|it| match it.reason.as_str() {
+        held: condition(condition::FAILOVER_HELD).filter(|it| it.is_true()).and_then(|it| match it
+            .reason
+            .as_str()
+        {
             MAJORITY => Some(HoldReason::Majority),
-            CUT_OFF => Some(HoldReason::CutOff),
+            reason::HUB_CUT_OFF => Some(HoldReason::CutOff),
             _ => None,
         }),
-        approved: cluster.metadata.annotations.get(APPROVE).is_some_and(|it| it == "true"),
+        approved: cluster.metadata.annotations.get(APPROVE_FAILOVER).is_some_and(|it| it == "true"),
         leaving: is_duplicate
             || cluster.metadata.deletion_timestamp.is_some()
             || spec.taints.iter().any(|it| it.key == LEAVING),
@@ -92,8 +87,8 @@ fn link(ready: Option<&Condition>) -> Link {
     let Some(ready) = ready else { return Link::Unknown };
     match (ready.status, ready.reason.as_str()) {
         (True, _) => Link::Ready,
-        (ConditionStatus::Unknown, CONNECTING) => Link::Unknown,
-        (ConditionStatus::Unknown, _) | (False, NOT_REACHABLE) => Link::Unreachable,
+        (ConditionStatus::Unknown, reason::CONNECTING) => Link::Unknown,
+        (ConditionStatus::Unknown, _) | (False, reason::CLUSTER_NOT_REACHABLE) => Link::Unreachable,
         (False, _) => Link::NotReady,
     }
 }
@@ -124,7 +119,6 @@ fn untimed(it: &TimedTaint) -> fleet::Taint {
 }
 
 const MAJORITY: &str = "MajorityGone";
-const CUT_OFF: &str = "HubCutOff";
 
 /// Returns the changes to a Cluster that follow from its assessment, and their events.
 pub(super) fn reflect(
@@ -135,16 +129,17 @@ pub(super) fn reflect(
 ) -> Vec<Effect> {
     let mut effects = reflect_taints(cluster, &assessment.taints);
     let mut conditions = cluster.status.conditions.clone();
-    for (condition, reason) in
-        [(dead(cluster, assessment, peers), DEAD), (held(cluster, assessment), HELD)]
-    {
+    for (condition, reason) in [
+        (dead(cluster, assessment, peers), condition::DEAD),
+        (held(cluster, assessment), condition::FAILOVER_HELD),
+    ] {
         let Some(condition) = condition else { continue };
         let before = find_condition(&cluster.status.conditions, reason).map(|it| it.status);
         if before != Some(condition.status) && (condition.is_true() || before.is_some()) {
             let reason = match (reason, condition.is_true()) {
-                (DEAD, true) => "ClusterDead",
-                (DEAD, false) => "ClusterBack",
-                (_, true) => "FailoverHeld",
+                (condition::DEAD, true) => reason::CLUSTER_DEAD,
+                (condition::DEAD, false) => reason::CLUSTER_BACK,
+                (_, true) => condition::FAILOVER_HELD,
                 (_, false) => "FailoverReleased",
             };
             let message = condition.message.clone();
@@ -157,7 +152,8 @@ pub(super) fn reflect(
     }
     // The approval was for an outage that is over, or for none.
     let known = assessment.health != ClusterHealth::Unknown;
-    if known && !assessment.approved && cluster.metadata.annotations.contains_key(APPROVE) {
+    if known && !assessment.approved && cluster.metadata.annotations.contains_key(APPROVE_FAILOVER)
+    {
         effects.push(Effect::RemoveApproval);
     }
     effects
@@ -183,34 +179,34 @@ fn dead(
     peers: Option<&PeerHealth>,
 ) -> Option<Condition> {
     let name = &cluster.metadata.name;
-    let before = find_condition(&cluster.status.conditions, DEAD);
+    let before = find_condition(&cluster.status.conditions, condition::DEAD);
     Some(match (&assessment.health, peers) {
         (ClusterHealth::Dead { by, .. }, _) => {
             let reason = match by {
                 DeclaredBy::Observers(_) => "DeclaredByObservers",
                 DeclaredBy::Hub => "UnreachableTooLong",
             };
-            Condition::new(DEAD, True, reason, format!("{name} {by}"))
+            Condition::new(condition::DEAD, True, reason, format!("{name} {by}"))
         }
         (ClusterHealth::Unreachable { .. }, Some(PeerHealth::Alive { seen_by })) => {
             let message = format!(
                 "the hub does not reach {name}, but these members do: {}",
                 seen_by.join(", ")
             );
-            Condition::new(DEAD, False, "SeenByOthers", message)
+            Condition::new(condition::DEAD, False, reason::SEEN_BY_OTHERS, message)
         }
         (ClusterHealth::Unreachable { .. }, Some(PeerHealth::ApiAnswers { seen_by, .. })) => {
             let message = format!(
                 "no agent serves {name}, but its API server answers these members: {}",
                 seen_by.join(", ")
             );
-            Condition::new(DEAD, False, "SeenByOthers", message)
+            Condition::new(condition::DEAD, False, reason::SEEN_BY_OTHERS, message)
         }
         (ClusterHealth::Unknown, _) => return None,
         _ => {
             before?;
             let message = format!("{name} answers again; workloads that left it may return later");
-            Condition::new(DEAD, False, "ClusterBack", message)
+            Condition::new(condition::DEAD, False, reason::CLUSTER_BACK, message)
         }
     })
 }
@@ -219,25 +215,25 @@ fn held(cluster: &fleet::Cluster, assessment: &Assessment) -> Option<Condition> 
     let name = &cluster.metadata.name;
     if let Some(guard) = assessment.held {
         let reason = match guard {
-            Guard::CutOff | Guard::JustBack => CUT_OFF,
+            Guard::CutOff | Guard::JustBack => reason::HUB_CUT_OFF,
             Guard::Majority { .. } => MAJORITY,
         };
         let message = format!(
             "workloads stay on {name}: {guard}; to move them anyway, run: {run}",
             run = command!("kogge failover approve {}", name)
         );
-        return Some(Condition::new(HELD, True, reason, message));
+        return Some(Condition::new(condition::FAILOVER_HELD, True, reason, message));
     }
-    let before = find_condition(&cluster.status.conditions, HELD)?;
+    let before = find_condition(&cluster.status.conditions, condition::FAILOVER_HELD)?;
     Some(match assessment.health {
         ClusterHealth::Unknown => return None,
         _ if assessment.approved => Condition::new(
-            HELD,
+            condition::FAILOVER_HELD,
             False,
             "Approved",
             "an administrator approved moving its workloads",
         ),
-        _ if before.is_true() => Condition::new(HELD, False, "NothingHeld", ""),
+        _ if before.is_true() => Condition::new(condition::FAILOVER_HELD, False, "NothingHeld", ""),
         _ => return None,
     })
 }

@@ -7,9 +7,10 @@ use kogge_api::{
     Condition, find_condition, fleet,
     policy::{ClusterTaintPolicy, MatchCondition},
 };
+use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
 use kogge_placement::{
     Cluster,
-    cluster::{NOT_READY, Taint, UNREACHABLE},
+    cluster::Taint,
     failover::{Link, Millis, ObservedCluster, TimedTaint},
     filter,
     policy::ClusterAffinity,
@@ -92,7 +93,7 @@ impl TaintPolicies {
 
 /// A taint that exists keeps its value and its time. The hub's own taints stay as they are.
 fn set(taints: &mut Vec<TimedTaint>, new: TimedTaint, removes: bool) {
-    let has_own_key = [NOT_READY, UNREACHABLE].contains(&new.taint.key.as_str());
+    let has_own_key = [NOT_READY_TAINT, UNREACHABLE_TAINT].contains(&new.taint.key.as_str());
     match taints.iter().position(|it| prefix(&it.taint) == prefix(&new.taint)) {
         Some(at) if has_own_key && taints[at].policy.is_none() => {}
         Some(at) if removes => drop(taints.remove(at)),

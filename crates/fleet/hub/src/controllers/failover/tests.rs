@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use kogge_api::{find_condition, fleet, set_condition, work::ResourceBinding};
+use kogge_model::well_known::APPROVE_FAILOVER;
 use kogge_placement::failover::{
     Assessment, Cause, ClusterHealth, DeclaredBy, Failed, Guard, HoldReason, Link, MoveStatus,
     PeerState, Settings, assess,
@@ -12,7 +13,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::{
-    decide::{APPROVE, Effect, observed_cluster, reflect},
+    decide::{Effect, observed_cluster, reflect},
     moves::{describe, eviction_task, placed},
 };
 
@@ -84,7 +85,7 @@ fn play(cluster: &mut fleet::Cluster, effects: Vec<Effect>) -> Vec<&'static str>
         match effect {
             Effect::SetTaints(taints, _) => cluster.spec.taints = taints,
             Effect::SetConditions(conditions) => cluster.status.conditions = conditions,
-            Effect::RemoveApproval => drop(cluster.metadata.annotations.remove(APPROVE)),
+            Effect::RemoveApproval => drop(cluster.metadata.annotations.remove(APPROVE_FAILOVER)),
             Effect::RecordEvent { reason, .. } => reasons.push(reason),
         }
     }
@@ -248,7 +249,7 @@ proptest! {
         ];
         let mut eu = cluster("eu", states[ready]);
         if approve {
-            eu.metadata.annotations.insert(APPROVE.into(), "true".into());
+            eu.metadata.annotations.insert(APPROVE_FAILOVER.into(), "true".into());
         }
         let peer_state = match peer_state {
             0 => PeerState::Unobserved,

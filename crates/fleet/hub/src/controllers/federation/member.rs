@@ -1,8 +1,11 @@
 //! Counts the managed objects of a leaving cluster, and cleans it up.
 
-use kogge_agent::{MANAGED_LABEL, SYSTEM_NAMESPACE, link::ClusterState};
+use kogge_agent::link::ClusterState;
 use kogge_client::{Client, DeleteOptions, Error};
-use kogge_model::Resource;
+use kogge_model::{
+    Resource,
+    well_known::{MANAGED_LABEL, RBAC_GROUP, SYSTEM_NAMESPACE},
+};
 
 use super::decide::Remaining;
 
@@ -42,7 +45,7 @@ pub(super) fn from_report(state: Option<&ClusterState>, is_silent: bool) -> Rema
 /// Removes the hub's namespace and account from the cluster. The account's rights go last, since
 /// the removal uses them.
 pub async fn clean(member: &Client) -> Result<(), Error> {
-    let rbac = "rbac.authorization.k8s.io";
+    let rbac = RBAC_GROUP;
     let namespaces = Resource::namespaces();
     let bindings = Resource::new(rbac, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
     let options = DeleteOptions::default();

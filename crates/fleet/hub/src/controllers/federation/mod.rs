@@ -20,13 +20,13 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::{
-    Condition, find_condition,
+    Condition, condition, find_condition,
     fleet::{Cluster, Federation, SyncMode},
+    reason,
 };
 use kogge_client::{Client, DeleteOptions, Error, Fault};
-use kogge_model::{ObjectKey, Resource, locks, object};
+use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use self::{
@@ -81,7 +81,7 @@ impl FederationController {
         let name = &cluster.metadata.name;
         let mut by = self.fleet_health.seen_by(name);
         by.truncate(MAX_SEEN_BY);
-        let ready = find_condition(&cluster.status.conditions, "Ready");
+        let ready = find_condition(&cluster.status.conditions, condition::READY);
         let last_contact = self.reports.last_contact(name);
         if ready.is_some_and(Condition::is_true) {
             by.insert(0, "hub".to_owned());
@@ -259,9 +259,9 @@ impl FederationController {
 
 /// Whether the cluster never answered, or is a duplicate, whose objects belong to the original.
 fn has_no_managed_objects(cluster: &Cluster) -> bool {
-    let ready = find_condition(&cluster.status.conditions, "Ready");
+    let ready = find_condition(&cluster.status.conditions, condition::READY);
     cluster.status.kubernetes_version.is_empty()
-        || ready.is_some_and(|it| it.reason == cluster::DUPLICATE)
+        || ready.is_some_and(|it| it.reason == reason::DUPLICATE)
 }
 
 fn ignore_not_found(result: Result<(), Error>) -> Result<(), Error> {
@@ -275,7 +275,7 @@ fn ignore_not_found(result: Result<(), Error>) -> Result<(), Error> {
 fn relevant_parts(cluster: &Object) -> Option<(Cluster, bool)> {
     let mut it: Cluster = serde_json::from_slice(&cluster.bytes).ok()?;
     let answered = !it.status.kubernetes_version.is_empty();
-    let ready = find_condition(&it.status.conditions, "Ready").cloned();
+    let ready = find_condition(&it.status.conditions, condition::READY).cloned();
     it.status = kogge_api::fleet::ClusterStatus {
         conditions: ready.into_iter().collect(),
         ..Default::default()
@@ -359,7 +359,7 @@ mod duplicates {
         assert!(has_no_managed_objects(&cluster));
         cluster.status.kubernetes_version = "v1.37.0".into();
         assert!(!has_no_managed_objects(&cluster));
-        let ready = Condition::new("Ready", false, cluster::DUPLICATE, "");
+        let ready = Condition::new(condition::READY, false, reason::DUPLICATE, "");
         cluster.status.conditions.push(ready);
         assert!(has_no_managed_objects(&cluster));
     }

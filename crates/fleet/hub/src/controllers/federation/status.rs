@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
-    Condition, ConditionStatus, find_condition,
+    Condition, ConditionStatus, condition, find_condition,
     fleet::{Cluster, Federation, FederationStatus, MemberState, MemberStatus},
-    set_condition,
+    reason, set_condition,
 };
 use kogge_model::{
     command,
@@ -113,7 +113,7 @@ fn of_listed(seen: &Observed, name: &str, refused: &Refused) -> MemberStatus {
     }
     match seen.membership(name) {
         Membership::Taken(other) => pending(
-            "MemberConflict",
+            reason::MEMBER_CONFLICT,
             format!("it belongs to Federation {other}; remove it from one of the two lists"),
         ),
         Membership::Missing => connecting(name),
@@ -134,7 +134,7 @@ fn member(name: &str, state: MemberState, reason: &str, message: String) -> Memb
 
 fn connecting(name: &str) -> MemberStatus {
     let message = "waiting for the cluster's first answer".to_owned();
-    member(name, MemberState::Pending, "Connecting", message)
+    member(name, MemberState::Pending, reason::CONNECTING, message)
 }
 
 fn of_cluster(name: &str, cluster: &Cluster) -> MemberStatus {
@@ -143,7 +143,7 @@ fn of_cluster(name: &str, cluster: &Cluster) -> MemberStatus {
             "its Cluster is being deleted, and will be created again afterwards".to_owned();
         return member(name, MemberState::Pending, "Deleting", message);
     }
-    let Some(ready) = find_condition(&cluster.status.conditions, "Ready") else {
+    let Some(ready) = find_condition(&cluster.status.conditions, condition::READY) else {
         return connecting(name);
     };
     if ready.is_true() {
@@ -162,7 +162,7 @@ fn of_leaving(name: &str, step: RemovalStep<'_>) -> MemberStatus {
         format!("to remove it anyway, run: {run}", run = command!("kogge unjoin {}", name));
     let (reason, message) = match step {
         RemovalStep::HandOver(other) => ("HandedOver", format!("Federation {other} lists it")),
-        RemovalStep::Held => ("RemovalHeld", "its removal waits for approval".to_owned()),
+        RemovalStep::Held => (condition::REMOVAL_HELD, "its removal waits for approval".to_owned()),
         RemovalStep::Begins => ("Draining", "its workloads move to other clusters".to_owned()),
         RemovalStep::Drains(Remaining::Nothing) => {
             ("Drained", "it has no managed objects left".to_owned())
@@ -195,7 +195,8 @@ fn condition(
     twice: &BTreeSet<&str>,
     held: &[&str],
 ) -> Condition {
-    let not = |reason: &str, message: String| Condition::new("Ready", false, reason, message);
+    let not =
+        |reason: &str, message: String| Condition::new(condition::READY, false, reason, message);
     if !twice.is_empty() {
         let names = list(twice.iter().copied(), MAX_NAMED);
         return not("DuplicateMember", format!("members lists these more than once: {names}"));
@@ -203,7 +204,7 @@ fn condition(
     if !held.is_empty() {
         let (names, name) = (list(held.iter().copied(), MAX_NAMED), &federation.metadata.name);
         return not(
-            "RemovalHeld",
+            condition::REMOVAL_HELD,
             format!(
                 "too many clusters would leave at once: {names}; to list the effect, run: \
                  {first}; to approve, run: {second}",
@@ -216,7 +217,7 @@ fn condition(
         return not("NoMembers", "members is empty".to_owned());
     }
     let listed = || members.iter().filter(|it| it.state != MemberState::Leaving);
-    let order = ["Refused", "MemberConflict", "NoCredentials"];
+    let order = ["Refused", reason::MEMBER_CONFLICT, reason::NO_CREDENTIALS];
     for reason in order {
         if listed().any(|it| it.reason == reason) {
             return not(reason, describe(listed().filter(|it| it.reason == reason)));
@@ -235,7 +236,7 @@ fn condition(
     if !leaving.is_empty() {
         message.push_str(&format!("; leaving: {}", list(leaving.into_iter(), MAX_NAMED)));
     }
-    Condition::new("Ready", true, "MembersReady", message)
+    Condition::new(condition::READY, true, "MembersReady", message)
 }
 
 fn describe<'a>(members: impl Iterator<Item = &'a MemberStatus>) -> String {
@@ -252,11 +253,11 @@ fn events(seen: &Observed, before: &[MemberStatus], now: &[MemberStatus]) -> Vec
     };
     for it in now {
         let known = old.get(it.name.as_str()).map(|it| (it.state, it.reason.as_str()));
-        let is_member = !["Refused", "MemberConflict"].contains(&it.reason.as_str());
+        let is_member = !["Refused", reason::MEMBER_CONFLICT].contains(&it.reason.as_str());
         if known.is_none() && is_member && it.state != MemberState::Leaving {
             record(false, "MemberAdded", format!("{} is now a member", it.name));
         }
-        if known == Some((it.state, &it.reason)) || it.reason == "Connecting" {
+        if known == Some((it.state, &it.reason)) || it.reason == reason::CONNECTING {
             continue;
         }
         let message = format!("{}: {}", it.name, it.message);
@@ -264,8 +265,8 @@ fn events(seen: &Observed, before: &[MemberStatus], now: &[MemberStatus]) -> Vec
             MemberState::Ready => record(false, "MemberReady", message),
             MemberState::NotReady => record(true, "MemberNotReady", message),
             MemberState::Pending => record(true, "MemberPending", message),
-            MemberState::Leaving if it.reason == "RemovalHeld" => {
-                record(true, "RemovalHeld", message);
+            MemberState::Leaving if it.reason == condition::REMOVAL_HELD => {
+                record(true, condition::REMOVAL_HELD, message);
             }
             // Each step of a removal records its own events.
             MemberState::Leaving => {}

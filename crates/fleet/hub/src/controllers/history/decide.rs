@@ -3,11 +3,8 @@
 //! The revision of the current pod template has the highest number. If an earlier pod template
 //! returns, its revision gets the next number, as in Kubernetes.
 
-use kogge_model::{Resources, object};
-use kogge_sync::{
-    fields::{entries, owns},
-    strip::REVISION,
-};
+use kogge_model::{Resources, object, well_known::DEPLOYMENT_REVISION};
+use kogge_sync::fields::{entries, owns};
 use serde_json::{Value, json};
 
 use super::revision;
@@ -74,10 +71,10 @@ fn update(stored: &Value, desired: Value) -> Option<Effect> {
 /// Leaves an annotation alone that a server-side apply has set, as from exported YAML in Git. The
 /// next apply would revert the hub's number, or fail with a conflict.
 fn annotate(workload: &Value, number: i64) -> Option<Effect> {
-    let path = ["f:metadata", "f:annotations", &format!("f:{REVISION}")];
+    let path = ["f:metadata", "f:annotations", &format!("f:{DEPLOYMENT_REVISION}")];
     let is_applied =
         || entries(workload).any(|it| it.operation == "Apply" && owns(it.fields, &path));
-    let annotated = object::annotation(workload, REVISION);
+    let annotated = object::annotation(workload, DEPLOYMENT_REVISION);
     let stays = annotated.is_some_and(|it| it == number.to_string() || is_applied());
     (workload["kind"] == "Deployment" && !stays).then_some(Effect::Annotate { number })
 }

@@ -11,8 +11,8 @@ mod revision;
 mod tests;
 
 use kogge_client::{DeleteOptions, Error};
-use kogge_model::{ObjectKey, object};
-use kogge_sync::strip::{INTERNAL_MANAGER, REVISION};
+use kogge_model::{ObjectKey, object, well_known::DEPLOYMENT_REVISION};
+use kogge_sync::strip::INTERNAL_MANAGER;
 use serde_json::{Value, json};
 
 use self::decide::{Effect, Observed, decide};
@@ -67,7 +67,7 @@ impl HistoryController {
             Effect::Annotate { number } => {
                 let workloads = self.hub.resource("apps/v1", &key.kind).await?;
                 let patch = json!({"metadata": {"name": key.name, "namespace": key.namespace,
-                    "annotations": {REVISION: number.to_string()}}});
+                    "annotations": {DEPLOYMENT_REVISION: number.to_string()}}});
                 client.merge_as(&workloads, &patch, INTERNAL_MANAGER).await?
             }
         };
@@ -125,5 +125,5 @@ pub(crate) fn pod_templates(cache: &Cache, workload: &Value) -> Vec<Value> {
 /// avoids parsing it at each change of its status.
 fn lacks_number(change: &Changed) -> bool {
     let text = || str::from_utf8(&change.object.as_ref()?.bytes).ok();
-    change.key.kind == "Deployment" && text().is_some_and(|it| !it.contains(REVISION))
+    change.key.kind == "Deployment" && text().is_some_and(|it| !it.contains(DEPLOYMENT_REVISION))
 }

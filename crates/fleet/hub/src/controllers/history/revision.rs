@@ -3,8 +3,11 @@
 //! A Deployment's revision is a ReplicaSet without replicas. The revision of a StatefulSet or a
 //! DaemonSet is a ControllerRevision, with a patch that restores the pod template.
 
-use kogge_model::{ObjectKey, object};
-use kogge_sync::{canonical, strip::REVISION};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{CHANGE_CAUSE, DEPLOYMENT_REVISION, LAST_APPLIED},
+};
+use kogge_sync::canonical;
 use serde_json::{Value, json};
 
 /// The characters of the hash at the end of a revision's name.
@@ -12,8 +15,6 @@ pub(super) const HASH_LENGTH: usize = 10;
 
 const LONGEST_NAME: usize = 253;
 const REPLICA_SET: &str = "ReplicaSet";
-const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 pub(super) fn has_history(key: &ObjectKey) -> bool {
     key.group == "apps" && ["Deployment", "StatefulSet", "DaemonSet"].contains(&key.kind.as_str())
@@ -62,7 +63,7 @@ pub(super) fn template(revision: &Value) -> Value {
 
 /// The number of a revision. 0 if it has none.
 pub(super) fn number(revision: &Value) -> i64 {
-    let annotated = || object::annotation(revision, REVISION)?.parse().ok();
+    let annotated = || object::annotation(revision, DEPLOYMENT_REVISION)?.parse().ok();
     revision["revision"].as_i64().or_else(annotated).unwrap_or(0)
 }
 
@@ -112,7 +113,7 @@ pub(super) fn as_current(revision: Value, workload: &Value, number: i64) -> Valu
     let annotations = workload["metadata"]["annotations"].as_object();
     let mut annotations = annotations.cloned().unwrap_or_default();
     annotations.remove(LAST_APPLIED);
-    annotations.insert(REVISION.to_owned(), number.to_string().into());
+    annotations.insert(DEPLOYMENT_REVISION.to_owned(), number.to_string().into());
     revision["metadata"]["annotations"] = annotations.into();
     revision["spec"]["template"] = workload["spec"]["template"].clone();
     revision

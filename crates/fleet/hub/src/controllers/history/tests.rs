@@ -1,3 +1,4 @@
+use kogge_model::well_known::DEPLOYMENT_REVISION;
 use proptest::prelude::*;
 use serde_json::Value;
 
@@ -22,7 +23,8 @@ impl Observed {
             }
             Effect::Delete { name } => self.candidates.retain(|it| object::name(it) != name),
             Effect::Annotate { number } => {
-                self.workload["metadata"]["annotations"][REVISION] = number.to_string().into();
+                self.workload["metadata"]["annotations"][DEPLOYMENT_REVISION] =
+                    number.to_string().into();
             }
         }
     }
@@ -95,10 +97,10 @@ fn new_workload_adopts_only_orphaned_revisions() {
 #[test]
 fn applied_revision_annotation_stays() {
     let mut seen = workload("Deployment");
-    seen.workload["metadata"]["annotations"] = json!({REVISION: "7"});
+    seen.workload["metadata"]["annotations"] = json!({DEPLOYMENT_REVISION: "7"});
     assert!(decide(&seen).contains(&Effect::Annotate { number: 1 }));
     seen.workload["metadata"]["managedFields"] = json!([{"operation": "Apply",
-        "fieldsV1": {"f:metadata": {"f:annotations": {format!("f:{REVISION}"): {}}}}}]);
+        "fieldsV1": {"f:metadata": {"f:annotations": {format!("f:{DEPLOYMENT_REVISION}"): {}}}}}]);
     assert!(matches!(decide(&seen)[..], [Effect::Create(_)]));
 }
 

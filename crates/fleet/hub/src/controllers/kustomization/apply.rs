@@ -9,7 +9,10 @@ use kogge_agent::without_values_of;
 use kogge_api::flux::InventoryEntry;
 use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
 use kogge_git::RenderedObject;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
+};
 use kogge_sync::order;
 use serde_json::{Value, json};
 
@@ -29,7 +32,7 @@ use crate::controllers::rules::{IgnoreRules, Owner, ownership::named, preserving
 use crate::{engine::context::Shared, state::cache::Object, tenancy::Identity};
 
 const OWNER: Owner = Owner {
-    labels: &[super::OWNER_NAME, super::OWNER_NAMESPACE],
+    labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
     can_remove: |manager| manager == MANAGER || super::takeover::is_by_hand(manager),
 };
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
-    Condition, find_condition,
+    Condition, condition, find_condition,
     flux::{InventoryEntry, Kustomization},
+    reason,
 };
 use kogge_client::chain;
 use kogge_fetch::Retry;
@@ -16,7 +17,7 @@ use kogge_sync::inventory::Id;
 
 use super::{
     GROUP, KustomizationController,
-    decide::{ARTIFACT_FAILED, Attempt, CONFLICT, UNSUPPORTED},
+    decide::Attempt,
     has_applied,
     history::needs_commit,
     inventory::entries,
@@ -42,19 +43,21 @@ impl KustomizationController {
     /// Returns the source's revision and the rendered objects, or the reason why there are none.
     pub(super) async fn render(&self, it: &Kustomization) -> Result<(String, Rendered), Attempt> {
         if let Some(message) = unsupported(&it.spec).refusal() {
-            return Err(Attempt::failed("", UNSUPPORTED, message));
+            return Err(Attempt::failed("", condition::UNSUPPORTED, message));
         }
         let source =
             SourceFiles::of(&self.hub.cache, &source_of(it)).map_err(|error| match error {
-                Unavailable::NoArtifact(message) => Attempt::blocked("", ARTIFACT_FAILED, message),
-                other => Attempt::failed("", ARTIFACT_FAILED, other.to_string()),
+                Unavailable::NoArtifact(message) => {
+                    Attempt::blocked("", reason::ARTIFACT_FAILED, message)
+                }
+                other => Attempt::failed("", reason::ARTIFACT_FAILED, other.to_string()),
             })?;
         let revision = source.artifact.revision.clone();
         self.await_dependencies(it, &revision).await?;
         match self.build(it, source).await {
             Ok(rendered) => Ok((revision, rendered)),
-            Err((ARTIFACT_FAILED, message, _)) => {
-                Err(Attempt::blocked(&revision, ARTIFACT_FAILED, message))
+            Err((reason::ARTIFACT_FAILED, message, _)) => {
+                Err(Attempt::blocked(&revision, reason::ARTIFACT_FAILED, message))
             }
             Err((reason, message, retry)) => {
                 let source = (&it.metadata, it.status.conditions.as_slice());
@@ -112,12 +115,12 @@ impl KustomizationController {
         let (git, path) = (self.git.clone(), it.spec.path.clone());
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {
-                Unavailable::Unreadable(message) => ("BuildFailed", message, None),
-                other => (ARTIFACT_FAILED, other.to_string(), None),
+                Unavailable::Unreadable(message) => (reason::BUILD_FAILED, message, None),
+                other => (reason::ARTIFACT_FAILED, other.to_string(), None),
             })?;
             git.renderer.render(&tree, &options).map_err(|it| failure(&it))
         });
-        rendered.await.unwrap_or_else(|error| Err(("BuildFailed", error.to_string(), None)))
+        rendered.await.unwrap_or_else(|error| Err((reason::BUILD_FAILED, error.to_string(), None)))
     }
 
     /// Finds other Kustomizations that have the objects that left `it`. Kustomizations of the same
@@ -170,8 +173,8 @@ impl KustomizationController {
             && self.may_use_source(other);
         let source = SourceFiles::of(&self.hub.cache, &key).ok();
         // A Kustomization that waits for an object does not have it in its inventory yet.
-        let ready = find_condition(&other.status.conditions, "Ready");
-        let waits = ready.is_some_and(|it| it.reason == CONFLICT);
+        let ready = find_condition(&other.status.conditions, condition::READY);
+        let waits = ready.is_some_and(|it| it.reason == reason::OBJECT_CONFLICT);
         let Some(source) = source.filter(|_| applies && (waits || key == source_of(it))) else {
             return Contents::Owned;
         };
@@ -223,14 +226,14 @@ fn renders(rendered: &[RenderedObject], entry: &InventoryEntry) -> bool {
 }
 
 fn broke_recently(it: &Kustomization, now: Timestamp) -> bool {
-    let Some(ready) = find_condition(&it.status.conditions, "Ready") else { return true };
+    let Some(ready) = find_condition(&it.status.conditions, condition::READY) else { return true };
     let since =
         ready.last_transition_time.map_or(SignedDuration::ZERO, |it| now.duration_since(it));
     Condition::is_true(ready) || since < BROKEN_GRACE
 }
 
 pub(super) fn failure(error: &BuildError) -> Failure {
-    ("BuildFailed", chain(error), error.retry())
+    (reason::BUILD_FAILED, chain(error), error.retry())
 }
 
 #[cfg(test)]

@@ -4,21 +4,18 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ConditionStatus, find_condition,
+    Condition, ConditionStatus, condition, find_condition,
     flux::{Inventory, InventoryEntry, Kustomization, KustomizationSpec, KustomizationStatus},
-    set_condition,
+    reason, set_condition,
 };
-use kogge_model::duration;
+use kogge_model::{duration, well_known::REQUESTED_AT};
 
 use super::{
     history::{self, Details},
     spec::unsupported,
 };
 use crate::{
-    controllers::{
-        rules::placeable::{NEVER_PLACED, PLACEABLE},
-        source::REQUESTED_AT,
-    },
+    controllers::rules::placeable::{NEVER_PLACED, PLACEABLE},
     tenancy,
 };
 
@@ -30,14 +27,7 @@ const BLOCKED_RETRY: Duration = Duration::from_secs(1);
 /// As in Flux, the default timeout ends this long before the interval, and is at least this long.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(30);
 
-pub(super) const HEALTH_CHECK_FAILED: &str = "HealthCheckFailed";
-pub(super) const UNSUPPORTED: &str = "Unsupported";
-pub(super) const ACCESS_DENIED: &str = "AccessDenied";
-pub(super) const ARTIFACT_FAILED: &str = "ArtifactFailed";
-pub(super) const DEPENDENCY_NOT_READY: &str = "DependencyNotReady";
-pub(super) const INVALID_CEL: &str = "InvalidCELExpression";
 pub(super) const PRUNE_FAILED: &str = "PruneFailed";
-pub(super) const CONFLICT: &str = "ObjectConflict";
 
 /// The result of an attempt.
 #[derive(Clone, Debug, PartialEq)]
@@ -99,7 +89,7 @@ impl Attempt {
             self.outcome,
             Outcome::Applied { .. }
                 | Outcome::Waiting(_)
-                | Outcome::Failed { reason: HEALTH_CHECK_FAILED, .. }
+                | Outcome::Failed { reason: reason::HEALTH_CHECK_FAILED, .. }
         );
         if let Some(it) = unplaceable.as_ref().filter(|it| is_applied && it.reason == NEVER_PLACED)
         {
@@ -153,16 +143,18 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
         status.last_applied_origin_revision.clone_from(&attempt.origin_revision);
     }
     let (holds, reason, message) = ready(attempt);
-    let known = find_condition(&before.status.conditions, "Ready");
+    let known = find_condition(&before.status.conditions, condition::READY);
     // Each commit gets its status, even if it fails like the one before.
     let has_changed = known.is_none_or(|it| it.reason != reason || it.message != message)
         || status.last_attempted_revision != before.status.last_attempted_revision
         || status.last_handled_reconcile_at != before.status.last_handled_reconcile_at;
     // Every new source lacks an artifact at first. It reports a failed fetch itself.
-    let awaits_source = matches!(attempt.outcome, Outcome::Blocked { reason: ARTIFACT_FAILED, .. });
-    let is_warning = holds == ConditionStatus::False && reason != DEPENDENCY_NOT_READY;
+    let awaits_source =
+        matches!(attempt.outcome, Outcome::Blocked { reason: reason::ARTIFACT_FAILED, .. });
+    let is_warning = holds == ConditionStatus::False && reason != reason::DEPENDENCY_NOT_READY;
     let event = (has_changed && !awaits_source).then(|| (is_warning, reason, message.clone()));
-    let ready = Condition::new("Ready", holds, reason, message.as_str()).observed(generation);
+    let ready =
+        Condition::new(condition::READY, holds, reason, message.as_str()).observed(generation);
     set_condition(&mut status.conditions, ready, now);
     for (kind, holds) in other_conditions(&attempt.outcome) {
         let Some((holds, reason)) = holds else {
@@ -186,12 +178,15 @@ fn set_faults(
     now: Timestamp,
 ) -> Vec<(&'static str, String)> {
     const SOLE_OWNER: &str = "SoleOwner";
-    let overlap =
-        attempt.overlap.as_ref().map(|it| Condition::new(SOLE_OWNER, false, CONFLICT, it));
+    let overlap = attempt
+        .overlap
+        .as_ref()
+        .map(|it| Condition::new(SOLE_OWNER, false, reason::OBJECT_CONFLICT, it));
     let mut events = Vec::new();
-    for (kind, reason, found) in
-        [(SOLE_OWNER, CONFLICT, overlap), (PLACEABLE, NEVER_PLACED, attempt.unplaceable.clone())]
-    {
+    for (kind, reason, found) in [
+        (SOLE_OWNER, reason::OBJECT_CONFLICT, overlap),
+        (PLACEABLE, NEVER_PLACED, attempt.unplaceable.clone()),
+    ] {
         let Some(found) = found else {
             status.conditions.retain(|it| it.kind != kind);
             continue;
@@ -210,7 +205,7 @@ fn ready(attempt: &Attempt) -> (ConditionStatus, &'static str, String) {
     match &attempt.outcome {
         Outcome::Applied { .. } => {
             let message = format!("Applied revision: {}", attempt.revision);
-            (ConditionStatus::True, "ReconciliationSucceeded", message)
+            (ConditionStatus::True, reason::RECONCILIATION_SUCCEEDED, message)
         }
         Outcome::Waiting(message) => (ConditionStatus::Unknown, "Progressing", message.clone()),
         Outcome::Failed { reason, message } | Outcome::Blocked { reason, message } => {
@@ -225,23 +220,31 @@ type Holds = Option<(ConditionStatus, &'static str)>;
 /// The conditions beside Ready that an attempt changes. One that is not listed stays as it was.
 fn other_conditions(outcome: &Outcome) -> Vec<(&'static str, Holds)> {
     use ConditionStatus::{False, True, Unknown};
-    let progressing = ("Reconciling", Some((True, "Progressing")));
-    let retrying = ("Reconciling", Some((True, "ProgressingWithRetry")));
-    let moves = ("Stalled", None);
+    let progressing = (condition::RECONCILING, Some((True, "Progressing")));
+    let retrying = (condition::RECONCILING, Some((True, reason::PROGRESSING_WITH_RETRY)));
+    let moves = (condition::STALLED, None);
     match outcome {
         Outcome::Applied { checked } => {
-            vec![("Healthy", checked.then_some((True, "Succeeded"))), ("Reconciling", None), moves]
+            vec![
+                ("Healthy", checked.then_some((True, "Succeeded"))),
+                (condition::RECONCILING, None),
+                moves,
+            ]
         }
         Outcome::Waiting(_) => {
             vec![("Healthy", Some((Unknown, "Progressing"))), progressing, moves]
         }
         Outcome::Failed {
-            reason: reason @ (UNSUPPORTED | ACCESS_DENIED | INVALID_CEL), ..
+            reason:
+                reason @ (condition::UNSUPPORTED
+                | reason::ACCESS_DENIED
+                | reason::INVALID_CEL_EXPRESSION),
+            ..
         } => {
-            vec![("Reconciling", None), ("Stalled", Some((True, *reason)))]
+            vec![(condition::RECONCILING, None), (condition::STALLED, Some((True, *reason)))]
         }
-        Outcome::Failed { reason: HEALTH_CHECK_FAILED, .. } => {
-            vec![("Healthy", Some((False, HEALTH_CHECK_FAILED))), retrying, moves]
+        Outcome::Failed { reason: reason::HEALTH_CHECK_FAILED, .. } => {
+            vec![("Healthy", Some((False, reason::HEALTH_CHECK_FAILED))), retrying, moves]
         }
         Outcome::Failed { .. } | Outcome::Blocked { .. } => vec![retrying, moves],
     }
@@ -255,7 +258,9 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
     match attempt.outcome {
         Outcome::Applied { .. } if attempt.prunes_later => interval.min(MAX_RETRY_INTERVAL),
         // Each change of a dependency starts an attempt.
-        Outcome::Applied { .. } | Outcome::Blocked { reason: DEPENDENCY_NOT_READY, .. } => interval,
+        Outcome::Applied { .. } | Outcome::Blocked { reason: reason::DEPENDENCY_NOT_READY, .. } => {
+            interval
+        }
         Outcome::Waiting(_) | Outcome::Blocked { .. } => {
             attempt.recheck.unwrap_or(BLOCKED_RETRY).min(interval)
         }
@@ -311,11 +316,11 @@ mod tests {
         insta::assert_snapshot!(conditions([Applied { checked: true }]), @"Ready=True:ReconciliationSucceeded Healthy=True:Succeeded");
         insta::assert_snapshot!(conditions([Waiting("a".into())]), @"Ready=Unknown:Progressing Healthy=Unknown:Progressing Reconciling=True:Progressing");
         insta::assert_snapshot!(conditions([Applied { checked: true }, failed("BuildFailed")]), @"Ready=False:BuildFailed Healthy=True:Succeeded Reconciling=True:ProgressingWithRetry");
-        insta::assert_snapshot!(conditions([failed(HEALTH_CHECK_FAILED)]), @"Ready=False:HealthCheckFailed Healthy=False:HealthCheckFailed Reconciling=True:ProgressingWithRetry");
-        insta::assert_snapshot!(conditions([failed("BuildFailed"), failed(UNSUPPORTED)]), @"Ready=False:Unsupported Stalled=True:Unsupported");
-        insta::assert_snapshot!(conditions([failed(INVALID_CEL)]), @"Ready=False:InvalidCELExpression Stalled=True:InvalidCELExpression");
-        insta::assert_snapshot!(conditions([failed(ACCESS_DENIED)]), @"Ready=False:AccessDenied Stalled=True:AccessDenied");
-        insta::assert_snapshot!(conditions([failed(UNSUPPORTED), Applied { checked: false }]), @"Ready=True:ReconciliationSucceeded");
+        insta::assert_snapshot!(conditions([failed(reason::HEALTH_CHECK_FAILED)]), @"Ready=False:HealthCheckFailed Healthy=False:HealthCheckFailed Reconciling=True:ProgressingWithRetry");
+        insta::assert_snapshot!(conditions([failed("BuildFailed"), failed(condition::UNSUPPORTED)]), @"Ready=False:Unsupported Stalled=True:Unsupported");
+        insta::assert_snapshot!(conditions([failed(reason::INVALID_CEL_EXPRESSION)]), @"Ready=False:InvalidCELExpression Stalled=True:InvalidCELExpression");
+        insta::assert_snapshot!(conditions([failed(reason::ACCESS_DENIED)]), @"Ready=False:AccessDenied Stalled=True:AccessDenied");
+        insta::assert_snapshot!(conditions([failed(condition::UNSUPPORTED), Applied { checked: false }]), @"Ready=True:ReconciliationSucceeded");
     }
 
     #[test]
@@ -346,7 +351,7 @@ mod tests {
     #[test]
     fn waiting_is_no_busy_loop() {
         let spec = KustomizationSpec { interval: "10m".into(), ..KustomizationSpec::default() };
-        let blocked = Attempt::blocked("1", DEPENDENCY_NOT_READY, String::new());
+        let blocked = Attempt::blocked("1", reason::DEPENDENCY_NOT_READY, String::new());
         assert_eq!(requeue_after(&spec, &blocked), Duration::from_mins(10));
         let failed = Attempt::failed("1", "BuildFailed", String::new());
         let busy = Attempt { recheck: Some(Duration::from_hours(1)), ..failed };
@@ -356,7 +361,7 @@ mod tests {
 
     #[test]
     fn waiting_for_the_first_fetch_causes_no_event() {
-        let attempt = Attempt::blocked("", ARTIFACT_FAILED, "no artifact yet".into());
+        let attempt = Attempt::blocked("", reason::ARTIFACT_FAILED, "no artifact yet".into());
         let plan = decide(&kustomization(), &attempt, Timestamp::UNIX_EPOCH);
         assert!(plan.status.is_some() && plan.event.is_none());
     }

@@ -4,14 +4,15 @@
 use std::collections::BTreeSet;
 
 use kogge_api::{
-    Condition, ConditionStatus, find_condition,
+    Condition, ConditionStatus, condition, find_condition,
     flux::{Dependency, Kustomization},
+    reason,
 };
 use kogge_cel::Expression;
 use kogge_model::ObjectKey;
 use serde_json::Value;
 
-use super::{GROUP, decide::DEPENDENCY_NOT_READY, source_of};
+use super::{GROUP, source_of};
 use crate::state::health::MAX_EXPRESSIONS;
 
 /// The longest part of another Kustomization's message that is quoted, in characters.
@@ -129,16 +130,17 @@ fn cause(it: &Kustomization, dependency: &Kustomization, find: Find<'_>) -> Stri
 
 /// Progress is not quoted, since each of its steps would cause a write of every dependent.
 fn failure(it: &Kustomization) -> String {
-    let ready = find_condition(&it.status.conditions, "Ready");
-    let failed =
-        ready.filter(|it| it.status == ConditionStatus::False && it.reason != DEPENDENCY_NOT_READY);
+    let ready = find_condition(&it.status.conditions, condition::READY);
+    let failed = ready.filter(|it| {
+        it.status == ConditionStatus::False && it.reason != reason::DEPENDENCY_NOT_READY
+    });
     failed.map_or_else(String::new, |it| {
         format!(": {}: {}", it.reason, it.message.chars().take(MAX_QUOTED).collect::<String>())
     })
 }
 
 pub(super) fn is_ready(it: &Kustomization) -> bool {
-    find_condition(&it.status.conditions, "Ready").is_some_and(Condition::is_true)
+    find_condition(&it.status.conditions, condition::READY).is_some_and(Condition::is_true)
         && it.metadata.generation <= it.status.observed_generation
 }
 

@@ -1,7 +1,7 @@
 //! Checks the health of the objects that a Kustomization waits for.
 
 use jiff::Timestamp;
-use kogge_api::flux::Kustomization;
+use kogge_api::{condition, flux::Kustomization};
 use kogge_model::ObjectKey;
 use kogge_sync::health::{self, State};
 use serde_json::Value;
@@ -108,7 +108,7 @@ fn unfinished(key: &ObjectKey, live: &Value) -> Option<&'static str> {
         // These have no status.
         (_, "Alert" | "Provider") => None,
         (_, "HelmRepository") if live["spec"]["type"] == "oci" => None,
-        (group, _) if group.ends_with(".toolkit.fluxcd.io") && !has("Ready") => {
+        (group, _) if group.ends_with(".toolkit.fluxcd.io") && !has(condition::READY) => {
             Some("not reconciled yet")
         }
         _ => None,

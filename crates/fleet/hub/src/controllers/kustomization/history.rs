@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
 use kogge_api::{
-    find_condition,
+    condition, find_condition,
     flux::{Kustomization, KustomizationStatus, Snapshot},
 };
 use kogge_git::Commit;
@@ -72,7 +72,7 @@ pub(super) fn record(
         status.history.insert(0, Snapshot { digest, first_reconciled: now, ..Snapshot::default() });
         status.history.truncate(MAX_ENTRIES);
     }
-    let ready = find_condition(&status.conditions, "Ready");
+    let ready = find_condition(&status.conditions, condition::READY);
     let entry = &mut status.history[0];
     entry.last_reconciled = now;
     entry.last_reconciled_duration = duration::format_millis(details.duration);

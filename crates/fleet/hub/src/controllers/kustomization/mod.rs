@@ -37,10 +37,13 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::flux::{Kustomization, OWNER_NAME, OWNER_NAMESPACE};
+use kogge_api::{condition, flux::Kustomization, reason};
 use kogge_apiserver::request_id;
 use kogge_client::Error;
-use kogge_model::{ObjectKey, locks, object};
+use kogge_model::{
+    ObjectKey, locks, object,
+    well_known::{self, FLUX_FINALIZER},
+};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -48,9 +51,7 @@ pub(crate) use self::rehearse::Obstacle;
 use self::{
     apply::{Applier, Done, Refused},
     changes::PendingChanges,
-    decide::{
-        ACCESS_DENIED, Attempt, CONFLICT, INVALID_CEL, Outcome, PRUNE_FAILED, decide, requeue_after,
-    },
+    decide::{Attempt, Outcome, PRUNE_FAILED, decide, requeue_after},
     history::Details,
     inventory::{entries, grown},
     memory::Memory,
@@ -78,8 +79,6 @@ use crate::{
 
 pub(crate) const GROUP: &str = "kustomize.toolkit.fluxcd.io";
 const API_VERSION: &str = "kustomize.toolkit.fluxcd.io/v1";
-/// Keeps a Kustomization until its objects are deleted, as in Flux.
-const FINALIZER: &str = "finalizers.fluxcd.io";
 
 /// The longest wait until objects are checked for health after a recovery.
 const AFTER_RECOVERY: Duration = Duration::from_secs(15);
@@ -130,11 +129,13 @@ impl KustomizationController {
     ) -> Result<Attempt, Error> {
         let identity = self.hub.tenants.identity(it);
         if let Some(message) = self.denied(&identity, it).await? {
-            return Ok(Attempt::failed("", ACCESS_DENIED, message));
+            return Ok(Attempt::failed("", reason::ACCESS_DENIED, message));
         }
         let rules = match waiting::health_rules(it).await {
             Ok(rules) => rules,
-            Err(message) => return Ok(Attempt::failed("", INVALID_CEL, message)),
+            Err(message) => {
+                return Ok(Attempt::failed("", reason::INVALID_CEL_EXPRESSION, message));
+            }
         };
         let ignored = it.spec.ignore_rules().map_err(|it| it.to_string());
         let ignore = match ignored.and_then(|it| IgnoreRules::compile(it, "spec.ignore")) {
@@ -162,7 +163,7 @@ impl KustomizationController {
         }
         let attempt = match (pruned.forbidden, pruned.held) {
             (Some(message), _) => Attempt::failed(&revision, PRUNE_FAILED, message),
-            (None, Some(message)) => Attempt::failed(&revision, "PruneHeld", message),
+            (None, Some(message)) => Attempt::failed(&revision, condition::PRUNE_HELD, message),
             (None, None) => self.await_health(me, it, (&revision, &done), rules).await?,
         };
         Ok(Attempt {
@@ -256,7 +257,7 @@ impl KustomizationController {
     /// Removes the approval, which was for the present deletions and not for later ones.
     async fn remove_approval(&self, key: &ObjectKey) -> Result<(), Error> {
         let resource = self.hub.resource(API_VERSION, "Kustomization").await?;
-        let gone = json!({"metadata": {"annotations": {prune::APPROVE_DELETIONS: null}}});
+        let gone = json!({"metadata": {"annotations": {well_known::APPROVE_DELETIONS: null}}});
         let merged = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone);
         merged.await.map(|_| ())
     }
@@ -287,7 +288,7 @@ fn failure(revision: &str, refused: Refused) -> Attempt {
     let reason = "ReconciliationFailed";
     match refused {
         Refused::Invalid(message) => Attempt::failed(revision, reason, message),
-        Refused::Conflict(message) => Attempt::failed(revision, CONFLICT, message),
+        Refused::Conflict(message) => Attempt::failed(revision, reason::OBJECT_CONFLICT, message),
         Refused::NotYet(message) => Attempt::blocked(revision, reason, message),
         Refused::Recreates(message) => Attempt::of(revision, Outcome::Waiting(message)),
     }
@@ -344,8 +345,10 @@ impl Controller for KustomizationController {
         if it.spec.suspend {
             return Ok(None);
         }
-        if deletes_objects(&it.spec) && !it.metadata.finalizers.iter().any(|it| it == FINALIZER) {
-            self.set_finalizers(key, &owner, |all| all.push(FINALIZER.to_owned())).await?;
+        if deletes_objects(&it.spec)
+            && !it.metadata.finalizers.iter().any(|it| it == FLUX_FINALIZER)
+        {
+            self.set_finalizers(key, &owner, |all| all.push(FLUX_FINALIZER.to_owned())).await?;
         }
         let (started, request) = (Instant::now(), request_id::generate());
         let mut attempt = self.attempt(key, &it, &owner, &request).await?;

@@ -4,17 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
-    find_condition,
+    condition, find_condition,
     flux::{InventoryEntry, Kustomization, KustomizationSpec},
 };
-use kogge_model::{ObjectKey, command};
+use kogge_model::{ObjectKey, command, well_known::APPROVE_DELETIONS};
 use kogge_sync::prune::{Desired, Hold, Prune, prune};
 use serde_json::Value;
 
 use super::{inventory::entries, marks, owner};
-
-/// The annotation that approves held deletions.
-pub(super) const APPROVE_DELETIONS: &str = "kogge.dev/approve-deletions";
 
 /// Other Kustomizations that have the objects that left one.
 #[derive(Debug, Default)]
@@ -130,8 +127,8 @@ pub(super) fn forbid(mut plan: Pruned, missing: String) -> Pruned {
 /// Kustomization has changed since everything was applied. This stays true while deletions are held
 /// for that reason.
 pub(super) fn is_unchanged(it: &Kustomization, revision: &str, is_first: bool) -> bool {
-    let ready = find_condition(&it.status.conditions, "Ready");
-    let is_held = ready.is_some_and(|it| it.reason == "PruneHeld");
+    let ready = find_condition(&it.status.conditions, condition::READY);
+    let is_held = ready.is_some_and(|it| it.reason == condition::PRUNE_HELD);
     (is_first || is_held)
         && it.status.last_applied_revision == revision
         && it.metadata.generation <= it.status.observed_generation

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::flux::{Kustomization, has_secrets};
+use kogge_api::{
+    condition,
+    flux::{Kustomization, has_secrets},
+    reason,
+};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, object};
 
-use super::{
-    GROUP, KustomizationController,
-    decide::{ARTIFACT_FAILED, Outcome},
-    source_of,
-};
+use super::{GROUP, KustomizationController, decide::Outcome, source_of};
 
 /// The reason why a Kustomization would not apply or prune everything.
 pub(crate) enum Obstacle {
@@ -90,8 +90,10 @@ fn obstacle(outcome: Outcome) -> Option<Obstacle> {
     match outcome {
         Outcome::Applied { .. } => None,
         Outcome::Waiting(message)
-        | Outcome::Failed { reason: "PruneHeld", message }
-        | Outcome::Blocked { reason: ARTIFACT_FAILED, message } => Some(Obstacle::Waits(message)),
+        | Outcome::Failed { reason: condition::PRUNE_HELD, message }
+        | Outcome::Blocked { reason: reason::ARTIFACT_FAILED, message } => {
+            Some(Obstacle::Waits(message))
+        }
         Outcome::Failed { message, .. } | Outcome::Blocked { message, .. } => {
             Some(Obstacle::Fails(message))
         }

@@ -5,12 +5,15 @@ use std::{collections::BTreeMap, time::Duration};
 use kogge_agent::link::Outcome;
 use kogge_api::flux::{InventoryEntry, Kustomization};
 use kogge_client::{DeleteOptions, Error};
-use kogge_model::{ObjectKey, duration, object};
+use kogge_model::{
+    ObjectKey, duration, object,
+    well_known::{FLUX_FINALIZER, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
+};
 use kogge_sync::order;
 use serde_json::{Value, json};
 
 use super::{
-    FINALIZER, KustomizationController, OWNER_NAME, OWNER_NAMESPACE,
+    KustomizationController,
     apply::{Applier, MANAGER},
     changes::Change,
     decide::{Attempt, PRUNE_FAILED, timeout},
@@ -91,7 +94,7 @@ impl KustomizationController {
         it: &Kustomization,
         object: &Value,
     ) -> Result<Requeue, Error> {
-        if !it.metadata.finalizers.iter().any(|it| it == FINALIZER) {
+        if !it.metadata.finalizers.iter().any(|it| it == FLUX_FINALIZER) {
             return Ok(None);
         }
         if deletes_objects(&it.spec)
@@ -100,7 +103,7 @@ impl KustomizationController {
         {
             return Ok(Some(again));
         }
-        self.set_finalizers(me, object, |all| all.retain(|it| it != FINALIZER)).await?;
+        self.set_finalizers(me, object, |all| all.retain(|it| it != FLUX_FINALIZER)).await?;
         Ok(None)
     }
 
@@ -227,8 +230,8 @@ impl Applier<'_> {
         let api_version = object::text(&live, "/apiVersion");
         let resource = self.hub.resource(api_version, &key.kind).await?;
         let labels = BTreeMap::from([
-            (OWNER_NAME, other.name.as_str()),
-            (OWNER_NAMESPACE, other.namespace.as_str()),
+            (KUSTOMIZATION_NAME, other.name.as_str()),
+            (KUSTOMIZATION_NAMESPACE, other.namespace.as_str()),
         ]);
         let mut patch = json!({"apiVersion": api_version, "kind": key.kind,
             "metadata": {"name": key.name, "labels": labels}});

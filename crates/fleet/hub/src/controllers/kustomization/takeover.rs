@@ -8,7 +8,10 @@ use kogge_apiserver::fields::{
     path::{Scalar, Step},
     set::Set,
 };
-use kogge_model::object;
+use kogge_model::{
+    object,
+    well_known::{LAST_APPLIED, RESTARTED_AT},
+};
 use kogge_sync::fields::show;
 use serde_json::{Value, json};
 
@@ -16,15 +19,8 @@ use super::apply::MANAGER;
 
 /// Prefixes of the annotations and labels that stay: approvals, requests, protection from pruning,
 /// and the time of `kubectl rollout restart`, without which all pods would start again.
-const KEPT_PREFIXES: [&str; 4] = [
-    "kogge.dev/",
-    "kustomize.toolkit.fluxcd.io/",
-    "reconcile.fluxcd.io/",
-    "kubectl.kubernetes.io/restartedAt",
-];
-
-/// Written by `kubectl apply` beside the fields that it sets.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+const KEPT_PREFIXES: [&str; 4] =
+    ["kogge.dev/", "kustomize.toolkit.fluxcd.io/", "reconcile.fluxcd.io/", RESTARTED_AT];
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Takeover {

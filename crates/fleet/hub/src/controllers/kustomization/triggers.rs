@@ -11,12 +11,12 @@ use std::{
 };
 
 use kogge_api::flux::{Kustomization, KustomizationSpec};
-use kogge_model::{ObjectKey, locks};
+use kogge_model::{ObjectKey, locks, well_known::KUSTOMIZATION_NAME};
 use serde::Deserialize;
 use tokio::{sync::OnceCell, time::Instant};
 
 use super::{
-    OWNER_NAME, dependencies, is_kustomization, owner, source_of, spec,
+    dependencies, is_kustomization, owner, source_of, spec,
     turns::{Candidate, delays},
 };
 use crate::{
@@ -191,7 +191,7 @@ fn changes_content(change: &Changed) -> bool {
 fn owners(change: &Changed) -> Vec<ObjectKey> {
     // Most objects have no such label. Searching the bytes avoids parsing them.
     let is_marked =
-        |it: &&Object| str::from_utf8(&it.bytes).is_ok_and(|it| it.contains(OWNER_NAME));
+        |it: &&Object| str::from_utf8(&it.bytes).is_ok_and(|it| it.contains(KUSTOMIZATION_NAME));
     let objects = [change.object.as_ref(), change.previous.as_ref()];
     let marked: Vec<&Object> = objects.into_iter().flatten().filter(is_marked).collect();
     if marked.is_empty() || !changes_content(change) {

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kogge_api::flux::Kustomization;
+use kogge_api::{flux::Kustomization, reason};
 use kogge_client::{Error, Fault};
 use kogge_model::{ObjectKey, locks};
 use tokio::time::Instant;
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::{
     KustomizationController,
     apply::Done,
-    decide::{Attempt, DEPENDENCY_NOT_READY, HEALTH_CHECK_FAILED, INVALID_CEL, Outcome, timeout},
+    decide::{Attempt, Outcome, timeout},
     dependencies::{self, Unmet},
     health::{self, Health},
 };
@@ -39,8 +39,12 @@ impl KustomizationController {
         let checked = blocking(move || dependencies::check(&it, &own, &|key| cache.value(key)));
         let checked = checked.await.unwrap_or_else(|error| Err(Unmet::Waits(error.chain())));
         checked.map_err(|unmet| match unmet {
-            Unmet::Waits(message) => Attempt::blocked(revision, DEPENDENCY_NOT_READY, message),
-            Unmet::Invalid(message) => Attempt::failed(revision, INVALID_CEL, message),
+            Unmet::Waits(message) => {
+                Attempt::blocked(revision, reason::DEPENDENCY_NOT_READY, message)
+            }
+            Unmet::Invalid(message) => {
+                Attempt::failed(revision, reason::INVALID_CEL_EXPRESSION, message)
+            }
         })
     }
 
@@ -81,7 +85,7 @@ impl KustomizationController {
         }
         let remaining = timeout(&it.spec).saturating_sub(since.1.elapsed());
         if has_failed || remaining.is_zero() {
-            return Ok(Attempt::failed(revision, HEALTH_CHECK_FAILED, message));
+            return Ok(Attempt::failed(revision, reason::HEALTH_CHECK_FAILED, message));
         }
         let recheck = Some(remaining.min(RECHECK));
         Ok(Attempt { recheck, ..Attempt::of(revision, Outcome::Waiting(message)) })

@@ -14,7 +14,7 @@ mod webhooks;
 
 use jiff::Timestamp;
 pub(crate) use kogge_api::flux::NOTIFICATION_GROUP as GROUP;
-use kogge_api::{Condition, flux::ObjectSelector, set_condition};
+use kogge_api::{Condition, condition, flux::ObjectSelector, reason, set_condition};
 use kogge_fetch::SecretData;
 use kogge_model::ObjectKey;
 use kogge_notify::namespace_of;
@@ -30,8 +30,6 @@ use crate::{
     state::{cache::Changed, kinds::secret_fields},
     tenancy,
 };
-
-const UNSUPPORTED: &str = "Unsupported";
 
 /// Reads an object from the cache, unless its kind is left to Flux on the clusters.
 fn read<T: DeserializeOwned>(hub: &Context, key: &ObjectKey) -> Option<T> {
@@ -83,9 +81,14 @@ fn report_unsupported(
     now: Timestamp,
 ) {
     if messages.is_empty() {
-        all.retain(|it| it.kind != UNSUPPORTED);
+        all.retain(|it| it.kind != condition::UNSUPPORTED);
         return;
     }
-    let it = Condition::new(UNSUPPORTED, true, "FieldsNotSupported", messages.join("; "));
+    let it = Condition::new(
+        condition::UNSUPPORTED,
+        true,
+        reason::FIELDS_NOT_SUPPORTED,
+        messages.join("; "),
+    );
     set_condition(all, it.observed(generation), now);
 }

@@ -5,18 +5,17 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition,
+    Condition, condition,
     flux::{Receiver, ReceiverStatus},
-    set_condition,
+    reason, set_condition,
 };
 use kogge_client::Error;
-use kogge_model::{ObjectKey, duration};
+use kogge_model::{ObjectKey, duration, well_known::REQUESTED_AT};
 use kogge_notify::{InvalidTrigger, Triggers, unsupported, webhook};
 use serde_json::json;
 
-use super::{UNSUPPORTED, Webhooks, affected, denied, read, report_unsupported, secret};
+use super::{Webhooks, affected, denied, read, report_unsupported, secret};
 use crate::{
-    controllers::source::REQUESTED_AT,
     engine::{
         context::Context,
         runner::{Controller, Requeue},
@@ -61,13 +60,16 @@ impl Observed {
     /// Returns the triggers of a Receiver that is ready.
     pub fn triggers(&self, it: &Receiver) -> Result<Triggers, Fault> {
         if !webhook::is_supported(&it.spec.kind) {
-            return Err((UNSUPPORTED, unsupported("Receiver", &json!(it.spec)).join("; ")));
+            return Err((
+                condition::UNSUPPORTED,
+                unsupported("Receiver", &json!(it.spec)).join("; "),
+            ));
         }
         if !self.denied.is_empty() {
-            return Err(("AccessDenied", self.denied.join("; ")));
+            return Err((reason::ACCESS_DENIED, self.denied.join("; ")));
         }
         let triggers = Triggers::compile(&it.spec).map_err(|error| match error {
-            InvalidTrigger::Expression(message) => ("InvalidCELExpression", message),
+            InvalidTrigger::Expression(message) => (reason::INVALID_CEL_EXPRESSION, message),
             InvalidTrigger::Reference(message) => ("ValidationFailed", message),
         })?;
         self.token.as_ref().map(|_| triggers).map_err(|it| (TOKEN_NOT_FOUND, it.clone()))
@@ -85,12 +87,15 @@ fn decide(it: &Receiver, observed: &Observed, now: Timestamp) -> ReceiverStatus 
             let path = status.webhook_path.as_deref().unwrap_or_default();
             (None, "Succeeded", format!("Receiver initialized for path: {path}"))
         }
-        Err((TOKEN_NOT_FOUND, message)) => (Some("Reconciling"), TOKEN_NOT_FOUND, message),
-        Err((reason, message)) => (Some("Stalled"), reason, message),
+        Err((TOKEN_NOT_FOUND, message)) => (Some(condition::RECONCILING), TOKEN_NOT_FOUND, message),
+        Err((reason, message)) => (Some(condition::STALLED), reason, message),
     };
     let conditions = &mut status.conditions;
-    conditions.retain(|it| ["Ready", UNSUPPORTED].contains(&&*it.kind) || Some(&*it.kind) == fault);
-    for (kind, holds) in [("Ready", fault.is_none())].into_iter().chain(fault.map(|it| (it, true)))
+    conditions.retain(|it| {
+        [condition::READY, condition::UNSUPPORTED].contains(&&*it.kind) || Some(&*it.kind) == fault
+    });
+    for (kind, holds) in
+        [(condition::READY, fault.is_none())].into_iter().chain(fault.map(|it| (it, true)))
     {
         let condition = Condition::new(kind, holds, reason, message.as_str());
         set_condition(conditions, condition.observed(generation), now);

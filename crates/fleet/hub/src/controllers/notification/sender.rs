@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use http::StatusCode;
 use kogge_api::{
-    Condition, LocalReference,
+    Condition, LocalReference, condition,
     flux::{Alert, Provider},
 };
 use kogge_fetch::{Client, Options, Proxy, Retry, SecretData, Tls};
@@ -36,7 +36,6 @@ const CHANGE_CHECK: Duration = Duration::from_secs(5);
 
 const LARGEST_RESPONSE: u64 = 1 << 20;
 
-pub(super) const DELIVERED: &str = "Delivered";
 const FAILED: &str = "NotificationDispatchFailed";
 
 #[derive(Clone)]
@@ -89,10 +88,15 @@ impl Sender {
             let version = self.version(key);
             let result = self.try_once(provider, delivery.clone()).await;
             let condition = match &result {
-                Ok(()) => {
-                    Condition::new(DELIVERED, true, "Succeeded", "the last notification arrived")
+                Ok(()) => Condition::new(
+                    condition::DELIVERED,
+                    true,
+                    "Succeeded",
+                    "the last notification arrived",
+                ),
+                Err(failure) => {
+                    Condition::new(condition::DELIVERED, false, FAILED, failure.message.as_str())
                 }
-                Err(failure) => Condition::new(DELIVERED, false, FAILED, failure.message.as_str()),
             };
             if self.outbox.record(key, &condition.observed(generation)) {
                 self.status.enqueue(key.clone());

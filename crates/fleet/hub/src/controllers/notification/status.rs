@@ -1,7 +1,7 @@
 //! Reports the faults of Alerts in their condition `Valid`, and those of Providers in `Delivered`.
 
 use kogge_api::{
-    Condition, ConditionStatus, find_condition,
+    Condition, ConditionStatus, condition, find_condition,
     flux::{Alert, NotificationStatus, Provider},
     set_condition,
 };
@@ -10,10 +10,7 @@ use kogge_model::ObjectKey;
 use kogge_notify::{Filter, unsupported};
 use serde_json::{Value, json};
 
-use super::{
-    GROUP, Outbox, affected, denied, read, report_unsupported,
-    sender::{Connection, DELIVERED},
-};
+use super::{GROUP, Outbox, affected, denied, read, report_unsupported, sender::Connection};
 use crate::{
     engine::{
         context::Shared,
@@ -51,16 +48,16 @@ impl NotificationStatusController {
     fn delivered(&self, key: &ObjectKey, provider: Provider) -> Condition {
         let generation = Some(provider.metadata.generation);
         // The stored result counts after a restart.
-        let stored = find_condition(&provider.status.conditions, DELIVERED).cloned();
+        let stored = find_condition(&provider.status.conditions, condition::DELIVERED).cloned();
         if let Err(fault) = Connection::of(&self.hub, provider) {
             self.outbox.forget_result(key);
-            return Condition::new(DELIVERED, false, INVALID, fault);
+            return Condition::new(condition::DELIVERED, false, INVALID, fault);
         }
         let last = self.outbox.result(key).or(stored);
         last.filter(|it| it.reason != INVALID && it.observed_generation == generation)
             .unwrap_or_else(|| {
                 Condition::new(
-                    DELIVERED,
+                    condition::DELIVERED,
                     ConditionStatus::Unknown,
                     "NoEvents",
                     "nothing was sent yet",

@@ -6,6 +6,7 @@ use kogge_api::work::{BindingSpec, EvictionTask, ObjectReference, ReplicaRequire
 use kogge_model::{
     Resources,
     object::{self, text},
+    well_known::{AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
 use kogge_placement::{
     Placement, Policy, Target, policy::ConflictResolution, workload_affinity::Groups,
@@ -16,10 +17,7 @@ use serde_json::{Value, json};
 use super::suspended;
 use crate::{
     controllers::placement::available_replicas,
-    state::{
-        bindings::{self, AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
-        overrides, policies, quotas,
-    },
+    state::{bindings, overrides, policies, quotas},
 };
 
 /// The annotation with the hash of the template that a lazy policy placed last.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_api::work::EvictionTask;
+use kogge_api::{condition, reason, work::EvictionTask};
 use kogge_placement::{Cluster, Policy, Reason, Target};
 use serde_json::{Value, json};
 
@@ -117,14 +117,14 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
         let message = decision.message.clone();
         effects.push(Effect::RecordEvent {
             warning: true,
-            reason: "ScheduleBindingFailed",
+            reason: reason::SCHEDULE_BINDING_FAILED,
             message,
         });
     } else if !effects.is_empty() {
         let message = decision.message.clone();
         effects.push(Effect::RecordEvent {
             warning: false,
-            reason: "ScheduleBindingSucceed",
+            reason: reason::SCHEDULE_BINDING_SUCCEED,
             message,
         });
     }
@@ -230,7 +230,7 @@ fn withhold(seen: &Observed, template: &Value, policy: &Policy) -> Plan {
         name_of(policy),
         fields.join(", ")
     );
-    let reason = "Unsupported".to_owned();
+    let reason = condition::UNSUPPORTED.to_owned();
     let unsupported = [fields, unsupported(template, policy)].concat();
     let decision = PlacementStatus { scheduled: false, reason, message, unsupported };
     place_nothing(seen, template, policy, decision)
@@ -249,7 +249,7 @@ fn place_nothing(
         let annotations = annotations(policy, None, None);
         effects.push(Effect::CreateBinding { annotations, spec });
     }
-    let reason = "ScheduleBindingFailed";
+    let reason = reason::SCHEDULE_BINDING_FAILED;
     effects.push(Effect::RecordEvent { warning: true, reason, message: decision.message.clone() });
     Plan { effects, decision: Some(decision) }
 }

@@ -5,9 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::reason;
 use kogge_model::{
     Resources,
     object::{items, text},
+    well_known::AFFINITY_NAME,
 };
 use kogge_placement::Target;
 use serde_json::{Value, json};
@@ -19,12 +21,9 @@ use super::{
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{
-        bindings::AFFINITY_NAME,
-        quotas::{
-            HELD, HELD_REQUESTS, QUOTA_EXCEEDED,
-            usage::{self, with_placed_replicas},
-        },
+    state::quotas::{
+        HELD, HELD_REQUESTS, QUOTA_EXCEEDED,
+        usage::{self, with_placed_replicas},
     },
 };
 
@@ -115,7 +114,7 @@ pub(super) fn limit(seen: &Observed, plan: Plan) -> Plan {
     let targets: Vec<Target> = items(&draft.spec, "/clusters").iter().map(target).collect();
     let message = explain(seen, why, &targets, holds_requests);
     let mut effects = Vec::from_iter(draft.write(binding));
-    let reason = "ScheduleBindingFailed";
+    let reason = reason::SCHEDULE_BINDING_FAILED;
     effects.push(Effect::RecordEvent { warning: true, reason, message: message.clone() });
     effects.extend(moved(binding, &targets));
     let reason = QUOTA_EXCEEDED.to_owned();

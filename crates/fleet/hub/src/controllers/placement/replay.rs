@@ -7,8 +7,11 @@ mod summary;
 
 use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
-use kogge_api::{find_condition, fleet, work::ResourceBinding};
-use kogge_model::object::{annotation, name, namespace, text};
+use kogge_api::{condition, find_condition, fleet, reason, work::ResourceBinding};
+use kogge_model::{
+    object::{annotation, name, namespace, text},
+    well_known::AFFINITY_NAME,
+};
 use kogge_placement::{Cluster, Placement, Policy, PolicyIndex, PolicySpec, audit};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -20,11 +23,7 @@ use super::{
     preview::preview,
     rebalance::CURRENT_RULES,
 };
-use crate::state::{
-    bindings::{AFFINITY_NAME, claim},
-    peers::peer,
-    policies,
-};
+use crate::state::{bindings::claim, peers::peer, policies};
 
 /// Karmada's annotation with the placement of the last decision.
 const APPLIED_PLACEMENT: &str = "policy.karmada.io/applied-placement";
@@ -66,7 +65,7 @@ pub fn replay(case: &Value) -> Result<Value, InvalidCase> {
         }
     }
     output["affinityName"] = json!(group);
-    output["reason"] = plan.decision.as_ref().map_or("NoPolicy", |it| &it.reason).into();
+    output["reason"] = plan.decision.as_ref().map_or(reason::NO_POLICY, |it| &it.reason).into();
     Ok(output)
 }
 
@@ -135,7 +134,7 @@ fn cluster(field: &str, mut object: Value) -> Result<Cluster, InvalidCase> {
     }
     let typed: fleet::Cluster = parse(field, &object)?;
     let mut cluster = policies::cluster(object).ok_or_else(|| invalid(field, "not a Cluster"))?;
-    cluster.ready |= find_condition(&typed.status.conditions, "Ready").is_none();
+    cluster.ready |= find_condition(&typed.status.conditions, condition::READY).is_none();
     Ok(cluster)
 }
 

@@ -1,15 +1,15 @@
 //! Suspended clusters keep their workloads, whatever is decided meanwhile. Pure.
 
 use kogge_api::work::{Suspension, TargetCluster};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
+};
 use kogge_placement::{Policy, Target};
 use serde_json::Value;
 
 use super::binding::{last_policy, previous, tasks};
-use crate::state::{
-    bindings::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
-    policies,
-};
+use crate::state::policies;
 
 /// A policy's suspension, if it holds anything.
 pub(super) fn of(policy: &Policy) -> Option<Suspension> {

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use kogge_api::{condition, reason};
 use kogge_model::object::{annotation, text};
 use kogge_placement::{Cluster, Placement, Policy, PolicySpec, Reason};
 use serde_json::{Value, json};
@@ -49,8 +50,11 @@ fn stay(template: &Value, binding: &Value) -> Plan {
         }
     );
     let scheduled = was_scheduled(binding).unwrap_or(!clusters.is_empty());
-    let event =
-        Effect::RecordEvent { warning: true, reason: "PolicyGone", message: message.clone() };
+    let event = Effect::RecordEvent {
+        warning: true,
+        reason: reason::POLICY_GONE,
+        message: message.clone(),
+    };
     let current = last_policy(binding).map(|it| json!(spec(template, &it, &[], None)));
     let resized = current.and_then(|it| quota::record_size(binding, &it));
     let effects = resized.into_iter().chain([event]).collect();
@@ -59,12 +63,12 @@ fn stay(template: &Value, binding: &Value) -> Plan {
 
 fn policy_gone(scheduled: bool, message: String) -> PlacementStatus {
     let unsupported = Vec::new();
-    PlacementStatus { scheduled, reason: "PolicyGone".to_owned(), message, unsupported }
+    PlacementStatus { scheduled, reason: reason::POLICY_GONE.to_owned(), message, unsupported }
 }
 
 fn was_scheduled(binding: &Value) -> Option<bool> {
     let all = binding.pointer("/status/conditions")?.as_array()?;
-    let known = all.iter().find(|it| it["type"] == "Scheduled")?;
+    let known = all.iter().find(|it| it["type"] == condition::SCHEDULED)?;
     Some(known["status"] == "True")
 }
 
@@ -144,7 +148,7 @@ fn place_again(
         Effect::UpdateBinding { annotations, spec },
         Effect::RecordEvent {
             warning: false,
-            reason: "ScheduleBindingSucceed",
+            reason: reason::SCHEDULE_BINDING_SUCCEED,
             message: message.clone(),
         },
     ];

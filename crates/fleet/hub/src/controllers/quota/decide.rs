@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use kogge_agent::link::{Mode, Outcome};
-use kogge_api::{Condition, set_condition};
+use kogge_api::{Condition, condition, reason, set_condition};
 use kogge_model::{
     Resources,
     object::{self, items, text},
@@ -124,7 +124,9 @@ fn conditions(seen: &Observed<'_>, problems: &[String]) -> Vec<Condition> {
         wanted.push(Condition::new("Bypassed", true, "UncountedOverrides", message));
     }
     let unenforced = usage::unenforced(&seen.quota["spec"]);
-    wanted.extend(unenforced.map(|it| Condition::new("Unsupported", true, "NotActedOn", it)));
+    wanted.extend(
+        unenforced.map(|it| Condition::new(condition::UNSUPPORTED, true, reason::NOT_ACTED_ON, it)),
+    );
     let mut all =
         Vec::<Condition>::deserialize(&seen.quota["status"]["conditions"]).unwrap_or_default();
     all.retain(|old| wanted.iter().any(|it| it.kind == old.kind));

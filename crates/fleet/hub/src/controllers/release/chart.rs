@@ -3,8 +3,9 @@
 use std::fmt::Display;
 
 use kogge_api::{
-    find_condition,
+    condition, find_condition,
     flux::{Artifact, HelmChart, HelmRelease},
+    reason,
 };
 use kogge_charts::Chart;
 use kogge_client::{Apply, DeleteOptions, Error, chain};
@@ -80,7 +81,7 @@ fn path(key: &ObjectKey) -> String {
 }
 
 fn failed(message: String) -> Obstacle {
-    Obstacle::new("ArtifactFailed", message)
+    Obstacle::new(reason::ARTIFACT_FAILED, message)
 }
 
 fn unloadable(why: impl Display) -> Obstacle {
@@ -95,10 +96,11 @@ fn no_source() -> Obstacle {
 fn not_ready(source: &Value) -> Option<String> {
     let conditions = serde_json::from_value(source["status"]["conditions"].clone());
     let conditions: Vec<_> = conditions.unwrap_or_default();
-    let failure = find_condition(&conditions, "Ready").filter(|it| it.status == false.into());
+    let failure =
+        find_condition(&conditions, condition::READY).filter(|it| it.status == false.into());
     let is_current = source["metadata"]["generation"] == source["status"]["observedGeneration"];
     let is_stalled =
-        find_condition(&conditions, "Stalled").is_some_and(kogge_api::Condition::is_true);
+        find_condition(&conditions, condition::STALLED).is_some_and(kogge_api::Condition::is_true);
     (!is_current || is_stalled || source["status"]["artifact"].is_null()).then(|| {
         failure
             .map_or("latest generation of object has not been reconciled", |it| &it.message)
@@ -118,7 +120,7 @@ impl ReleaseController {
                  start the hub with --no-cross-namespace-refs=false",
                 key.namespace
             );
-            return Err(Obstacle::new("AccessDenied", message).into());
+            return Err(Obstacle::new(reason::ACCESS_DENIED, message).into());
         }
         if self.hub.cache.is_left_to_clusters(&key) {
             return Err(failed(format!(
@@ -164,8 +166,9 @@ impl ReleaseController {
         let name = format!("{} '{}'", key.kind, path(&key));
         let missing = || failed(format!("could not get Source object: {name} does not exist"));
         let source = self.hub.cache.value(&key).ok_or_else(missing)?;
-        let waits =
-            |why: String| Obstacle::new("SourceNotReady", format!("{name} is not ready: {why}"));
+        let waits = |why: String| {
+            Obstacle::new(reason::SOURCE_NOT_READY, format!("{name} is not ready: {why}"))
+        };
         if let Some(why) = not_ready(&source) {
             return Err(waits(why));
         }

@@ -1,8 +1,9 @@
 //! Checks the prerequisites of a HelmRelease, and gathers its chart, its values and its rules.
 
 use kogge_api::{
-    Condition, find_condition,
+    Condition, condition, find_condition,
     flux::{Dependency, HelmRelease},
+    reason,
 };
 use kogge_cel::Expression;
 use kogge_model::{ObjectKey, Resource, object};
@@ -20,9 +21,6 @@ use crate::{
     },
     tenancy::{self, Action, Identity},
 };
-
-const ACCESS_DENIED: &str = "AccessDenied";
-const INVALID_CEL: &str = "InvalidCELExpression";
 
 pub(super) struct Inputs {
     pub wanted: Wanted,
@@ -43,11 +41,11 @@ pub(super) fn dependencies(it: &HelmRelease) -> impl Iterator<Item = (ObjectKey,
 impl ReleaseController {
     pub(super) async fn inputs(&self, subject: &mut Subject) -> Result<Inputs, Stop> {
         if let Some(refusal) = Unsupported::of(KIND, &subject.object["spec"]).refusal() {
-            return Err(Obstacle::new("Unsupported", refusal).into());
+            return Err(Obstacle::new(condition::UNSUPPORTED, refusal).into());
         }
         let spec = &subject.it.spec;
         let health = HealthRules::compile(&spec.health_check_exprs);
-        let health = health.map_err(|why| Obstacle::new(INVALID_CEL, why))?;
+        let health = health.map_err(|why| Obstacle::new(reason::INVALID_CEL_EXPRESSION, why))?;
         let ignored =
             IgnoreRules::compile(spec.drift_detection.ignore.clone(), "spec.driftDetection.ignore");
         let ignored = ignored.map_err(|why| super::state_error(&why))?;
@@ -85,7 +83,7 @@ impl ReleaseController {
         } else {
             return Ok(());
         };
-        Err(Obstacle::new(ACCESS_DENIED, message))
+        Err(Obstacle::new(reason::ACCESS_DENIED, message))
     }
 
     /// Whether the rights for an uninstall are gone for good. The deletion of a namespace removes
@@ -111,16 +109,19 @@ impl ReleaseController {
             let resource = Resource::new(GROUP, "v2", KIND, "helmreleases", true);
             if let Some(message) = tenants.missing(&identity, &[Action::new("get", &resource, key)])
             {
-                return Err(Obstacle::new(ACCESS_DENIED, message));
+                return Err(Obstacle::new(reason::ACCESS_DENIED, message));
             }
         }
         let name = format!("dependency '{}/{}'", key.namespace, key.name);
-        let waits = |why: &str| Obstacle::new("DependencyNotReady", format!("{name} {why}"));
+        let waits =
+            |why: &str| Obstacle::new(reason::DEPENDENCY_NOT_READY, format!("{name} {why}"));
         let found = self.hub.cache.value(key).ok_or_else(|| waits("does not exist"))?;
         let Some(source) = dependency.ready_expr.as_deref().filter(|it| !it.is_empty()) else {
             return if is_ready(found) { Ok(()) } else { Err(waits("is not ready")) };
         };
-        let invalid = |why| Obstacle::new(INVALID_CEL, format!("readyExpr of {name}: {why}"));
+        let invalid = |why| {
+            Obstacle::new(reason::INVALID_CEL_EXPRESSION, format!("readyExpr of {name}: {why}"))
+        };
         let expression = Expression::compile(source).map_err(invalid)?;
         match expression.holds(&[("dep", &found), ("self", &subject.object)]) {
             Ok(true) => Ok(()),
@@ -133,6 +134,7 @@ impl ReleaseController {
 fn is_ready(release: Value) -> bool {
     serde_json::from_value::<HelmRelease>(release).is_ok_and(|it| {
         it.metadata.generation == it.status.observed_generation
-            && find_condition(&it.status.conditions, "Ready").is_some_and(Condition::is_true)
+            && find_condition(&it.status.conditions, condition::READY)
+                .is_some_and(Condition::is_true)
     })
 }

@@ -2,7 +2,7 @@
 
 use kogge_api::flux::{HelmRelease, Inventory, InventoryEntry};
 use kogge_client::{Apply, Client, Error};
-use kogge_model::{ObjectKey, Resource, object, text::first_lines};
+use kogge_model::{ObjectKey, Resource, object, text::first_lines, well_known::DEFINITION_GROUP};
 use kogge_release::{GROUP, Stored, crds::Policy, origin};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
@@ -11,10 +11,7 @@ use super::{ReleaseController, Subject, triggers::mentions};
 use crate::{
     controllers::rules::{IgnoreRules, Owner, preserving, without},
     engine::context::Context,
-    state::{
-        cache::without_status,
-        flux::{DEFINITION, DEFINITION_GROUP},
-    },
+    state::{cache::without_status, flux::DEFINITION},
 };
 
 /// Helm's own field manager, so that its next upgrade can remove the fields.

@@ -8,7 +8,8 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use kogge_model::{ObjectKey, object};
+use kogge_api::reason;
+use kogge_model::{ObjectKey, object, well_known::HELM_HOOK};
 use kogge_release::{
     Obstacle, Stored,
     helm::{Guard, Shared},
@@ -51,7 +52,7 @@ impl ReleaseController {
         let is_shared: Shared = Arc::new(move |live| {
             // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
             let (key, id) = (ObjectKey::of(live), Id::of(live).to_string());
-            object::annotation(live, "helm.sh/hook").is_none()
+            object::annotation(live, HELM_HOOK).is_none()
                 && !key.name.starts_with(kogge_release::REVISION_PREFIX)
                 && others.get_or_init(|| objects_of_others(&hub, &me)).contains(&id)
         });
@@ -68,7 +69,7 @@ impl ReleaseController {
             let message = format!(
                 "the upgrade has failed, and the rollback to revision {version} waits: {why}"
             );
-            Obstacle::new("ObjectConflict", message).into()
+            Obstacle::new(reason::OBJECT_CONFLICT, message).into()
         })
     }
 

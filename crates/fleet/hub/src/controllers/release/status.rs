@@ -1,12 +1,12 @@
 //! Writes the status, the events and the finalizer of a HelmRelease.
 
 use kogge_api::{
-    Condition, find_condition,
+    Condition, condition, find_condition,
     flux::{HelmReleaseStatus, InventoryEntry},
     set_condition,
 };
 use kogge_client::Error;
-use kogge_model::locks;
+use kogge_model::{locks, well_known::FLUX_FINALIZER};
 use kogge_release::Plan;
 use serde_json::json;
 
@@ -18,9 +18,6 @@ use crate::{
     },
     engine::events::Event,
 };
-
-/// Keeps a HelmRelease until its release is uninstalled, as in Flux.
-const FINALIZER: &str = "finalizers.fluxcd.io";
 
 impl ReleaseController {
     pub(super) async fn write(&self, subject: &Subject, plan: &Plan) -> Result<(), Error> {
@@ -102,14 +99,14 @@ impl ReleaseController {
     /// Adds the finalizer.
     pub(super) async fn hold(&self, subject: &Subject) -> Result<(), Error> {
         let mut all = subject.it.metadata.finalizers.clone();
-        all.extend((!all.iter().any(|it| it == FINALIZER)).then(|| FINALIZER.to_owned()));
+        all.extend((!all.iter().any(|it| it == FLUX_FINALIZER)).then(|| FLUX_FINALIZER.to_owned()));
         self.set_finalizers(subject, all).await
     }
 
     /// Removes the finalizer.
     pub(super) async fn let_go(&self, subject: &Subject) -> Result<(), Error> {
         let mut all = subject.it.metadata.finalizers.clone();
-        all.retain(|it| it != FINALIZER);
+        all.retain(|it| it != FLUX_FINALIZER);
         self.set_finalizers(subject, all).await
     }
 
@@ -132,12 +129,13 @@ pub(super) fn entries(status: &HelmReleaseStatus) -> &[InventoryEntry] {
 /// Makes a release not ready that Helm has completed, but that is incomplete on a cluster.
 fn lower_ready(status: &mut HelmReleaseStatus, before: &HelmReleaseStatus, now: jiff::Timestamp) {
     let is_fault = |it: &&Condition| [NEVER_PLACED, HOOKS_MISSED].contains(&it.reason.as_str());
-    let fault = status.conditions.iter().filter(is_fault).find(|it| it.kind != "Ready").cloned();
-    let ready = status.conditions.iter_mut().find(|it| it.kind == "Ready" && it.is_true());
+    let fault =
+        status.conditions.iter().filter(is_fault).find(|it| it.kind != condition::READY).cloned();
+    let ready = status.conditions.iter_mut().find(|it| it.kind == condition::READY && it.is_true());
     let (Some(ready), Some(fault)) = (ready, fault) else { return };
     let (kind, observed_generation) = (ready.kind.clone(), ready.observed_generation);
     // The time of the transition stays while the fault lasts.
-    if let Some(old) = find_condition(&before.conditions, "Ready") {
+    if let Some(old) = find_condition(&before.conditions, condition::READY) {
         ready.clone_from(old);
     }
     set_condition(&mut status.conditions, Condition { kind, observed_generation, ..fault }, now);

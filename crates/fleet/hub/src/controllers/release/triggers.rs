@@ -1,7 +1,7 @@
 //! Finds the HelmReleases that a change affects.
 
 use kogge_api::{
-    find_condition,
+    condition, find_condition,
     flux::{DriftMode, HelmRelease},
 };
 use kogge_model::{ObjectKey, object};
@@ -54,7 +54,7 @@ pub(super) fn mentions(it: &Object, text: &str) -> bool {
 fn awaits_values(it: &HelmRelease, change: &Changed) -> bool {
     let key = &change.key;
     let is_watched = |it: &Object| object::label(&it.value(), WATCH) == Some("Enabled");
-    let ready = find_condition(&it.status.conditions, "Ready");
+    let ready = find_condition(&it.status.conditions, condition::READY);
     it.spec.values_from.iter().any(|it| it.kind == key.kind && it.name == key.name)
         && (ready.is_none_or(|it| !it.is_true()) || change.object.as_ref().is_some_and(is_watched))
 }

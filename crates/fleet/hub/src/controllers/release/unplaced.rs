@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use kogge_api::flux::HelmRelease;
 use kogge_client::Error;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::HELM_HOOK};
 use kogge_release::awaits_objects;
 use serde_json::Value;
 
@@ -27,7 +27,6 @@ const AWAITED: [(&str, &str); 6] = [
     ("apps", "DaemonSet"),
     ("", "PersistentVolumeClaim"),
 ];
-const HOOK: &str = "helm.sh/hook";
 /// The time in which a new object gets its binding.
 const PLACED_WITHIN: Duration = Duration::from_secs(2);
 
@@ -57,7 +56,7 @@ impl ReleaseController {
             let created = object::text(it, "/metadata/creationTimestamp").parse().unwrap_or(now);
             // Hooks of earlier runs stay on the hub. Times have whole seconds.
             let is_old = created + Duration::from_secs(1) + elapsed < now;
-            if is_old && object::annotation(it, HOOK).is_some() {
+            if is_old && object::annotation(it, HELM_HOOK).is_some() {
                 return false;
             }
             // A volume claim may be placed as a dependency of a workload, without a binding.
@@ -94,7 +93,7 @@ impl ReleaseController {
         let kinds =
             [("batch", "Job"), ("", "Pod")].map(|it| ObjectKey::new(it.0, it.1, namespace, ""));
         let all = kinds.iter().flat_map(|it| self.hub.cache.with_prefix(it, |_| true));
-        let mut hooks = all.filter(|it| mentions(it, HOOK)).map(|it| it.value());
+        let mut hooks = all.filter(|it| mentions(it, HELM_HOOK)).map(|it| it.value());
         hooks.any(|it| self.is_placed(&it) && !has_ended(&it))
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, find_condition,
+    Condition, condition, find_condition,
     rollout::{Phase, Progress, RolloutRequest, RolloutStatus, StageStatus},
     set_condition,
 };
@@ -96,12 +96,12 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
         status.phase = phase;
         set_condition(
             &mut status.conditions,
-            condition("Ready", phase == Phase::Complete),
+            condition(condition::READY, phase == Phase::Complete),
             seen.now,
         );
-        status.conditions.retain(|it| it.kind != "Stalled");
+        status.conditions.retain(|it| it.kind != condition::STALLED);
         if phase == Phase::Stopped {
-            set_condition(&mut status.conditions, condition("Stalled", true), seen.now);
+            set_condition(&mut status.conditions, condition(condition::STALLED, true), seen.now);
         }
     }
     status.observed_generation = metadata.generation;
@@ -121,14 +121,14 @@ fn record_unjudged(seen: &Observed<'_>, status: &mut RolloutStatus) {
 /// Whether a rollout has just stopped. Agents report a fault of pods only after some time, which may
 /// be longer than the timeout of a stage.
 pub(super) fn awaits_cause(status: &RolloutStatus, now: Timestamp) -> bool {
-    let stopped =
-        find_condition(&status.conditions, "Stalled").and_then(|it| it.last_transition_time);
+    let stopped = find_condition(&status.conditions, condition::STALLED)
+        .and_then(|it| it.last_transition_time);
     stopped.is_some_and(|it| now.duration_since(it).unsigned_abs() < FAILURE_GRACE)
 }
 
 /// Adds the cause to the message of a timeout, once a gate has it.
 fn late_cause(seen: &Observed<'_>) -> Option<Step> {
-    let message = &find_condition(&seen.rollout.status.conditions, "Stalled")?.message;
+    let message = &find_condition(&seen.rollout.status.conditions, condition::STALLED)?.message;
     let extended = |gate: &Gate| {
         let mut causes = gate.reason.match_indices(": ").map(|it| gate.reason.split_at(it.0));
         causes.find(|it| message.ends_with(it.0)).map(|(_, cause)| format!("{message}{cause}"))

@@ -13,10 +13,9 @@ mod tests;
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::rollout::{API_VERSION, Phase, RolloutStatus};
 use kogge_client::{DeleteOptions, Error};
-use kogge_model::{ObjectKey, locks, object};
+use kogge_model::{ObjectKey, locks, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::json;
 
 use self::decide::{Change, Observed, awaits_cause, decide};

@@ -6,8 +6,13 @@
 //! [`reserve`] covers objects that do not exist yet, and `sharers` all that involve a release.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_api::flux::{HAS_SECRETS, OWNER_NAME, OWNER_NAMESPACE};
-use kogge_model::{ObjectKey, object};
+use kogge_api::flux::HAS_SECRETS;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{
+        HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+    },
+};
 use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 
@@ -21,11 +26,11 @@ pub(crate) const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
 
 /// Labels and annotations that name the owner of an object, or that its tool adds.
 const MARKS: [&str; 9] = [
-    OWNER_NAME,
-    OWNER_NAMESPACE,
+    KUSTOMIZATION_NAME,
+    KUSTOMIZATION_NAMESPACE,
     HAS_SECRETS,
-    "helm.toolkit.fluxcd.io/name",
-    "helm.toolkit.fluxcd.io/namespace",
+    HELM_RELEASE_NAME,
+    HELM_RELEASE_NAMESPACE,
     "app.kubernetes.io/managed-by",
     "meta.helm.sh/release-name",
     "meta.helm.sh/release-namespace",
@@ -35,8 +40,8 @@ const MARKS: [&str; 9] = [
 
 /// The Kustomization that an object's labels name.
 pub(crate) fn kustomization_of(object: &Value) -> Option<ObjectKey> {
-    let name = object::label(object, OWNER_NAME)?;
-    let namespace = object::label(object, OWNER_NAMESPACE)?;
+    let name = object::label(object, KUSTOMIZATION_NAME)?;
+    let namespace = object::label(object, KUSTOMIZATION_NAMESPACE)?;
     Some(ObjectKey::new("kustomize.toolkit.fluxcd.io", "Kustomization", namespace, name))
 }
 
@@ -169,7 +174,7 @@ mod tests {
 
     fn map(owner: &str, data: &Value) -> Value {
         json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data,
-            "metadata": {"name": "a", "namespace": "shop", "labels": {OWNER_NAME: owner}}})
+            "metadata": {"name": "a", "namespace": "shop", "labels": {KUSTOMIZATION_NAME: owner}}})
     }
 
     #[test]

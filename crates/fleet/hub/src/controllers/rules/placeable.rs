@@ -4,7 +4,11 @@
 //! checked this: after an upgrade of kogge, or a takeover from Flux.
 
 use kogge_api::{Condition, find_condition, flux::InventoryEntry};
-use kogge_model::{ObjectKey, command, text::first_lines};
+use kogge_model::{
+    ObjectKey, command,
+    text::first_lines,
+    well_known::{self, KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM},
+};
 use kogge_sync::inventory::Id;
 
 use crate::state::{bindings, flux::is_flux};
@@ -34,7 +38,7 @@ const WORKLOADS: [&str; 8] = [
 
 /// Every cluster has these.
 const NAMESPACES: [&str; 4] =
-    [kogge_agent::SYSTEM_NAMESPACE, "kube-node-lease", "kube-public", "kube-system"];
+    [well_known::SYSTEM_NAMESPACE, KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM];
 
 /// The owner's status before this attempt.
 pub(crate) struct Before<'a> {
@@ -89,7 +93,7 @@ fn is_lost(key: &ObjectKey) -> bool {
         || is_flux(&key.group)
         || kind == "ClusterAutoscaler"
         || (kind == "Namespace" && NAMESPACES.contains(&key.name.as_str()))
-        || (key.namespace == kogge_agent::SYSTEM_NAMESPACE && !WORKLOADS.contains(&kind));
+        || (key.namespace == well_known::SYSTEM_NAMESPACE && !WORKLOADS.contains(&kind));
     !is_for_hub && !bindings::may_be_template(key)
 }
 

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::condition;
 use kogge_model::{ObjectKey, object};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
@@ -84,6 +85,7 @@ fn changed_kustomization(hub: &Context, me: &ObjectKey, it: &Change<'_>) -> Opti
 
 /// The manifest that an owner waits to write. One that is ready again has given it up.
 fn awaited(hub: &Context, owner: &ObjectKey, key: &ObjectKey) -> Option<Value> {
-    let is_ready = object::condition(&hub.cache.value(owner)?, "Ready")?["status"] == "True";
+    let is_ready =
+        object::condition(&hub.cache.value(owner)?, condition::READY)?["status"] == "True";
     hub.creations.held(owner, key).filter(|_| !is_ready)
 }

@@ -5,7 +5,7 @@
 
 use kogge_api::services::{GROUP, definition};
 use kogge_client::{Apply, Error};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::DEFINITION_GROUP};
 use serde_json::Value;
 
 use crate::{
@@ -25,7 +25,7 @@ pub(crate) struct DefinitionsController(pub Shared);
 fn named_by(policy: &Value) -> Vec<ObjectKey> {
     let selectors = object::items(policy, "/spec/resourceSelectors").iter();
     let names = selectors.filter(|it| it["kind"] == DEFINITION).map(|it| object::text(it, "/name"));
-    let key = |name| ObjectKey::new("apiextensions.k8s.io", DEFINITION, "", name);
+    let key = |name| ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", name);
     names.filter(|it| it.ends_with(GROUP)).map(key).collect()
 }
 

@@ -19,7 +19,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{services::EXPORT, work::ResourceBinding};
+use kogge_api::{condition, reason, services::EXPORT, work::ResourceBinding};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks, object};
 use serde_json::{Value, json};
@@ -133,7 +133,8 @@ impl ServicesController {
 /// A hub that is cut off takes every cluster for dead, although they may still reach each other.
 fn is_dead(cluster: &Value) -> bool {
     let holds = |kind| object::condition(cluster, kind).filter(|it| it["status"] == "True");
-    holds("Dead").is_some() && holds("FailoverHeld").is_none_or(|it| it["reason"] != "HubCutOff")
+    holds(condition::DEAD).is_some()
+        && holds(condition::FAILOVER_HELD).is_none_or(|it| it["reason"] != reason::HUB_CUT_OFF)
 }
 
 impl Controller for ServicesController {

@@ -5,15 +5,15 @@ use std::net::IpAddr;
 use kogge_agent::IMPORTED_SLICE_LABEL;
 use kogge_api::services::{GROUP, IMPORT};
 use kogge_apiserver::decode::count_values;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{HEADLESS_LABEL, SERVICE_NAME_LABEL},
+};
 use serde_json::{Value, json};
 
 use crate::state::services::{DERIVED, derived_key, is_headless};
 
 pub(super) const API_VERSION: &str = "discovery.k8s.io/v1";
-
-const SERVICE_NAME: &str = "kubernetes.io/service-name";
-const HEADLESS: &str = "service.kubernetes.io/headless";
 
 /// The labels that KEP-1645 requires.
 const IMPORT_NAME: &str = "multicluster.kubernetes.io/service-name";
@@ -39,7 +39,7 @@ impl Slice {
     /// slice's own namespace.
     pub fn read(slice: &Value) -> Option<(ObjectKey, Self)> {
         let key = |name| ObjectKey::new(GROUP, IMPORT, object::namespace(slice), name);
-        let service = object::label(slice, SERVICE_NAME)?;
+        let service = object::label(slice, SERVICE_NAME_LABEL)?;
         let manager = object::label(slice, IMPORTED_SLICE_LABEL.0);
         if manager.is_some_and(|it| it.ends_with(".karmada.io")) {
             let import = service.strip_prefix(DERIVED)?;
@@ -103,11 +103,11 @@ pub(super) fn imported(import: &Value, exporter: &str, slice: &Value) -> Value {
     let key = ObjectKey::of(import);
     let (managed_by, manager) = IMPORTED_SLICE_LABEL;
     let mut labels = json!({
-        SERVICE_NAME: derived_key(&key).name, managed_by: manager,
+        SERVICE_NAME_LABEL: derived_key(&key).name, managed_by: manager,
         IMPORT_NAME: key.name, SOURCE_CLUSTER: exporter,
     });
     if is_headless(import) {
-        labels[HEADLESS] = "".into();
+        labels[HEADLESS_LABEL] = "".into();
     }
     let name = format!("imported-{exporter}-{}", object::name(slice));
     let mut copy = slice.clone();

@@ -2,15 +2,13 @@
 //!
 //! They name clusters and count no endpoints, so that pods come and go without a write to the store.
 
-use kogge_api::{Condition, ConditionStatus, services::IMPORT, set_condition};
+use kogge_api::{Condition, ConditionStatus, condition, reason, services::IMPORT, set_condition};
 use kogge_model::object::{self, items, text};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::decide::{Exporter, Observed};
 use crate::state::policies;
-
-const READY: &str = "Ready";
 
 /// The most clusters whose faults a message explains.
 const MAX_FAULTS: usize = 5;
@@ -28,11 +26,11 @@ pub(super) fn of_import(seen: &Observed, import: &Value) -> Value {
         not_placed(import)
     } else if let Some((name, _)) = outdated {
         let message = format!("{name} gets no endpoints until you update its kogge agent");
-        Condition::new(READY, false, "AgentOutdated", message)
+        Condition::new(condition::READY, false, "AgentOutdated", message)
     } else if seen.exporters.is_empty() {
         let name = object::name(import);
         let message = format!("no ServiceExport {name} of this namespace is placed on a cluster");
-        Condition::new(READY, false, "NoExport", message)
+        Condition::new(condition::READY, false, "NoExport", message)
     } else {
         port_mismatch(seen, import).unwrap_or_else(|| exported(seen, import))
     };
@@ -40,7 +38,12 @@ pub(super) fn of_import(seen: &Observed, import: &Value) -> Value {
     let ignored = policies::ignored(IMPORT, import);
     if !ignored.is_empty() {
         let message = format!("without effect: {}", ignored.join(", "));
-        conditions.push(Condition::new("Unsupported", true, "NotActedOn", message));
+        conditions.push(Condition::new(
+            condition::UNSUPPORTED,
+            true,
+            reason::NOT_ACTED_ON,
+            message,
+        ));
     }
     let clusters: Value = serving(seen).iter().map(|it| json!({"cluster": it})).collect();
     json!({"clusters": clusters, "conditions": stamped(seen, import, conditions)})
@@ -48,7 +51,7 @@ pub(super) fn of_import(seen: &Observed, import: &Value) -> Value {
 
 fn not_placed(object: &Value) -> Condition {
     let message = format!("no policy places this {} on a cluster", text(object, "/kind"));
-    Condition::new(READY, false, "NotPlaced", message)
+    Condition::new(condition::READY, false, "NotPlaced", message)
 }
 
 fn serving(seen: &Observed) -> Vec<&str> {
@@ -84,11 +87,11 @@ fn exported(seen: &Observed, object: &Value) -> Condition {
     } else if seen.exporters.values().any(|it| *it == Exporter::Invalid) {
         (ConditionStatus::False, "InvalidEndpoints")
     } else if seen.exporters.values().any(|it| *it == Exporter::Dead) {
-        (ConditionStatus::False, "ClusterDead")
+        (ConditionStatus::False, reason::CLUSTER_DEAD)
     } else {
         (ConditionStatus::False, "NoService")
     };
-    Condition::new(READY, status, reason, parts.join("; "))
+    Condition::new(condition::READY, status, reason, parts.join("; "))
 }
 
 /// Finds a port that would refuse all connections. kube-proxy matches ports by name and protocol.
@@ -103,7 +106,7 @@ fn port_mismatch(seen: &Observed, import: &Value) -> Option<Condition> {
     let missing = items(import, "/spec/ports").iter().map(id).find(|it| !exported.contains(it))?;
     let message = format!("no exported port is named {missing}; use {}", exported.join(" or "));
     // The slice of a Service without pods has no ports.
-    (!exported.is_empty()).then(|| Condition::new(READY, false, "PortMismatch", message))
+    (!exported.is_empty()).then(|| Condition::new(condition::READY, false, "PortMismatch", message))
 }
 
 /// Adds the generation and the transition times.

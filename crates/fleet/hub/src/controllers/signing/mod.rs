@@ -17,7 +17,10 @@ use std::{sync::Mutex, time::Duration};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_apiserver::{User, authn::revocation::issue_time, pki::CertificateSubject};
 use kogge_client::{Client, DeleteOptions, Error};
-use kogge_model::{ObjectKey, Resource, locks, object};
+use kogge_model::{
+    ObjectKey, Resource, locks, object,
+    well_known::{self, CERTIFICATES_GROUP},
+};
 use serde_json::{Value, json};
 
 use self::{
@@ -41,7 +44,6 @@ use crate::{
     },
 };
 
-pub(crate) const GROUP: &str = "certificates.k8s.io";
 pub(crate) const KIND: &str = "CertificateSigningRequest";
 
 /// The time between two checks for old requests and tokens.
@@ -196,10 +198,10 @@ impl Controller for SigningController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        let is_request = key.group == GROUP && key.kind == KIND;
+        let is_request = key.group == CERTIFICATES_GROUP && key.kind == KIND;
         let is_secret = key.group.is_empty()
             && key.kind == "Secret"
-            && key.namespace == kogge_agent::SYSTEM_NAMESPACE;
+            && key.namespace == well_known::SYSTEM_NAMESPACE;
         let is_token = || {
             let object = change.object.as_ref().map(Object::value);
             object.is_some_and(|it| object::text(&it, "/type") == TOKEN_TYPE)
@@ -242,5 +244,5 @@ fn secrets() -> Resource {
 }
 
 fn requests() -> Resource {
-    Resource::new(GROUP, "v1", KIND, "certificatesigningrequests", false)
+    Resource::new(CERTIFICATES_GROUP, "v1", KIND, "certificatesigningrequests", false)
 }

@@ -123,11 +123,12 @@ mod tests {
     use std::cell::Cell;
 
     use kogge_apiserver::user::CERTIFICATE_URIS;
+    use kogge_model::well_known::CERTIFICATES_GROUP;
     use serde_json::json;
 
     use super::{
         super::{
-            GROUP, KIND,
+            KIND,
             decide::{Effect, decide},
         },
         *,
@@ -187,7 +188,7 @@ mod tests {
             let cluster =
                 json!({"metadata": {"name": name}, "spec": {"id": name, "syncMode": "Pull"}});
             objects.insert(CLUSTER_GROUP, "Cluster", &cluster);
-            objects.insert(GROUP, KIND, &renewal(name, name));
+            objects.insert(CERTIFICATES_GROUP, KIND, &renewal(name, name));
         }
         let mut answered = Answered::default();
         for name in &names {

@@ -10,10 +10,10 @@ use kogge_apiserver::{
     pki::{Authority, KeyUsage, UserRequest},
     status::{Cause, Failure},
 };
-use kogge_model::object;
+use kogge_model::{object, well_known::CERTIFICATES_GROUP};
 use serde_json::{Value, json};
 
-use super::{GROUP, KIND};
+use super::KIND;
 use crate::controllers::backups::check_name;
 
 const SIGNER: &str = "kubernetes.io/kube-apiserver-client";
@@ -35,7 +35,7 @@ impl Spec {
         let invalid = |field: &str, why: &str| {
             let message = format!("Invalid value: {why}");
             let cause = Cause { reason: "FieldValueInvalid", message, field: field.to_owned() };
-            Failure::invalid(GROUP, KIND, name, vec![cause])
+            Failure::invalid(CERTIFICATES_GROUP, KIND, name, vec![cause])
         };
         let pem = STANDARD.decode(object::text(spec, "/request")).unwrap_or_default();
         let request = UserRequest::parse(&pem).map_err(|why| invalid("spec.request", why))?;

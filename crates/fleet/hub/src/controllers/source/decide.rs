@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ConditionStatus, ObjectMeta, find_condition,
+    Condition, ConditionStatus, ObjectMeta, condition, find_condition,
     flux::{Artifact, SourceStatus, VerificationMode},
-    set_condition,
+    reason, set_condition,
 };
 use kogge_fetch::Retry;
-use kogge_model::duration;
+use kogge_model::{duration, well_known::REQUESTED_AT};
 
 use super::{
-    failure::{FETCH_FAILED, Failure, INCLUDE_UNAVAILABLE, SOURCE_VERIFIED, STORAGE_FAILED},
+    failure::{Failure, INCLUDE_UNAVAILABLE, SOURCE_VERIFIED},
     unsupported::Unsupported,
 };
 use crate::tenancy;
@@ -20,18 +20,18 @@ use crate::tenancy;
 /// The shortest interval between two requests to a remote.
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 
-const READY: &str = "Ready";
 const OUTDATED: &str = "ArtifactOutdated";
-const RECONCILING: &str = "Reconciling";
-const STALLED: &str = "Stalled";
 const SUCCEEDED: &str = "Succeeded";
 
 /// The conditions that describe only the last fetch.
-const TRANSIENT: [&str; 6] =
-    [FETCH_FAILED, INCLUDE_UNAVAILABLE, STORAGE_FAILED, OUTDATED, RECONCILING, STALLED];
-
-/// The annotation that requests a reconcile now, as `flux reconcile` sets it.
-pub(crate) const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
+const TRANSIENT: [&str; 6] = [
+    condition::FETCH_FAILED,
+    INCLUDE_UNAVAILABLE,
+    reason::STORAGE_OPERATION_FAILED,
+    OUTDATED,
+    condition::RECONCILING,
+    condition::STALLED,
+];
 
 /// The result of a fetch.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -101,10 +101,10 @@ fn succeed<S: Clone>(
     let known =
         status.artifact.take().filter(|it| it.revision == *revision && it.digest == *digest);
     let message = format!("stored artifact for revision '{revision}'");
-    let had_failed = find_condition(&status.conditions, READY)
+    let had_failed = find_condition(&status.conditions, condition::READY)
         .is_some_and(|it| it.status == ConditionStatus::False);
     let event = match known {
-        None => Some((false, "NewArtifact", message.clone())),
+        None => Some((false, reason::NEW_ARTIFACT, message.clone())),
         Some(_) => had_failed.then(|| (false, SUCCEEDED, message.clone())),
     };
     // A new time starts the Kustomizations that wait for a lost copy.
@@ -114,7 +114,8 @@ fn succeed<S: Clone>(
     status.observed = fetched.settings.clone();
     status.source_verification_mode = fetched.verified.as_ref().map(|it| it.0);
     let holds = |kind, message: &str| Condition::new(kind, true, SUCCEEDED, message);
-    let mut conditions = vec![holds(READY, &message), holds("ArtifactInStorage", &message)];
+    let mut conditions =
+        vec![holds(condition::READY, &message), holds(condition::ARTIFACT_IN_STORAGE, &message)];
     conditions.extend(fetched.verified.iter().map(|it| holds(SOURCE_VERIFIED, &it.1)));
     (conditions, event)
 }
@@ -123,11 +124,11 @@ fn fail<S>(status: &mut SourceStatus<S>, failure: &Failure) -> (Vec<Condition>, 
     let Failure { condition, reason, message, revision, .. } = failure;
     let is_unverified = *condition == SOURCE_VERIFIED;
     let failed = |kind, holds: bool| Condition::new(kind, holds, reason, message);
-    let mut conditions = vec![failed(READY, false), failed(condition, !is_unverified)];
+    let mut conditions = vec![failed(condition::READY, false), failed(condition, !is_unverified)];
     conditions.push(if failure.is_stalled() {
-        failed(STALLED, true)
+        failed(condition::STALLED, true)
     } else {
-        Condition::new(RECONCILING, true, "ProgressingWithRetry", message)
+        Condition::new(condition::RECONCILING, true, reason::PROGRESSING_WITH_RETRY, message)
     });
     if let Some((artifact, revision)) = status.artifact.as_ref().zip(revision.as_ref()) {
         if !is_unverified {
@@ -137,7 +138,8 @@ fn fail<S>(status: &mut SourceStatus<S>, failure: &Failure) -> (Vec<Condition>, 
             status.source_verification_mode = None;
         }
     }
-    let is_new = find_condition(&status.conditions, READY).is_none_or(|it| it.message != *message);
+    let is_new = find_condition(&status.conditions, condition::READY)
+        .is_none_or(|it| it.message != *message);
     (conditions, is_new.then(|| (true, *reason, message.clone())))
 }
 
@@ -161,8 +163,11 @@ pub(super) fn progressing<S: Clone>(
 ) -> Option<SourceStatus<S>> {
     let generation = metadata.generation;
     let mut status = (status.observed_generation < generation).then(|| status.clone())?;
-    status.conditions.retain(|it| it.kind != STALLED);
-    for (kind, holds) in [(READY, ConditionStatus::Unknown), (RECONCILING, ConditionStatus::True)] {
+    status.conditions.retain(|it| it.kind != condition::STALLED);
+    for (kind, holds) in [
+        (condition::READY, ConditionStatus::Unknown),
+        (condition::RECONCILING, ConditionStatus::True),
+    ] {
         let it = Condition::new(kind, holds, "Progressing", "fetching the source");
         set_condition(&mut status.conditions, it.observed(generation), now);
     }
@@ -179,7 +184,8 @@ pub(crate) fn time_until_fetch(
 ) -> Duration {
     let interval = interval.and_then(duration::parse_go).unwrap_or(Duration::from_mins(1));
     let interval = interval.max(MIN_INTERVAL);
-    let failed = find_condition(conditions, READY).filter(|it| it.status == ConditionStatus::False);
+    let failed = find_condition(conditions, condition::READY)
+        .filter(|it| it.status == ConditionStatus::False);
     let since = failed.and_then(|it| it.last_transition_time).unwrap_or(now);
     let lasted = now.duration_since(since).try_into().unwrap_or_default();
     retry.map_or(interval, |it| {
@@ -229,7 +235,7 @@ mod tests {
     fn failure_keeps_the_artifact_and_success_clears_the_failure() {
         let mut it = SourceStatus::default();
         check(&mut it, &Ok(fetched("v1", "a")), STORED, "NewArtifact");
-        let gone = Err(failure(FETCH_FAILED, "Gone"));
+        let gone = Err(failure(condition::FETCH_FAILED, "Gone"));
         check(&mut it, &gone, "!Ready ArtifactInStorage FetchFailed Reconciling", "Gone");
         assert_eq!(it.artifact.as_ref().unwrap().revision, "v1");
         let refused = Err(Failure::unsupported("no".into()));
@@ -241,7 +247,10 @@ mod tests {
     fn new_include_makes_a_new_artifact_or_outdates_the_old_one() {
         let mut it = SourceStatus::default();
         check(&mut it, &Ok(fetched("v1", "a")), STORED, "NewArtifact");
-        let failed = Failure { has_new_includes: true, ..failure(STORAGE_FAILED, "Copy").at("v1") };
+        let failed = Failure {
+            has_new_includes: true,
+            ..failure(reason::STORAGE_OPERATION_FAILED, "Copy").at("v1")
+        };
         let want = "!Ready ArtifactInStorage StorageOperationFailed Reconciling ArtifactOutdated";
         check(&mut it, &Err(failed), want, "Copy");
         check(&mut it, &Ok(fetched("v1", "b")), STORED, "NewArtifact");
@@ -273,14 +282,14 @@ mod tests {
         let mut status = SourceStatus::<()>::default();
         let metadata = ObjectMeta { generation: 1, ..ObjectMeta::default() };
         let during = progressing(&metadata, &status, Timestamp::UNIX_EPOCH).unwrap();
-        assert!(find_condition(&during.conditions, RECONCILING).unwrap().is_true());
+        assert!(find_condition(&during.conditions, condition::RECONCILING).unwrap().is_true());
         status.observed_generation = 1;
         assert_eq!(progressing(&metadata, &status, Timestamp::UNIX_EPOCH), None);
     }
 
     #[test]
     fn failed_source_waits_as_long_as_it_has_failed() {
-        let failed = Err(failure(FETCH_FAILED, "Gone"));
+        let failed = Err(failure(condition::FETCH_FAILED, "Gone"));
         let status = plan(&SourceStatus::default(), &failed, 0).status.unwrap();
         let wait = |interval, retry, second| {
             let source = (&ObjectMeta::default(), status.conditions.as_slice());

@@ -1,18 +1,14 @@
 //! The reasons why a fetch made no artifact, in the words of Flux's conditions.
 
+use kogge_api::{condition, reason};
 use kogge_client::chain;
 use kogge_fetch::Retry;
 use kogge_git::{ComposeError, FetchError, lacks_space};
 
-pub(super) const FETCH_FAILED: &str = "FetchFailed";
 pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
-pub(super) const STORAGE_FAILED: &str = "StorageOperationFailed";
 pub(super) const SOURCE_VERIFIED: &str = "SourceVerified";
 
-pub(super) const URL_INVALID: &str = "URLInvalid";
 pub(super) const INVALID_MODE: &str = "InvalidVerificationMode";
-const UNSUPPORTED: &str = "Unsupported";
-const AUTHENTICATION_FAILED: &str = "AuthenticationFailed";
 const TOO_LARGE: &str = "TooLarge";
 const GIT_FAILED: &str = "GitOperationFailed";
 
@@ -42,20 +38,20 @@ impl Failure {
     }
 
     pub fn fetch(reason: &'static str, message: String) -> Self {
-        Self::new(FETCH_FAILED, reason, message)
+        Self::new(condition::FETCH_FAILED, reason, message)
     }
 
     pub fn unsupported(message: String) -> Self {
-        Self::fetch(UNSUPPORTED, message)
+        Self::fetch(condition::UNSUPPORTED, message)
     }
 
     pub fn authentication(message: String) -> Self {
-        Self::fetch(AUTHENTICATION_FAILED, message)
+        Self::fetch(reason::AUTHENTICATION_FAILED, message)
     }
 
     /// The source does not fit into its tenant's part of the disk.
     pub fn no_space(message: String) -> Self {
-        Self::new(STORAGE_FAILED, TOO_LARGE, message).retrying(Retry::Late)
+        Self::new(reason::STORAGE_OPERATION_FAILED, TOO_LARGE, message).retrying(Retry::Late)
     }
 
     pub fn lacks_space(&self) -> bool {
@@ -72,7 +68,7 @@ impl Failure {
 
     /// Whether only a change of the spec helps.
     pub fn is_stalled(&self) -> bool {
-        [UNSUPPORTED, URL_INVALID, INVALID_MODE].contains(&self.reason)
+        [condition::UNSUPPORTED, reason::URL_INVALID, INVALID_MODE].contains(&self.reason)
     }
 }
 
@@ -82,9 +78,9 @@ impl From<FetchError> for Failure {
             _ if lacks_space(&error) => return Self::no_space(chain(&error)),
             FetchError::AuthRefused { .. }
             | FetchError::HostKey { .. }
-            | FetchError::BadCredentials { .. } => AUTHENTICATION_FAILED,
-            FetchError::BadUrl { .. } => URL_INVALID,
-            FetchError::Store { .. } => STORAGE_FAILED,
+            | FetchError::BadCredentials { .. } => reason::AUTHENTICATION_FAILED,
+            FetchError::BadUrl { .. } => reason::URL_INVALID,
+            FetchError::Store { .. } => reason::STORAGE_OPERATION_FAILED,
             _ => GIT_FAILED,
         };
         Self::fetch(reason, chain(&error)).retrying(error.retry())
@@ -96,7 +92,9 @@ impl From<ComposeError> for Failure {
         match error {
             _ if lacks_space(&error) => Self::no_space(chain(&error)),
             ComposeError::Store(error) => error.into(),
-            ComposeError::Include { .. } => Self::new(STORAGE_FAILED, "CopyFailure", chain(&error)),
+            ComposeError::Include { .. } => {
+                Self::new(reason::STORAGE_OPERATION_FAILED, "CopyFailure", chain(&error))
+            }
             ComposeError::Submodule { ref source, .. } => {
                 let retry = source.downcast_ref().map(FetchError::retry).unwrap_or_default();
                 Self::fetch(GIT_FAILED, chain(&error)).retrying(retry)

@@ -35,10 +35,8 @@ use self::{
     inputs::{Inputs, References},
     oci::OciFetch,
 };
-pub(crate) use self::{
-    decide::{REQUESTED_AT, time_until_fetch},
-    unsupported::Unsupported,
-};
+
+pub(crate) use self::{decide::time_until_fetch, unsupported::Unsupported};
 use crate::{
     engine::{
         context::Shared,

@@ -5,8 +5,12 @@ use std::{
     sync::Arc,
 };
 
-use kogge_api::flux::{
-    Artifact, LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec, SourceStatus,
+use kogge_api::{
+    flux::{
+        Artifact, LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec,
+        SourceStatus,
+    },
+    reason,
 };
 use kogge_client::chain;
 use kogge_fetch::{
@@ -18,13 +22,7 @@ use kogge_git::{
 use kogge_model::ObjectKey;
 use regex::bytes::RegexBuilder;
 
-use super::{
-    Fetch,
-    decide::Fetched,
-    failure::{Failure, STORAGE_FAILED, URL_INVALID},
-    inputs::Inputs,
-    timeout,
-};
+use super::{Fetch, decide::Fetched, failure::Failure, inputs::Inputs, timeout};
 use crate::engine::{disk::Account, git::Git};
 
 /// The largest layer, and the most that it may unpack to. Its files are held in memory.
@@ -121,7 +119,11 @@ impl OciFetch {
         let layer =
             layer.ok_or_else(|| Failure::fetch(LAYER_FAILED, no_layer(manifest, wanted)))?;
         let no_file = |it: io::Error| {
-            Failure::new(STORAGE_FAILED, LAYER_FAILED, format!("could not store the layer: {it}"))
+            Failure::new(
+                reason::STORAGE_OPERATION_FAILED,
+                LAYER_FAILED,
+                format!("could not store the layer: {it}"),
+            )
         };
         let mut packed = tempfile::tempfile().map_err(no_file)?;
         self.registry
@@ -180,7 +182,7 @@ fn highest<'a>(tags: &'a [String], reference: &OciRef, is_chart: bool) -> Result
 }
 
 fn registry(inputs: &Inputs<'_>, spec: &OciRepositorySpec) -> Result<Registry, Failure> {
-    let location = Location::parse(&spec.url).map_err(|it| failure(URL_INVALID, &it))?;
+    let location = Location::parse(&spec.url).map_err(|it| failure(reason::URL_INVALID, &it))?;
     let invalid =
         |it: Error| Failure::authentication(format!("spec.certSecretRef: {}", it.reason()));
     let tls = match &spec.cert_secret_ref {

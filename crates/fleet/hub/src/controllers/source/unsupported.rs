@@ -2,12 +2,10 @@
 //! the condition `Unsupported` name them.
 
 use jiff::Timestamp;
-use kogge_api::{Condition, set_condition, upstream};
+use kogge_api::{Condition, condition, reason, set_condition, upstream};
 use serde_json::{Value, json};
 
 use super::{GIT, OCI};
-
-const KIND: &str = "Unsupported";
 
 /// Fields of a GitRepository that may be ignored: credentials come from the Secret all the same.
 const HARMLESS: [&str; 2] = ["spec.provider", "spec.serviceAccountName"];
@@ -84,11 +82,12 @@ impl Unsupported {
     pub fn report(&self, conditions: &mut Vec<Condition>, generation: i64, now: Timestamp) {
         let messages = self.messages();
         if messages.is_empty() {
-            conditions.retain(|it| it.kind != KIND);
+            conditions.retain(|it| it.kind != condition::UNSUPPORTED);
             return;
         }
-        let reason = if self.blocking.is_empty() { "FieldsIgnored" } else { "FieldsNotSupported" };
-        let it = Condition::new(KIND, true, reason, messages.join("; "));
+        let reason =
+            if self.blocking.is_empty() { "FieldsIgnored" } else { reason::FIELDS_NOT_SUPPORTED };
+        let it = Condition::new(condition::UNSUPPORTED, true, reason, messages.join("; "));
         set_condition(conditions, it.observed(generation), now);
     }
 }
@@ -156,7 +155,7 @@ mod tests {
         let mut report = |spec: &Value| {
             let now = Timestamp::UNIX_EPOCH;
             Unsupported::of("GitRepository", spec).report(&mut conditions, 1, now);
-            find_condition(&conditions, KIND).map(|it| it.message.clone())
+            find_condition(&conditions, condition::UNSUPPORTED).map(|it| it.message.clone())
         };
         let message = "spec.provider has no effect yet";
         assert_eq!(report(&json!({"provider": "aws"})).as_deref(), Some(message));

@@ -5,13 +5,13 @@
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, find_condition, set_condition,
+    Condition, condition, find_condition, reason, set_condition,
     work::{BindingStatus, KeptObject, ResourceBinding},
 };
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known};
 use kogge_sync::{
     fault::Fault,
-    health::{SCHEDULED, State},
+    health::State,
     status::{
         Report, Template, Unscheduled, add_pod_failure, aggregate, has_ended, is_built_in,
         of_dead_cluster, takes_end_back, unscheduled,
@@ -31,12 +31,6 @@ use crate::{
         quotas::QUOTA_EXCEEDED,
     },
 };
-
-/// Present while a failed cluster affects the template.
-const FAILOVER: &str = "Failover";
-
-/// Present while the policy or the template uses something that has no effect.
-const UNSUPPORTED: &str = "Unsupported";
 
 /// The lines of a decision that a binding shows. There is one for each cluster that is left out.
 const MAX_DECISION_LINES: usize = 1_000;
@@ -153,10 +147,12 @@ fn lasting_faults(targets: &[Target]) -> Vec<(&str, &Fault)> {
 fn on_no_cluster(seen: &Observed, template: &Template<'_>) -> Option<Value> {
     let (reason, message) = match (&seen.binding, &seen.decision) {
         (None, _) if seen.is_selected => return None,
-        (None, _) => ("NoPolicy", "no PropagationPolicy or ClusterPropagationPolicy selects it"),
+        (None, _) => {
+            (reason::NO_POLICY, "no PropagationPolicy or ClusterPropagationPolicy selects it")
+        }
         (Some(_), Some(decision)) => (decision.reason.as_str(), decision.message.as_str()),
         (Some(binding), None) => {
-            let known = find_condition(&binding.status.conditions, SCHEDULED)?;
+            let known = find_condition(&binding.status.conditions, condition::SCHEDULED)?;
             (known.reason.as_str(), known.message.as_str())
         }
     };
@@ -208,22 +204,27 @@ fn binding_status(seen: &Observed, binding: &ResourceBinding, judged: &[Judged])
     let mut status = binding.status.clone();
     if let Some(decision) = &seen.decision {
         let message = first_lines(&decision.message, MAX_DECISION_LINES, "\n");
-        let condition = Condition::new(SCHEDULED, decision.scheduled, &decision.reason, message);
+        let condition =
+            Condition::new(condition::SCHEDULED, decision.scheduled, &decision.reason, message);
         set_condition(&mut status.conditions, condition, seen.now);
-        status.conditions.retain(|it| it.kind != UNSUPPORTED || !decision.unsupported.is_empty());
+        status
+            .conditions
+            .retain(|it| it.kind != condition::UNSUPPORTED || !decision.unsupported.is_empty());
         if !decision.unsupported.is_empty() {
             let message = format!("without effect: {}", decision.unsupported.join(", "));
-            let condition = Condition::new(UNSUPPORTED, true, "NotActedOn", message);
+            let condition =
+                Condition::new(condition::UNSUPPORTED, true, reason::NOT_ACTED_ON, message);
             set_condition(&mut status.conditions, condition, seen.now);
         }
         record_decision(&mut status, binding, decision.scheduled.then_some(seen.now));
     }
     match &seen.failover {
         Some(it) => {
-            let condition = Condition::new(FAILOVER, it.done, &it.reason, it.message.as_str());
+            let condition =
+                Condition::new(condition::FAILOVER, it.done, &it.reason, it.message.as_str());
             set_condition(&mut status.conditions, condition, seen.now);
         }
-        None => status.conditions.retain(|it| it.kind != FAILOVER),
+        None => status.conditions.retain(|it| it.kind != condition::FAILOVER),
     }
     crate::reports::notices::update_binding(&mut status.conditions, &seen.notices, seen.now);
     let key = ObjectKey::of(&seen.template);
@@ -246,7 +247,7 @@ fn record_decision(
         status.last_scheduled_time = Timestamp::from_second(at.as_second()).ok();
     }
     status.scheduler_observed_generation = binding.metadata.generation;
-    let group = binding.metadata.annotations.get(bindings::AFFINITY_NAME);
+    let group = binding.metadata.annotations.get(well_known::AFFINITY_NAME);
     status.scheduler_observed_affinity_name = group.cloned().unwrap_or_default();
     status.scheduler_observing_affinity_name = group.cloned().unwrap_or_default();
 }

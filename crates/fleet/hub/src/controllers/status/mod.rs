@@ -17,6 +17,7 @@ mod target;
 
 use std::{sync::Mutex, time::Duration};
 
+use kogge_api::condition;
 use kogge_client::{Error, Fault};
 use kogge_model::{ObjectKey, locks, object};
 use kogge_sync::status::is_aggregated;
@@ -124,7 +125,7 @@ fn affects_statuses(change: &Changed) -> bool {
 fn readiness_and_taints(cluster: &Object) -> (Value, Value) {
     let cluster = cluster.value();
     let conditions = cluster.pointer("/status/conditions").and_then(Value::as_array);
-    let ready = conditions.and_then(|all| all.iter().find(|it| it["type"] == "Ready"));
+    let ready = conditions.and_then(|all| all.iter().find(|it| it["type"] == condition::READY));
     let ready = ready.map(|it| it["status"].clone()).unwrap_or_default();
     (ready, cluster.pointer("/spec/taints").cloned().unwrap_or_default())
 }

@@ -4,6 +4,7 @@ use kogge_agent::link::Outcome;
 use kogge_api::{
     Condition,
     ConditionStatus::{False, True, Unknown},
+    condition, reason,
     work::{AggregatedStatusItem, BindingStatus},
 };
 use kogge_model::ObjectKey;
@@ -207,11 +208,16 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
         targets.iter().filter(|it| !is_complete(it) || it.rollout_wait.is_some()).collect();
     let all = targets.len();
     if targets.is_empty() {
-        return Condition::new("FullyApplied", Unknown, "NoCluster", "no cluster is chosen");
+        return Condition::new(
+            condition::FULLY_APPLIED,
+            Unknown,
+            "NoCluster",
+            "no cluster is chosen",
+        );
     }
     if missing.is_empty() {
         let message = format!("applied on {all} of {all} clusters");
-        return Condition::new("FullyApplied", True, "FullyAppliedSuccess", message);
+        return Condition::new(condition::FULLY_APPLIED, True, "FullyAppliedSuccess", message);
     }
     let names: Vec<&str> = missing.iter().map(|it| it.cluster.as_str()).collect();
     let done = all - missing.len();
@@ -220,7 +226,7 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
     for (cluster, why) in refused.take(MAX_REFUSALS) {
         message.push_str(&format!("; {cluster}: {why}"));
     }
-    Condition::new("FullyApplied", False, "FullyAppliedFailed", message)
+    Condition::new(condition::FULLY_APPLIED, False, "FullyAppliedFailed", message)
 }
 
 /// Returns why a reachable cluster refuses the newest version or a dependency, with the reason of
@@ -235,7 +241,7 @@ fn refusal(target: &Target) -> Option<(&'static str, String)> {
     let own = target.report.outcome.iter();
     own.chain(&target.refused).find_map(|it| match it {
         Outcome::Conflict(message) => Some(("Conflict", truncated(message))),
-        Outcome::Failed(message) => Some(("SyncFailed", truncated(message))),
+        Outcome::Failed(message) => Some((reason::SYNC_FAILED, truncated(message))),
         Outcome::Applied => None,
     })
 }

@@ -1,8 +1,11 @@
 //! The fields of a template that the `ignore` rules of its Kustomization or HelmRelease leave to
 //! others. They travel beside the manifest, so a new rule changes no object on a cluster.
 
-use kogge_api::flux::{IgnoreRule, OWNER_NAME, OWNER_NAMESPACE};
-use kogge_model::{ObjectKey, object};
+use kogge_api::flux::IgnoreRule;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
+};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -19,7 +22,8 @@ const RELEASE: Owner = (kogge_release::GROUP, "HelmRelease", "/spec/driftDetecti
 
 /// Returns JSON pointers. Invalid rules ignore nothing, and their owner's condition names them.
 pub(super) fn paths(cache: &Cache, object: &Value) -> Vec<String> {
-    let synced = object::label(object, OWNER_NAMESPACE).zip(object::label(object, OWNER_NAME));
+    let synced = object::label(object, KUSTOMIZATION_NAMESPACE)
+        .zip(object::label(object, KUSTOMIZATION_NAME));
     let of = |((group, kind, place), owner): (Owner, Option<(&str, &str)>)| {
         let (namespace, name) = owner?;
         let rules = rules(&cache.get(&ObjectKey::new(group, kind, namespace, name))?, place)?;

@@ -133,9 +133,7 @@ impl WorksController {
     fn was_ready(&self, name: &str) -> bool {
         let key = cluster_key(name);
         let found = self.hub.cache.value(&key).unwrap_or_default();
-        let conditions = found.pointer("/status/conditions").and_then(Value::as_array);
-        let is_ready = |it: &Value| it["type"] == "Ready" && it["status"] == "True";
-        conditions.is_some_and(|all| all.iter().any(is_ready))
+        object::is_ready(&found)
     }
 
     /// Records the workload of an autoscaler. Returns the workloads before and after the change.

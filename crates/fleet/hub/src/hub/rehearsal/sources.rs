@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, io};
 
 use futures::future::join_all;
+use kogge_api::condition;
 use kogge_model::{ObjectKey, object};
 use kogge_store::Store as _;
 
@@ -64,7 +65,8 @@ impl Rehearsal {
         let all = kinds.into_iter().flat_map(|it| self.hub.context.cache.all(source::GROUP, it));
         let all = all.map(|(key, it)| (key, it.value()));
         let unfetched = all.filter(|it| it.1["status"]["artifact"].is_null()).map(|(key, it)| {
-            let why = object::condition(&it, "Ready").and_then(|it| it["message"].as_str());
+            let why =
+                object::condition(&it, condition::READY).and_then(|it| it["message"].as_str());
             (key, why.unwrap_or("it is suspended or new, so it was not fetched").to_owned())
         });
         unfetched.collect()

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -59,7 +59,7 @@ fn copy(cluster: &'static str, live: &Value) -> Place {
 
 /// The objects of a cluster that has left the fleet keep running, without this label.
 fn is_managed(live: &Value) -> bool {
-    object::label(live, kogge_agent::MANAGED_LABEL).is_some()
+    object::label(live, well_known::MANAGED_LABEL).is_some()
 }
 
 impl Promises {

@@ -181,6 +181,7 @@ fn group(
 
 #[cfg(test)]
 mod tests {
+    use kogge_model::well_known;
     use serde_json::json;
 
     use super::*;
@@ -188,7 +189,7 @@ mod tests {
     fn backup(schedule: &str, cluster: &str, minute: u32, phase: &str) -> Value {
         json!({"kind": BACKUP,
             "metadata": {"labels": {names::SCHEDULE_NAME_LABEL: schedule},
-                "annotations": {names::CLUSTER: cluster, names::SIZE: "900"}},
+                "annotations": {well_known::CLUSTER_LABEL: cluster, names::SIZE: "900"}},
             "status": {"phase": phase, "progress": {"itemsBackedUp": 7},
                 "startTimestamp": format!("1970-01-01T00:0{minute}:00Z"),
                 "completionTimestamp": format!("1970-01-01T00:0{minute}:05Z")}})

@@ -1,7 +1,7 @@
 //! The series of a Cluster: its properties, conditions and capacity. Pure.
 
 use kogge_api::{
-    Condition, find_condition,
+    Condition, condition, find_condition,
     fleet::{Cluster, ResourceSummary, SyncMode},
 };
 
@@ -40,14 +40,14 @@ impl ClusterSummary {
         ];
         let mut series = Series::default();
         series.add(INFO, &info, 1);
-        series.add(READY, &[name], holds("Ready"));
+        series.add(READY, &[name], holds(condition::READY));
         for condition in &status.conditions {
             series.add_condition(CONDITION, &[name], condition);
         }
         if let Some(summary) = &status.resource_summary {
             add_capacity(&mut series, name.1, summary);
         }
-        Self { is_dead: holds("Dead"), series }
+        Self { is_dead: holds(condition::DEAD), series }
     }
 }
 

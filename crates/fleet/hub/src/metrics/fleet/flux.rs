@@ -2,6 +2,7 @@
 //! that its alerts and tables work. Pure.
 
 use jiff::Timestamp;
+use kogge_api::{condition, reason};
 use kogge_model::{duration, object};
 use serde_json::Value;
 
@@ -45,7 +46,8 @@ fn fields(kind: &str) -> &'static [(&'static str, &'static str)] {
 pub(super) fn add(series: &mut Series, labels: &[(&'static str, &str)], object: &Value) {
     let text = |pointer| object::text(object, pointer);
     let (group, version) = text("/apiVersion").split_once('/').unwrap_or_default();
-    let ready = object::condition(object, "Ready").map_or("", |it| object::text(it, "/status"));
+    let ready =
+        object::condition(object, condition::READY).map_or("", |it| object::text(it, "/status"));
     let url = without_credentials(text("/spec/url"));
     let mut info = vec![
         ("customresource_group", group),
@@ -79,7 +81,7 @@ fn revision_time(object: &Value) -> Option<Timestamp> {
     };
     let time = match object::text(object, "/kind") {
         "Kustomization" => {
-            &newest("lastReconciledStatus", "ReconciliationSucceeded")?["firstReconciled"]
+            &newest("lastReconciledStatus", reason::RECONCILIATION_SUCCEEDED)?["firstReconciled"]
         }
         "HelmRelease" => &newest("status", "deployed")?["lastDeployed"],
         _ => &object["status"]["artifact"]["lastUpdateTime"],

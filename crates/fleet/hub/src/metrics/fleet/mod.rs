@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, fmt, sync::Mutex};
 
 use kogge_api::{velero, work::TargetCluster};
 use kogge_metrics::{DescriptorEncoder, Encode as _};
-use kogge_model::{ObjectKey, locks};
+use kogge_model::{ObjectKey, locks, well_known};
 use serde_json::Value;
 
 use self::{
@@ -140,7 +140,7 @@ impl Kinds {
         let all = run_here.flat_map(|it| cache.all(&it.group, &it.kind));
         self.objects.refresh(all, |key, it| Some(ObjectSummary::of(key, &it.value())));
         let all = backups::KINDS.into_iter().flat_map(|kind| cache.all(velero::GROUP, kind));
-        let own = all.filter(|it| it.0.namespace == kogge_agent::SYSTEM_NAMESPACE);
+        let own = all.filter(|it| it.0.namespace == well_known::SYSTEM_NAMESPACE);
         self.backups.refresh(own, |key, it| Some(BackupSummary::of(key, &it.value())));
     }
 }

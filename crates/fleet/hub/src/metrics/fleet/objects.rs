@@ -1,7 +1,9 @@
 //! The series of the hub's own objects: Federations, rollouts, quotas, autoscalers, and Flux's
 //! kinds. Pure.
 
-use kogge_api::{Condition, ConditionStatus, find_condition, flux::NOTIFICATION_GROUP, rollout};
+use kogge_api::{
+    Condition, ConditionStatus, condition, find_condition, flux::NOTIFICATION_GROUP, rollout,
+};
 use kogge_model::{ObjectKey, object};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -91,21 +93,23 @@ impl Limited for &ObjectSummary {
 
 fn is_fault(condition: &Condition) -> bool {
     match condition.kind.as_str() {
-        "Ready" => !condition.is_true(),
-        "Applied" | "Delivered" | "Valid" | "AbleToScale" | "ScalingActive" => {
-            condition.status == ConditionStatus::False
-        }
-        "Stalled" | "Unsupported" => condition.is_true(),
+        condition::READY => !condition.is_true(),
+        "Applied"
+        | condition::DELIVERED
+        | "Valid"
+        | condition::ABLE_TO_SCALE
+        | condition::SCALING_ACTIVE => condition.status == ConditionStatus::False,
+        condition::STALLED | condition::UNSUPPORTED => condition.is_true(),
         _ => false,
     }
 }
 
 fn sums(key: &ObjectKey, object: &Value, conditions: &[Condition]) -> Series {
     let kind = ("kind", key.kind.as_str());
-    let ready = find_condition(conditions, "Ready").map_or("none", status);
+    let ready = find_condition(conditions, condition::READY).map_or("none", status);
     let mut sums = Series::default();
     sums.add(OBJECTS, &[kind, ("ready", ready), ("suspended", flux::suspended(object))], 1);
-    if find_condition(conditions, "Unsupported").is_some_and(Condition::is_true) {
+    if find_condition(conditions, condition::UNSUPPORTED).is_some_and(Condition::is_true) {
         sums.add(UNSUPPORTED, &[kind], 1);
     }
     if key.kind == "Federation" {

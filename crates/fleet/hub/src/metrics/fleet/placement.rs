@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use kogge_api::{
     Condition,
     ConditionStatus::{False, True},
+    condition, reason,
     work::{ResourceBinding, TargetCluster},
 };
 use kogge_model::ObjectKey;
-use kogge_sync::health::SCHEDULED;
 
 use super::{
     objects::UNSUPPORTED,
@@ -77,7 +77,7 @@ impl BindingSummary {
         };
         let shares = binding.spec.clusters.iter().map(share).collect();
         let conditions = binding.status.conditions.into_iter();
-        let conditions = conditions.filter(|it| is_fault(it) || it.kind == "Failover");
+        let conditions = conditions.filter(|it| is_fault(it) || it.kind == condition::FAILOVER);
         Self { template, conditions: conditions.map(without_message).collect(), shares }
     }
 
@@ -88,20 +88,20 @@ impl BindingSummary {
 
 fn without_message(mut condition: Condition) -> Condition {
     let message = std::mem::take(&mut condition.message);
-    if condition.reason == "NowhereElse" && message.contains(RUNS_EVERYWHERE) {
+    if condition.reason == reason::NOWHERE_ELSE && message.contains(RUNS_EVERYWHERE) {
         EVERYWHERE.clone_into(&mut condition.reason);
     }
     condition
 }
 
 fn is_fault(condition: &Condition) -> bool {
-    condition.status == if condition.kind == "Unsupported" { True } else { False }
+    condition.status == if condition.kind == condition::UNSUPPORTED { True } else { False }
 }
 
 impl Limited for &BindingSummary {
     /// A field without effect and the loss of one copy among many are the least urgent faults.
     fn is_healthy(&self) -> bool {
-        self.faults().all(|it| it.kind == "Unsupported" || it.reason == EVERYWHERE)
+        self.faults().all(|it| it.kind == condition::UNSUPPORTED || it.reason == EVERYWHERE)
     }
 
     fn count(&self) -> usize {
@@ -125,10 +125,12 @@ pub(super) fn add_conditions(series: &mut Series, bindings: &[&BindingSummary], 
         for condition in &binding.conditions {
             let reason = [("reason", condition.reason.as_str())];
             match condition.kind.as_str() {
-                SCHEDULED => series.add(UNSCHEDULED, &reason, 1),
-                "FullyApplied" => series.add(UNAPPLIED, &[], 1),
-                "Failover" => series.add(FAILOVER, &reason, 1),
-                "Unsupported" => series.add(UNSUPPORTED, &[("kind", &binding.template.kind)], 1),
+                condition::SCHEDULED => series.add(UNSCHEDULED, &reason, 1),
+                condition::FULLY_APPLIED => series.add(UNAPPLIED, &[], 1),
+                condition::FAILOVER => series.add(FAILOVER, &reason, 1),
+                condition::UNSUPPORTED => {
+                    series.add(UNSUPPORTED, &[("kind", &binding.template.kind)], 1);
+                }
                 _ => {}
             }
         }

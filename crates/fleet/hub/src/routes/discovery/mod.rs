@@ -20,14 +20,14 @@ use bytes::Bytes;
 use http::{HeaderValue, Request, header};
 use kogge_apiserver::{User, status::Failure};
 use kogge_client::encode;
-use kogge_model::object;
+use kogge_model::{object, well_known::SERVICE_NAME_LABEL};
 use serde_json::Value;
 use tokio::time::timeout;
 
 pub(crate) use self::{query::Query, targets::Target};
 use self::{
     query::Role,
-    targets::{Route, SERVICE_NAME, is_scraped},
+    targets::{Route, is_scraped},
 };
 use crate::{
     access::ClusterApi,
@@ -125,7 +125,7 @@ impl Discovery<'_> {
         let names: BTreeSet<&str> = services.iter().map(object::name).collect();
         let (names, mut slices) = (Vec::from_iter(names), Vec::new());
         for names in names.chunks(SELECTED_SERVICES) {
-            let selector = encode(&format!("{SERVICE_NAME} in ({})", names.join(",")));
+            let selector = encode(&format!("{SERVICE_NAME_LABEL} in ({})", names.join(",")));
             let selected = format!("endpointslices?labelSelector={selector}&");
             slices
                 .extend(self.list("/apis/discovery.k8s.io/v1", &selected, WHOLE, |_| true).await?);
@@ -173,7 +173,7 @@ impl Discovery<'_> {
 fn by_service(slices: &[Value]) -> BTreeMap<(&str, &str), Vec<&Value>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for slice in slices {
-        let service = object::label(slice, SERVICE_NAME).unwrap_or_default();
+        let service = object::label(slice, SERVICE_NAME_LABEL).unwrap_or_default();
         groups.entry((object::namespace(slice), service)).or_default().push(slice);
     }
     groups

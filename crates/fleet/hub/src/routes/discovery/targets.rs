@@ -14,9 +14,6 @@ const PORT: &str = "prometheus.io/port";
 const PATH: &str = "prometheus.io/path";
 const SCHEME: &str = "prometheus.io/scheme";
 
-/// The label of an EndpointSlice that names its Service.
-pub(super) const SERVICE_NAME: &str = "kubernetes.io/service-name";
-
 /// The addresses of one Service, times its ports.
 const MAX_ENDPOINTS: usize = 5000;
 

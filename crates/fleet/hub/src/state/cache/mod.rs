@@ -10,8 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use kogge_model::{ObjectKey, locks};
-use kogge_sync::strip::REVISION;
+use kogge_model::{ObjectKey, locks, well_known::DEPLOYMENT_REVISION};
 use serde_json::Value;
 
 use crate::state::bindings::{self, template_of};
@@ -111,7 +110,7 @@ pub(crate) fn without_status(mut object: Value) -> Value {
             metadata.remove(field);
         }
         if let Some(Value::Object(annotations)) = metadata.get_mut("annotations")
-            && annotations.remove(REVISION).is_some()
+            && annotations.remove(DEPLOYMENT_REVISION).is_some()
             && annotations.is_empty()
         {
             metadata.remove("annotations");

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use kogge_sync::strip::{INTERNAL_MANAGER, REVISION};
+use kogge_model::well_known::DEPLOYMENT_REVISION;
+use kogge_sync::strip::INTERNAL_MANAGER;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -34,7 +35,7 @@ pub(super) fn of(object: &[u8]) -> Option<RelevantFields<'_>> {
     let mut metadata = read(fields.remove("metadata")?)?;
     metadata.remove("resourceVersion");
     let mut annotations = read(metadata.remove("annotations").unwrap_or("{}"))?;
-    annotations.remove(REVISION);
+    annotations.remove(DEPLOYMENT_REVISION);
     let all = metadata.remove("managedFields").unwrap_or("[]");
     let all: Vec<&RawValue> = serde_json::from_str(all).ok()?;
     let of_status = |it: FieldsEntry<'_>| {
@@ -77,7 +78,7 @@ mod tests {
             let annotations = format!(r#""annotations":{{"{key}":"1"}},"name""#);
             with(2, &format!("{x},{hub}"), r#""spec":{"a":1}"#).replace(r#""name""#, &annotations)
         };
-        check(&annotated(REVISION), true);
+        check(&annotated(DEPLOYMENT_REVISION), true);
         check(&annotated("team"), false);
         check(&with(2, x, r#""spec":{"a":2}"#), false);
         check(&with(2, &x.replace('x', "y"), r#""spec":{"a":1}"#), false);

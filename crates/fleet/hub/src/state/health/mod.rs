@@ -9,11 +9,11 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_cel::{Checks, Outcome};
 use kogge_model::{
     ObjectKey, locks,
     object::{self, group_of},
+    well_known::SYSTEM_NAMESPACE,
     yaml::{self, Reading},
 };
 use kogge_sync::{

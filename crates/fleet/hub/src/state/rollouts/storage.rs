@@ -4,9 +4,8 @@
 //! so tenants must not be able to write it.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::rollout::{CLUSTER_KIND, GROUP, KIND};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use super::revision::{Revision, Version};

@@ -1,5 +1,7 @@
 //! Taints show the health of clusters.
 
+use kogge_model::well_known::UNREACHABLE_TAINT;
+
 use super::*;
 use crate::cluster::Taint;
 
@@ -81,21 +83,21 @@ fn taint(key: &str, effect: &str) -> TimedTaint {
 
 #[test]
 fn taints_set_by_others_stay() {
-    let taints = vec![taint("mine", "NoSchedule"), taint(UNREACHABLE, "NoExecute")];
+    let taints = vec![taint("mine", "NoSchedule"), taint(UNREACHABLE_TAINT, "NoExecute")];
     let back = ObservedCluster { taints, ..cluster_with_link("eu", Link::Ready) };
     check(&back, &["mine:NoSchedule Some(9)"]);
 }
 
 #[test]
 fn taints_stay_while_the_health_is_unknown() {
-    let taints = vec![taint("mine", "NoSchedule"), taint(UNREACHABLE, "NoExecute")];
+    let taints = vec![taint("mine", "NoSchedule"), taint(UNREACHABLE_TAINT, "NoExecute")];
     let unknown = ObservedCluster { taints, ..cluster_with_link("eu", Link::Unknown) };
     check(&unknown, &["mine:NoSchedule Some(9)", "unreachable:NoExecute Some(9)"]);
 }
 
 #[test]
 fn taint_of_a_dead_cluster_keeps_its_time() {
-    let taints = vec![taint("mine", "NoSchedule"), taint(UNREACHABLE, "NoExecute")];
+    let taints = vec![taint("mine", "NoSchedule"), taint(UNREACHABLE_TAINT, "NoExecute")];
     let dead = ObservedCluster { taints, ..cluster_with_link("eu", Link::Unreachable) };
     let want = [
         "mine:NoSchedule Some(9)",

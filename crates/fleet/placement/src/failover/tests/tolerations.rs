@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use kogge_model::well_known::UNREACHABLE_TAINT;
+
 use super::*;
 use crate::policy::{ClusterFailover, Toleration};
 
 /// A template on `c0` and `c1` that tolerates an unreachable cluster. `None` is forever.
 pub(super) fn tolerating(seconds: Option<i64>) -> Placed {
     let toleration = Toleration {
-        key: UNREACHABLE.into(),
+        key: UNREACHABLE_TAINT.into(),
         operator: "Exists".into(),
         effect: "NoExecute".into(),
         toleration_seconds: seconds,

@@ -6,6 +6,7 @@ use kogge_client::{Client, Error};
 use kogge_model::{
     ObjectKey, Resource,
     object::{self, items, text},
+    well_known::HELM_HOOK,
 };
 use kogge_sync::inventory::Id;
 use serde_json::{Value, json};
@@ -84,7 +85,7 @@ impl Installation {
     fn owns(&self, owner: &ObjectKey, live: &Value) -> bool {
         let Some(owner) = self.flux.get(owner) else { return false };
         if owner["kind"] == RELEASE {
-            let is_hook = object::annotation(live, "helm.sh/hook").is_some();
+            let is_hook = object::annotation(live, HELM_HOOK).is_some();
             return !is_hook && !manifest::entries(live).is_empty();
         }
         let id = Id::of(live).to_string();

@@ -1,7 +1,6 @@
 //! Flux's kinds, labels and field managers. Pure.
 
-use kogge_agent::MANAGED_LABEL;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
 use serde_json::Value;
 
 use crate::commands::{

@@ -1,11 +1,9 @@
 //! Gives Kustomizations and HelmReleases the rights on the hub that they have in Flux. Pure.
 
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
 use serde_json::{Value, json};
 
 use super::{edits::Edits, estate::Estate, marks, risks::chart_source};
-
-const RBAC: &str = "rbac.authorization.k8s.io";
 
 pub fn add(estate: &mut Estate, edits: &Edits<'_>) {
     for (key, it) in edits.kept().filter(|it| marks::is_owner(it.0)) {
@@ -63,9 +61,9 @@ fn trust(estate: &mut Estate, namespace: &str) {
 fn administrator(namespace: &str, name: &str) -> [Value; 2] {
     let account = json!({"apiVersion": "v1", "kind": "ServiceAccount",
         "metadata": {"namespace": namespace, "name": name}});
-    let binding = json!({"apiVersion": format!("{RBAC}/v1"), "kind": "ClusterRoleBinding",
+    let binding = json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "ClusterRoleBinding",
         "metadata": {"name": format!("{namespace}-{name}")},
-        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "cluster-admin"},
+        "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": "cluster-admin"},
         "subjects": [{"kind": "ServiceAccount", "namespace": namespace, "name": name}]});
     [account, binding]
 }

@@ -1,6 +1,6 @@
 //! Finds the risks that the rehearsal cannot show, since it runs no Helm. Pure.
 
-use kogge_api::upstream;
+use kogge_api::{condition, upstream};
 use kogge_model::{
     ObjectKey,
     object::{self, text},
@@ -26,7 +26,7 @@ pub fn of(it: &Value, found: &Installation) -> Vec<String> {
     if marks::key(source, "", "").is_none() {
         risks.push(format!("kogge does not support charts from a {source}"));
     }
-    if object::condition(it, "Ready").is_none_or(|it| it["status"] != "True") {
+    if object::condition(it, condition::READY).is_none_or(|it| it["status"] != "True") {
         risks.push("it is not ready, so the hub may upgrade it".to_owned());
     }
     risks.extend(missing_objects(&ObjectKey::of(it), found));

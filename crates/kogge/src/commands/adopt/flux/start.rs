@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_client::{Client, Fault};
-use kogge_model::{ObjectKey, Resource, object};
+use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use super::marks::{self, KUSTOMIZATION, RELEASE};

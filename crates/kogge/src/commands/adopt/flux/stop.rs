@@ -5,7 +5,7 @@
 
 use anyhow::Context as _;
 use kogge_client::Client;
-use kogge_model::object;
+use kogge_model::{object, well_known::FLUX_FINALIZER};
 use serde_json::{Value, json};
 
 use super::{
@@ -17,8 +17,6 @@ use crate::commands::adopt::{
     cluster::Cluster,
     requests::{all, find, merge, wait},
 };
-
-const FINALIZER: &str = "finalizers.fluxcd.io";
 
 /// Describes the effect of [`apply`] for the plan.
 pub fn describe(found: &Installation) -> Vec<String> {
@@ -50,7 +48,8 @@ async fn suspend(cluster: &Client, removes_finalizer: bool) -> anyhow::Result<()
         }
         if removes_finalizer {
             let all = object::items(it, "/metadata/finalizers").iter();
-            patch["metadata"]["finalizers"] = all.filter(|it| *it != FINALIZER).cloned().collect();
+            patch["metadata"]["finalizers"] =
+                all.filter(|it| *it != FLUX_FINALIZER).cloned().collect();
         }
         merge(cluster, it, patch)
     });

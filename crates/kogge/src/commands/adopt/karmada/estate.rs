@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, ensure};
 use kogge_client::Client;
 use kogge_hub::{PolicyRights, RESERVED, pull::IDENTITY_PATH};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known};
 use serde_json::Value;
 
 use super::marks;
@@ -136,7 +136,7 @@ pub fn select(it: &Value, is_bound: bool) -> Selection {
     let key = ObjectKey::of(it);
     let kind = key.kind.as_str();
     let namespace = if key.is_namespace() { &key.name } else { &key.namespace };
-    let is_own_namespace = ["karmada-system", "karmada-cluster", kogge_agent::SYSTEM_NAMESPACE]
+    let is_own_namespace = ["karmada-system", "karmada-cluster", well_known::SYSTEM_NAMESPACE]
         .contains(&namespace.as_str())
         || ["karmada-es-", "kube-"].iter().any(|prefix| namespace.starts_with(prefix));
     let is_release = key.group.is_empty() && key.name.starts_with(kogge_release::REVISION_PREFIX);

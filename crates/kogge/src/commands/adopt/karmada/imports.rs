@@ -3,7 +3,7 @@
 //! The rehearsal reads no cluster, so it has no works for slices.
 
 use kogge_api::services::{EXPORT, GROUP};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::SERVICE_NAME_LABEL};
 use serde_json::Value;
 
 use super::marks;
@@ -20,7 +20,7 @@ pub fn risks(cluster: &str, sent: &Objects, items: &[Item]) -> Vec<String> {
 }
 
 fn is_exported(slice: &Value, items: &[Item]) -> bool {
-    let service = object::label(slice, "kubernetes.io/service-name");
+    let service = object::label(slice, SERVICE_NAME_LABEL);
     let name = service.and_then(|it| it.strip_prefix("derived-")).unwrap_or_default();
     let export = ObjectKey::new(GROUP, EXPORT, object::namespace(slice), name);
     let binding = items.iter().find(|it| it.key == export).and_then(|it| it.binding.as_ref());

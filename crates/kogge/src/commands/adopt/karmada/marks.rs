@@ -1,7 +1,10 @@
 //! The labels and annotations in which Karmada keeps its state. Pure.
 
 use kogge_api::policy::is_record;
-use kogge_model::object::label;
+use kogge_model::{
+    object::label,
+    well_known::{BOOTSTRAPPING_LABEL, CONFLICT_RESOLUTION},
+};
 use serde_json::Value;
 
 use crate::commands::adopt::tool::{Tool, Unplaced};
@@ -21,12 +24,12 @@ pub static KARMADA: Tool = Tool {
 
 /// Whether Karmada writes this key to objects on clusters.
 fn is_karmadas(key: &str) -> bool {
-    is_record(key) || key == MANAGED || key == "work.karmada.io/conflict-resolution"
+    is_record(key) || key == MANAGED || key == CONFLICT_RESOLUTION
 }
 
 /// Whether the object is a part of Karmada or of its API server.
 pub fn is_system(object: &Value) -> bool {
-    let labels = ["karmada.io/system", "karmada.io/bootstrapping", "kubernetes.io/bootstrapping"];
+    let labels = ["karmada.io/system", "karmada.io/bootstrapping", BOOTSTRAPPING_LABEL];
     labels.iter().any(|it| label(object, it).is_some())
 }
 

@@ -2,13 +2,10 @@
 
 use anyhow::{Context as _, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_backup::{
-    Backup,
-    names::{API_VERSION, NAMESPACE},
-};
+use kogge_backup::{Backup, names::API_VERSION};
 use kogge_bucket::{KEY_SECRET, Keys};
 use kogge_client::{Client, Error, Fault};
-use kogge_model::Resource;
+use kogge_model::{Resource, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 use super::files::HubFiles;
@@ -66,14 +63,14 @@ impl Hub {
     }
 
     pub async fn get(&self, kind: Kind, name: &str) -> Result<Option<Value>, Error> {
-        match self.client.get(&kind.resource(), NAMESPACE, name).await {
+        match self.client.get(&kind.resource(), SYSTEM_NAMESPACE, name).await {
             Err(error) if error.is_not_found() => Ok(None),
             found => found.map(Some),
         }
     }
 
     pub async fn list(&self, kind: Kind, selector: &str) -> Result<Vec<Value>, Error> {
-        self.client.list(&kind.resource(), NAMESPACE, selector).await
+        self.client.list(&kind.resource(), SYSTEM_NAMESPACE, selector).await
     }
 
     pub async fn create(&self, kind: Kind, object: &Value) -> Result<Value, Error> {
@@ -81,7 +78,7 @@ impl Hub {
     }
 
     pub async fn merge(&self, kind: Kind, name: &str, patch: &Value) -> Result<Value, Error> {
-        self.client.merge(&kind.resource(), NAMESPACE, name, None, patch).await
+        self.client.merge(&kind.resource(), SYSTEM_NAMESPACE, name, None, patch).await
     }
 
     pub async fn backup(&self, name: &str) -> anyhow::Result<Backup> {
@@ -99,7 +96,7 @@ impl Hub {
     }
 
     pub fn files(&self, kind: Kind, name: &str) -> HubFiles {
-        let path = format!("{}/files", kind.resource().path(NAMESPACE, Some(name)));
+        let path = format!("{}/files", kind.resource().path(SYSTEM_NAMESPACE, Some(name)));
         HubFiles { client: self.client.clone(), path }
     }
 
@@ -108,7 +105,7 @@ impl Hub {
         let found = self.get(Kind::Location, location).await?.unwrap_or_default();
         let name = found["spec"]["config"][KEY_SECRET].as_str();
         let name = name.with_context(|| format!("location {location} has no private key"))?;
-        let secret = self.client.get(&Resource::secrets(), NAMESPACE, name).await?;
+        let secret = self.client.get(&Resource::secrets(), SYSTEM_NAMESPACE, name).await?;
         let mut keys = Keys::default();
         for (key, value) in secret["data"].as_object().into_iter().flatten() {
             let failed = || format!("{key} in Secret {name} is not an age key");

@@ -78,8 +78,8 @@ impl Drilled {
     }
 
     fn gaps(&self, compared: &Report) -> Vec<String> {
-        let lacking = self.not_assessable.iter().map(|(resource, count)| {
-            let (objects, resource) = (count(*count, "object"), printable(resource));
+        let lacking = self.not_assessable.iter().map(|(resource, number)| {
+            let (objects, resource) = (count(number, "object"), printable(resource));
             format!(
                 "Not assessable: {objects} of {resource}. Neither the simulation nor the backup \
                  defines this kind."

@@ -11,7 +11,7 @@ use kogge_backup::{Backup, Skip, Source};
 use kogge_bucket::Objects;
 use kogge_client::{Client, DeleteOptions};
 use kogge_hub::Rehearsal;
-use kogge_model::{Resource, labels_of};
+use kogge_model::{Resource, labels_of, well_known::NODE_GROUP_LABEL};
 use kogge_sim::{Faults, GroupSpec, SimMember, SimOptions};
 use kogge_store::Embedded;
 use serde_json::Value;
@@ -27,9 +27,6 @@ const MOST_NODES: usize = 50;
 /// A drill does not test capacity, so a node has room for every pod.
 const CAPACITY: [(&str, &str); 4] =
     [("cpu", "100000"), ("memory", "1Pi"), ("ephemeral-storage", "1Pi"), ("pods", "100000")];
-
-/// The simulator sets this label of a node itself.
-const GROUP_LABEL: &str = "kogge.dev/node-group";
 
 pub enum Simulation {
     Cluster(Box<SimMember>),
@@ -104,7 +101,7 @@ fn groups(nodes: &[Value]) -> Vec<GroupSpec> {
     let nodes = if nodes.is_empty() { &plain[..] } else { nodes };
     let group = |(number, node): (usize, &Value)| {
         let mut labels = labels_of(&node["metadata"]["labels"]);
-        labels.remove(GROUP_LABEL);
+        labels.remove(NODE_GROUP_LABEL);
         let mut capacity = labels_of(&node["status"]["capacity"]);
         capacity.extend(CAPACITY.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let name = format!("{NAME}-{number}");

@@ -10,10 +10,10 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_backup::names::{API_VERSION, NAMESPACE};
+use kogge_backup::names::API_VERSION;
 use kogge_bucket::{FILESYSTEM, KEY_SECRET, RECIPIENTS, Recipients, TEST_WRITE};
 use kogge_client::DeleteOptions;
-use kogge_model::{Resource, object, terminal::printable};
+use kogge_model::{Resource, object, terminal::printable, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use crate::commands::backup::{
@@ -59,7 +59,7 @@ impl Settings {
         let mut secret = |purpose: &str, key: &str, value: &[u8]| {
             let name = format!("backup-{name}-{purpose}");
             secrets.push(json!({"apiVersion": "v1", "kind": "Secret",
-                "metadata": {"name": name, "namespace": NAMESPACE},
+                "metadata": {"name": name, "namespace": SYSTEM_NAMESPACE},
                 "data": {key: STANDARD.encode(value)}}));
             name
         };
@@ -84,7 +84,7 @@ impl Settings {
             spec["config"][RECIPIENTS] = recipients.into();
         }
         let location = json!({"apiVersion": API_VERSION, "kind": "BackupStorageLocation",
-            "metadata": {"name": name, "namespace": NAMESPACE, "annotations": {TEST_WRITE: "true"}},
+            "metadata": {"name": name, "namespace": SYSTEM_NAMESPACE, "annotations": {TEST_WRITE: "true"}},
             "spec": spec});
         Ok(Objects { location, secrets })
     }
@@ -111,8 +111,8 @@ pub async fn write(hub: &Hub, objects: &Objects, old: Option<&Value>) -> anyhow:
     let directory = create_directory(hub, spec)?;
     // A hub without clusters lacks the namespace. Any other refusal shows in the next write.
     let namespaces = Resource::namespaces();
-    if hub.client.get(&namespaces, "", NAMESPACE).await.is_err_and(|it| it.is_not_found()) {
-        let new = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}});
+    if hub.client.get(&namespaces, "", SYSTEM_NAMESPACE).await.is_err_and(|it| it.is_not_found()) {
+        let new = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SYSTEM_NAMESPACE}});
         let _ = hub.client.create(&namespaces, &new).await;
     }
     let mut created = Vec::new();
@@ -122,7 +122,10 @@ pub async fn write(hub: &Hub, objects: &Objects, old: Option<&Value>) -> anyhow:
         }
         // The first error is the one that matters.
         for (resource, name) in created {
-            let _ = hub.client.delete(&resource, NAMESPACE, &name, &DeleteOptions::default()).await;
+            let _ = hub
+                .client
+                .delete(&resource, SYSTEM_NAMESPACE, &name, &DeleteOptions::default())
+                .await;
         }
         let _ = directory.map(fs::remove_dir);
         return Err(error.context("could not add the location"));
@@ -145,11 +148,11 @@ async fn write_and_test(
     // The hub tests a location after each change. The old status must not pass for that result.
     let reset = json!({"op": "add", "path": "/status", "value": {}});
     let patch = async |it: Value| {
-        hub.client.json_patch(&Kind::Location.resource(), NAMESPACE, name, &it).await
+        hub.client.json_patch(&Kind::Location.resource(), SYSTEM_NAMESPACE, name, &it).await
     };
     if old.is_some_and(|it| object::annotation(it, TEST_WRITE).is_none()) {
         let marks = json!({"metadata": location["metadata"]});
-        hub.client.merge(&Kind::Location.resource(), NAMESPACE, name, None, &marks).await?;
+        hub.client.merge(&Kind::Location.resource(), SYSTEM_NAMESPACE, name, None, &marks).await?;
     }
     for secret in &objects.secrets {
         let (secrets, secret_name) = (Resource::secrets(), object::name(secret));
@@ -161,7 +164,7 @@ async fn write_and_test(
                 if old.is_some() {
                     patch(json!([reset])).await?;
                 }
-                hub.client.merge(&secrets, NAMESPACE, secret_name, None, secret).await?;
+                hub.client.merge(&secrets, SYSTEM_NAMESPACE, secret_name, None, secret).await?;
             }
         }
     }
@@ -182,7 +185,7 @@ async fn write_and_test(
 
 /// Returns whether the hub has all entries of a Secret.
 async fn has_secret(hub: &Hub, secret: &Value) -> bool {
-    let own = hub.client.get(&Resource::secrets(), NAMESPACE, object::name(secret)).await;
+    let own = hub.client.get(&Resource::secrets(), SYSTEM_NAMESPACE, object::name(secret)).await;
     let mut data = secret["data"].as_object().into_iter().flatten();
     own.is_ok_and(|it| data.all(|(key, value)| it["data"][key] == *value))
 }

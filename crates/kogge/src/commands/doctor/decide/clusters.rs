@@ -2,8 +2,9 @@
 
 use jiff::Timestamp;
 use kogge_api::{
-    ConditionStatus, find_condition,
+    ConditionStatus, condition, find_condition,
     fleet::{Cluster, SyncMode},
+    reason,
 };
 use kogge_hub::diagnosis::{Diagnosis, Rights, Validity};
 
@@ -60,21 +61,29 @@ fn checks(hub: &Hub, cluster: &Cluster, diagnosis: &Fact<Diagnosis>, now: Timest
 
 fn ready(cluster: &Cluster) -> Outcome {
     let condition = |kind| find_condition(&cluster.status.conditions, kind);
-    let Some(ready) = condition("Ready") else { return skipped("the cluster has no status yet") };
+    let Some(ready) = condition(condition::READY) else {
+        return skipped("the cluster has no status yet");
+    };
     if ready.status == ConditionStatus::True {
-        return match condition("Connected").filter(|it| it.reason == "ThroughMember") {
+        return match condition(condition::CONNECTED)
+            .filter(|it| it.reason == reason::THROUGH_MEMBER)
+        {
             Some(it) => warning(&it.message, "repair the network between the hub and the cluster"),
             None => ok("the cluster is ready"),
         };
     }
     let message = format!("{}: {}", ready.reason, ready.message);
     let cure = match (ready.reason.as_str(), cluster.spec.sync_mode) {
-        ("Connecting", _) => return warning(message, "wait for the cluster's first answer"),
-        ("OwnedByAnotherHub", _) => "run kogge unjoin on the other hub, or kogge join --take-over",
-        ("Duplicate", _) => "delete one of the two Clusters",
-        ("ClusterNotReady", _) => "read the log of the cluster's API server",
+        (reason::CONNECTING, _) => return warning(message, "wait for the cluster's first answer"),
+        (reason::OWNED_BY_ANOTHER_HUB, _) => {
+            "run kogge unjoin on the other hub, or kogge join --take-over"
+        }
+        (reason::DUPLICATE, _) => "delete one of the two Clusters",
+        (reason::CLUSTER_NOT_READY, _) => "read the log of the cluster's API server",
         (_, SyncMode::Pull) => "run kogge doctor --agent beside the agent",
-        ("ClusterNotReachable", _) => "check the network, and spec.apiEndpoint of the Cluster",
+        (reason::CLUSTER_NOT_REACHABLE, _) => {
+            "check the network, and spec.apiEndpoint of the Cluster"
+        }
         _ => JOIN,
     };
     failed(message, cure)

@@ -10,7 +10,7 @@ use kogge_hub::{
     diagnosis::{self, Rights},
     pull::GOSSIP_PATH,
 };
-use kogge_model::{Resource, object};
+use kogge_model::{Resource, object, well_known::KUBE_SYSTEM};
 use kogge_net::FleetReport;
 use serde_json::json;
 
@@ -116,7 +116,7 @@ async fn ask_cluster(client: &Client) -> Cluster {
     let namespaces = Resource::namespaces();
     let (server, system, rights) = tokio::join!(
         hub::server(client),
-        ask(client.get(&namespaces, "", "kube-system")),
+        ask(client.get(&namespaces, "", KUBE_SYSTEM)),
         ask(diagnosis::agent_rights(client)),
     );
     Cluster { server, id: system.map(|it| object::uid(&it).to_owned()), rights }

@@ -23,7 +23,7 @@ mod values;
 use std::{io::Write, path::PathBuf};
 
 use anyhow::ensure;
-use kogge_model::{names, yaml};
+use kogge_model::{names, well_known, yaml};
 
 use self::input::Input;
 
@@ -57,7 +57,7 @@ pub struct Args {
     #[arg(long, value_name = "BRANCH", default_value = "main")]
     default_branch: String,
     /// Namespace on the hub for the sources, Kustomizations and HelmReleases
-    #[arg(short, long, default_value = kogge_agent::SYSTEM_NAMESPACE, value_parser = namespace)]
+    #[arg(short, long, default_value = well_known::SYSTEM_NAMESPACE, value_parser = namespace)]
     namespace: String,
     /// Let the policies take over objects that already run on the clusters
     #[arg(long)]

@@ -1,12 +1,13 @@
 //! Converts the limits of an AppProject to a ServiceAccount with roles on the hub.
 //!
-//! RBAC cannot limit repositories and clusters. So these limits are checked once, at the import.
+//! RBAC_GROUP cannot limit repositories and clusters. So these limits are checked once, at the import.
 
 use std::collections::BTreeSet;
 
 use kogge_model::{
     glob::Syntax,
     object::{self, items, text},
+    well_known::RBAC_GROUP,
 };
 use serde_json::{Value, json};
 
@@ -15,7 +16,6 @@ use super::{
     input::{Input, normalized},
 };
 
-const RBAC: &str = "rbac.authorization.k8s.io";
 const CHECKED_ONCE: &str = "is checked by this import only";
 
 pub fn find<'a>(input: &'a Input, name: &str) -> Option<&'a Value> {
@@ -72,7 +72,7 @@ fn is_allowed(patterns: &[String], is_match: impl Fn(&str) -> bool) -> bool {
 
 /// The rights of a project's Applications.
 pub struct Rights {
-    /// `None` if the project has no limit that RBAC can express.
+    /// `None` if the project has no limit that RBAC_GROUP can express.
     pub account: Option<String>,
     pub objects: Vec<Value>,
     pub notes: BTreeSet<String>,
@@ -122,14 +122,14 @@ fn role(name: &str, kinds: &[Value]) -> Value {
         json!({"apiGroups": [text(it, "/group")], "resources": [plural(text(it, "/kind"))],
             "verbs": ["*"]})
     };
-    json!({"apiVersion": format!("{RBAC}/v1"), "kind": "ClusterRole", "metadata": {"name": name},
+    json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "ClusterRole", "metadata": {"name": name},
         "rules": kinds.iter().map(rule).collect::<Value>()})
 }
 
 fn binding(role: &str, namespace: &str, (account, home): (&str, &str)) -> Value {
-    let mut binding = json!({"apiVersion": format!("{RBAC}/v1"), "kind": "ClusterRoleBinding",
+    let mut binding = json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "ClusterRoleBinding",
         "metadata": {"name": role},
-        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": role},
+        "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": role},
         "subjects": [{"kind": "ServiceAccount", "name": account, "namespace": home}]});
     if !namespace.is_empty() {
         binding["kind"] = "RoleBinding".into();

@@ -87,7 +87,8 @@ fn filtered(backup: &Backup) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use jiff::Timestamp;
-    use kogge_backup::{BackupSpec, names};
+    use kogge_backup::BackupSpec;
+    use kogge_model::well_known;
 
     use super::*;
 
@@ -117,7 +118,7 @@ mod tests {
         let mut failed = backup("failed", 1, 3);
         failed.status.phase = BackupPhase::PartiallyFailed;
         let mut part = backup("z.eu", 1, 9);
-        part.metadata.annotations.insert(names::CLUSTER.into(), "eu".into());
+        part.metadata.annotations.insert(well_known::CLUSTER_LABEL.into(), "eu".into());
         let all = [backup("z", 1, 1), backup("a", 1, 2), failed, of_shop(backup("shop", 1, 4))];
         let chosen = newest([&all[..], &[part]].concat(), None).unwrap();
         assert_eq!(chosen.backup.name(), "a");

@@ -1,6 +1,7 @@
 //! Sources, Kustomizations and HelmReleases that fail. A suspended one has no finding.
 
 use jiff::Timestamp;
+use kogge_api::{condition, reason};
 use kogge_model::json::{items, text};
 use serde_json::Value;
 
@@ -46,10 +47,10 @@ pub const RELEASE_FAILED: Rule = Rule {
 
 /// Returns the condition `Ready` if it reports a failure, or a wait that takes too long.
 fn failure(object: &Object, now: Timestamp) -> Option<&Value> {
-    let ready = condition_is(object, "Ready", "False")?;
+    let ready = condition_is(object, condition::READY, "False")?;
     let has_failed = match text(&ready["reason"]) {
-        "DependencyNotReady" | "Progressing" => has_lasted(ready, START, now),
-        "ArtifactFailed" | "SourceNotReady" => has_lasted(ready, SETTLE, now),
+        reason::DEPENDENCY_NOT_READY | "Progressing" => has_lasted(ready, START, now),
+        reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => has_lasted(ready, SETTLE, now),
         _ => true,
     };
     (has_failed && object["spec"]["suspend"] != true && !is_deleted(object)).then_some(ready)
@@ -74,14 +75,16 @@ fn failed_consumers(snapshot: &Snapshot, hub: &Cluster, kind: Kind) -> Vec<Findi
     let finding = |object| {
         let ready = failure(object, snapshot.now)?;
         let (caused_by, advice) = match text(&ready["reason"]) {
-            "DependencyNotReady" => {
+            reason::DEPENDENCY_NOT_READY => {
                 (unready_dependency(hub, object, kind), "Repair the object in dependsOn.")
             }
-            "ArtifactFailed" | "SourceNotReady" => {
+            reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => {
                 (source(object), "Check its source, and the path or chart in it.")
             }
-            "PruneHeld" => (None, "Review the deletions, then approve them or revert the commit."),
-            "HealthCheckFailed" => (None, "Repair the workloads that the message names."),
+            condition::PRUNE_HELD => {
+                (None, "Review the deletions, then approve them or revert the commit.")
+            }
+            reason::HEALTH_CHECK_FAILED => (None, "Repair the workloads that the message names."),
             _ => (
                 None,
                 "Correct the files or values that the message names, or revert the last change.",
@@ -99,12 +102,12 @@ fn remedy(object: &Object, ready: &Value) -> Mend {
     // This value approves only the deletions that wait now.
     let approval = object["status"]["history"][0]["metadata"]["approval"].as_str();
     match (text(&ready["reason"]), approval) {
-        ("PruneHeld", Some(approval)) => {
+        (condition::PRUNE_HELD, Some(approval)) => {
             let annotation = format!("kogge.dev/approve-deletions={approval}");
             Mend::Run(Command::on("annotate", &object.key(), &[&annotation, "--overwrite"]))
         }
-        ("ArtifactFailed" | "SourceNotReady", _) => Mend::Edit,
-        ("DependencyNotReady" | "HealthCheckFailed", _) => Mend::Advice,
+        (reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY, _) => Mend::Edit,
+        (reason::DEPENDENCY_NOT_READY | reason::HEALTH_CHECK_FAILED, _) => Mend::Advice,
         // A HelmRelease has its values, but the files of a Kustomization are in its source.
         _ if object.is(HELM_RELEASE) => Mend::Edit,
         _ => Mend::Advice,
@@ -122,7 +125,9 @@ fn referenced(object: &Object, kind: Kind, reference: &Value) -> Key {
 fn unready_dependency(hub: &Cluster, object: &Object, kind: Kind) -> Option<Key> {
     let mut keys =
         items(&object["spec"]["dependsOn"]).iter().map(|it| referenced(object, kind, it));
-    keys.find(|key| hub.find(key).is_some_and(|it| condition_is(it, "Ready", "False").is_some()))
+    keys.find(|key| {
+        hub.find(key).is_some_and(|it| condition_is(it, condition::READY, "False").is_some())
+    })
 }
 
 fn source(object: &Object) -> Option<Key> {

@@ -1,5 +1,6 @@
 //! States in which the clusters do not get the hub's objects until a person acts.
 
+use kogge_api::condition;
 use kogge_model::{json::text, object::condition};
 
 use crate::health::status::{BASE, condition_is, explanation};
@@ -35,7 +36,7 @@ pub const ROLLOUT_HALTED: Rule = Rule {
 fn recovery(hub: &Cluster) -> Option<Finding> {
     let mut clusters = hub.all(CLUSTER).iter();
     let (cluster, found) =
-        clusters.find_map(|it| Some((it, condition_is(it, "HubRecovering", "True")?)))?;
+        clusters.find_map(|it| Some((it, condition_is(it, condition::HUB_RECOVERING, "True")?)))?;
     let cause = text(&found["message"]).split(';').next().unwrap_or_default();
     let finding = Finding::about(cluster.key(), format!("No cluster gets changes, since {cause}."));
     let preview = Command::line(["kogge", "identity", "recovered", "--dry-run"]);
@@ -49,7 +50,7 @@ fn halted(rollout: &Object) -> Option<Finding> {
         "Undone" => (Severity::Warning, "Revert or correct the change on the hub, or in Git."),
         _ => return None,
     };
-    let why = condition(rollout, "Ready").map(explanation).unwrap_or_default();
+    let why = condition(rollout, condition::READY).map(explanation).unwrap_or_default();
     let scope = match rollout.namespace() {
         "" => vec!["--cluster-wide"],
         namespace => vec!["-n", namespace],

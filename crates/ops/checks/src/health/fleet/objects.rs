@@ -1,6 +1,7 @@
 //! Objects that the conditions of Clusters name: data that was left, deletions that hang, and
 //! contested fields.
 
+use kogge_api::condition;
 use kogge_model::json::text;
 
 use crate::health::status::{BASE, condition_is};
@@ -15,21 +16,23 @@ pub const DATA_LEFT: Rule = Rule {
     title: "An object stays on a cluster that it has left",
     targets: &[Target::Hub],
     needs: &[CLUSTER],
-    check: |_, hub| named(hub, "DataLeft", "Copy the data that you need first."),
+    check: |_, hub| named(hub, condition::DATA_LEFT, "Copy the data that you need first."),
     ..BASE
 };
 
 pub const DELETION_HANGS: Rule = Rule {
     id: "deletion-hangs",
     title: "A deletion does not end on a cluster",
-    check: |_, hub| named(hub, "DeletionsHang", "Check the controller that holds the object."),
+    check: |_, hub| {
+        named(hub, condition::DELETIONS_HANG, "Check the controller that holds the object.")
+    },
     ..DATA_LEFT
 };
 
 pub const FIELD_CONTESTED: Rule = Rule {
     id: "field-contested",
     title: "kogge and another program keep changing a field",
-    check: |_, hub| named(hub, "FieldsContested", "Give the field one owner."),
+    check: |_, hub| named(hub, condition::FIELDS_CONTESTED, "Give the field one owner."),
     ..DATA_LEFT
 };
 
@@ -49,7 +52,7 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
             // The text quotes users and agents, so no command is taken from it.
             let removal = format!("{REMOVAL}{}", delete.in_context(None));
             let (state, mend) = match state.strip_suffix(&removal) {
-                Some(state) if condition == "DataLeft" => (state, Mend::Run(delete)),
+                Some(state) if condition == condition::DATA_LEFT => (state, Mend::Run(delete)),
                 _ => (state, Mend::Advice),
             };
             let finding = Finding::about(key, format!("On {}: {state}.", cluster.name()));

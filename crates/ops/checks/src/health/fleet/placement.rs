@@ -1,9 +1,11 @@
 //! Clusters that are not ready, and templates that the hub cannot place or apply.
 
+use kogge_api::{condition, reason};
 use kogge_model::{
     command,
     json::{items, text},
     object::{condition, group_of},
+    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME},
 };
 use serde_json::Value;
 
@@ -82,7 +84,7 @@ fn explained(key: Key, message: String) -> Finding {
 
 /// A cluster that is joining has no failure yet.
 fn failure(cluster: &Object, snapshot: &Snapshot) -> Option<String> {
-    let ready = condition(cluster, "Ready");
+    let ready = condition(cluster, condition::READY);
     let has_failed =
         ready.is_none_or(|it| it["status"] != "True") && is_settled(cluster, SETTLE, snapshot.now);
     has_failed.then(|| ready.map_or_else(|| "it has never reported.".to_owned(), explanation))
@@ -92,9 +94,12 @@ fn failed_clusters(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     let finding = |cluster: &Object| {
         let message = format!("The cluster is not ready: {}", failure(cluster, snapshot)?);
         let finding = explained(cluster.key(), message);
-        let reason = condition(cluster, "Ready").map_or("", |it| text(&it["reason"]));
+        let reason = condition(cluster, condition::READY).map_or("", |it| text(&it["reason"]));
         let needs_token = cluster["spec"]["syncMode"] == "Push"
-            && matches!(reason, "NoCredentials" | "BadCredentials" | "CredentialsRefused");
+            && matches!(
+                reason,
+                reason::NO_CREDENTIALS | reason::BAD_CREDENTIALS | reason::CREDENTIALS_REFUSED
+            );
         Some(if needs_token {
             let file = format!("{}.yaml", cluster.name());
             let join =
@@ -125,8 +130,8 @@ fn bindings(hub: &Cluster) -> impl Iterator<Item = (&Object, Key)> {
 
 fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     let unfit = bindings(hub).filter_map(|(binding, key)| {
-        let reasons =
-            text(&condition_is(binding, "Scheduled", "False")?["message"]).replace('\n', "; ");
+        let reasons = text(&condition_is(binding, condition::SCHEDULED, "False")?["message"])
+            .replace('\n', "; ");
         let runs = !items(&binding["spec"]["clusters"]).is_empty();
         let finding = explained(key, format!("The hub cannot place it: {}", excerpt(&reasons)))
             .severity(if runs { Severity::Warning } else { Severity::Error })
@@ -135,7 +140,8 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     });
     let workloads = WORKLOADS.into_iter().flat_map(|it| hub.all(it));
     let unselected = workloads.filter(|it| {
-        condition_is(it, "Scheduled", "False").is_some_and(|it| it["reason"] == "NoPolicy")
+        condition_is(it, condition::SCHEDULED, "False")
+            .is_some_and(|it| it["reason"] == reason::NO_POLICY)
             && is_settled(it, SETTLE, snapshot.now)
     });
     let unselected = unselected.map(|it| {
@@ -150,7 +156,7 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
 /// The condition `Scheduled` has a line `POLICY also selects it, ...; to move it, run: COMMAND`.
 /// Other lines quote users' text, so the command is built again.
 fn kept(binding: &Object, key: Key) -> Option<Finding> {
-    let mut lines = text(&condition(binding, "Scheduled")?["message"]).lines();
+    let mut lines = text(&condition(binding, condition::SCHEDULED)?["message"]).lines();
     let policy = lines.find_map(|it| {
         let (policy, rest) = it.split_once(" also selects it")?;
         rest.contains("; to move it, run: ").then_some(policy)
@@ -175,13 +181,9 @@ fn kept(binding: &Object, key: Key) -> Option<Finding> {
 
 /// Returns no command for a policy from Git or a chart, since the hub would revert the change.
 fn edit_policy(hub: &Cluster, binding: &Object) -> Option<Command> {
-    let policy = match binding.annotation("propagationpolicy.karmada.io/name") {
+    let policy = match binding.annotation(POLICY_NAME) {
         Some(name) => hub.get(POLICY, binding.namespace(), name)?,
-        None => hub.get(
-            CLUSTER_POLICY,
-            "",
-            binding.annotation("clusterpropagationpolicy.karmada.io/name")?,
-        )?,
+        None => hub.get(CLUSTER_POLICY, "", binding.annotation(CLUSTER_POLICY_NAME)?)?,
     };
     let is_from = |kind: Kind| policy.label(&format!("{}/name", kind.group)).is_some();
     (!is_from(KUSTOMIZATION) && !is_from(HELM_RELEASE))

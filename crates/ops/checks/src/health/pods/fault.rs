@@ -1,6 +1,7 @@
 //! The fault of a pod. Rules for workloads and Services use it to find their cause.
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_api::condition;
 pub use kogge_model::object::is_ready;
 use kogge_model::{
     json::{items, text},
@@ -64,7 +65,7 @@ pub fn of<'a>(cluster: &'a Cluster, pod: &'a Object, now: Timestamp) -> Option<F
 
 /// Returns the condition `Ready` of a node that has failed, and is neither new nor being removed.
 pub fn node_failure(node: &Object, now: Timestamp) -> Option<&Value> {
-    let ready = condition(node, "Ready").filter(|it| it["status"] != "True")?;
+    let ready = condition(node, condition::READY).filter(|it| it["status"] != "True")?;
     let taints = items(&node["spec"]["taints"]);
     let is_leaving = taints.iter().any(|it| it["key"] == "ToBeDeletedByClusterAutoscaler");
     (has_lasted(ready, SETTLE, now) && is_settled(node, PROVISION, now) && !is_leaving)

@@ -1,5 +1,6 @@
 //! Pods that are stuck at their start or end, have lost their node, or have failed.
 
+use kogge_api::condition;
 use kogge_model::{
     json::{count, items, text},
     object::condition,
@@ -135,7 +136,7 @@ fn failed(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         // A controller replaces the pod, and a Job has its own rule.
         let is_replaced = pod.controller().is_some();
         if pod["status"]["reason"] == "Evicted" {
-            let since = &condition(pod, "Ready")?["lastTransitionTime"];
+            let since = &condition(pod, condition::READY)?["lastTransitionTime"];
             return (!is_replaced || is_within(since, RECENT, snapshot.now)).then(|| evicted(pod));
         }
         let exit = Container::all(pod).find(|it| count(&it.last_exit()["exitCode"]) != 0);

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::json::{items, text};
+use kogge_model::{
+    json::{items, text},
+    well_known::SERVICE_NAME_LABEL,
+};
 use serde_json::Value;
 
 use crate::health::pods::fault;
@@ -129,7 +132,7 @@ impl<'a> Backends<'a> {
 
 /// Returns the namespace and name of a slice's Service, if the slice has a ready endpoint.
 fn served(slice: &Object) -> Option<(&str, &str)> {
-    let name = slice.label("kubernetes.io/service-name")?;
+    let name = slice.label(SERVICE_NAME_LABEL)?;
     let is_ready = items(&slice["endpoints"]).iter().any(|it| it["conditions"]["ready"] != false);
     is_ready.then_some((slice.namespace(), name))
 }

@@ -6,7 +6,10 @@
 pub mod unused;
 
 use jiff::Timestamp;
-use kogge_model::json::{items, text};
+use kogge_model::{
+    json::{items, text},
+    well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE},
+};
 use serde_json::Value;
 
 use super::template::Part;
@@ -97,7 +100,7 @@ fn expiry(certificate: &Value, now: Timestamp) -> Option<(String, Severity)> {
 
 pub fn long_lived_token(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let report = |secret: &Object| {
-        let account = secret.annotation("kubernetes.io/service-account.name").unwrap_or_default();
+        let account = secret.annotation(ACCOUNT_NAME).unwrap_or_default();
         let mut message = format!("The token of ServiceAccount {account} never expires.");
         if let Some(day) = secret.label("kubernetes.io/legacy-token-last-used") {
             message += &format!(" It was last used on {day}.");
@@ -107,8 +110,7 @@ pub fn long_lived_token(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             .advice("Give its users tokens that expire, from a projected volume or kubectl create token. Then delete the Secret.")
             .mend(Mend::Delete)
     };
-    let tokens =
-        cluster.all(SECRET).iter().filter(|it| it["type"] == "kubernetes.io/service-account-token");
+    let tokens = cluster.all(SECRET).iter().filter(|it| it["type"] == ACCOUNT_TOKEN_TYPE);
     // Kubernetes refuses a token with this label.
     let valid = tokens.filter(|it| it.label("kubernetes.io/legacy-token-invalid-since").is_none());
     valid

@@ -10,6 +10,7 @@ use kogge_model::{
     command,
     shell::Command,
     text::{ago, count},
+    well_known,
 };
 use maud::{Markup, html};
 
@@ -101,13 +102,13 @@ pub fn restores(visit: &Visit, all: &[Restore]) -> Markup {
         }
     };
     let headings = ["Name", "Backup", "Target", "Status", "Objects", "Started"];
-    let command = command!("kubectl get restores -n {}", names::NAMESPACE).to_string();
+    let command = command!("kubectl get restores -n {}", well_known::SYSTEM_NAMESPACE).to_string();
     table_card("Restores", &page, headings, &rows, &[command])
 }
 
 fn restore_cells(it: &Restore, now: Timestamp) -> [String; 6] {
     let (spec, status) = (&it.spec, &it.status);
-    let target = it.annotation(names::CLUSTER).or(it.annotation(names::TARGET));
+    let target = it.annotation(well_known::CLUSTER_LABEL).or(it.annotation(names::TARGET));
     let progress = status.progress.unwrap_or_default();
     [
         it.name().to_owned(),

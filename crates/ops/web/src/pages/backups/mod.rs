@@ -7,10 +7,9 @@ mod setup;
 
 use kogge_backup::{
     Backup, Kind, Location, Object, Protection, ProtectionState, Restore, Schedule, Source,
-    names::{GROUP, NAMESPACE},
-    protection,
+    names::GROUP, protection,
 };
-use kogge_model::{ObjectKey, Resource, command};
+use kogge_model::{ObjectKey, Resource, command, well_known::SYSTEM_NAMESPACE};
 use maud::{Markup, html};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -80,7 +79,8 @@ async fn list<T: Clone>(visit: &Visit, kind: &str) -> Result<Vec<T>>
 where
     Parsed<T>: Row,
 {
-    let rows = visit.list::<Parsed<T>>(Query::all(resource(kind)).namespace(NAMESPACE)).await?;
+    let rows =
+        visit.list::<Parsed<T>>(Query::all(resource(kind)).namespace(SYSTEM_NAMESPACE)).await?;
     Ok(rows.iter().filter_map(|it| it.0.clone()).collect())
 }
 
@@ -156,5 +156,5 @@ fn table_card<'a, T>(
 }
 
 fn link<Spec: Kind, Status>(object: &Object<Spec, Status>) -> Markup {
-    parts::object_link(&ObjectKey::new(GROUP, Spec::KIND, NAMESPACE, object.name()))
+    parts::object_link(&ObjectKey::new(GROUP, Spec::KIND, SYSTEM_NAMESPACE, object.name()))
 }

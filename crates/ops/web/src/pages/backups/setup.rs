@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use kogge_backup::{GoDuration, Location, LocationPhase, Schedule, SchedulePhase, names};
-use kogge_model::{command, text::ago};
+use kogge_model::{command, text::ago, well_known};
 use maud::{Markup, html};
 
 use super::{link, table_card};
@@ -21,7 +21,7 @@ pub fn schedules(visit: &Visit, all: &[Schedule]) -> Markup {
     let page = Paged::of(&visit.params, "schedules", all, 10);
     let rows = html! { @for it in page.items { (schedule(it, visit.now)) } };
     let headings = ["Name", "Source", "Status", "Schedule", "Keeps", "Last", "Next"];
-    let command = command!("kubectl get schedules -n {}", names::NAMESPACE).to_string();
+    let command = command!("kubectl get schedules -n {}", well_known::SYSTEM_NAMESPACE).to_string();
     table_card("Schedules", &page, headings, &rows, &[command])
 }
 

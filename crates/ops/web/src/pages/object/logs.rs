@@ -8,7 +8,7 @@ use std::{
 use futures::future::try_join_all;
 use kogge_model::{
     command,
-    object::{self, annotation},
+    object::{self, annotation, text},
     text::count,
 };
 use maud::{Markup, html};

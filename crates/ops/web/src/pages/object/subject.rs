@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use kogge_model::{
-    ObjectKey, Resource, command,
-    object::{self, CLUSTER_LABEL},
-    shell::Command,
+    ObjectKey, Resource, command, object, shell::Command, well_known::CLUSTER_LABEL,
 };
 use maud::Markup;
 use serde_json::Value;

@@ -22,6 +22,7 @@ mod storage;
 mod tests;
 
 use jiff::Timestamp;
+use kogge_model::well_known::RBAC_GROUP;
 use serde_json::{Value, json};
 
 use crate::{registry::Resource, view::LabelColumn};
@@ -189,7 +190,7 @@ fn printer(group: &str, kind: &str) -> Option<&'static Printer> {
         "autoscaling" | "policy" => autoscaling::printer(kind),
         "networking.k8s.io" | "discovery.k8s.io" => networking::printer(kind),
         "storage.k8s.io" => storage::printer(kind),
-        "rbac.authorization.k8s.io" | "admissionregistration.k8s.io" => access::printer(kind),
+        RBAC_GROUP | "admissionregistration.k8s.io" => access::printer(kind),
         _ => cluster::printer(kind),
     }
 }

@@ -18,7 +18,10 @@ mod storage;
 mod tests;
 mod volumes;
 
-use kogge_model::object::text;
+use kogge_model::{
+    object::text,
+    well_known::{DEFINITION_GROUP, RBAC_GROUP},
+};
 use serde_json::{Value, json};
 
 /// Sets the defaults of `kind`. Idempotent.
@@ -30,9 +33,9 @@ pub fn apply(api_version: &str, kind: &str, object: &mut Value) {
         ("batch", _) => batch::apply(kind, object),
         ("autoscaling", _) => autoscaling::apply(api_version, kind, object),
         ("networking.k8s.io" | "discovery.k8s.io", _) => networking::apply(kind, object),
-        ("rbac.authorization.k8s.io", _) => rbac::apply(kind, object),
+        (RBAC_GROUP, _) => rbac::apply(kind, object),
         ("storage.k8s.io", _) => storage::apply(kind, object),
-        ("admissionregistration.k8s.io" | "apiregistration.k8s.io" | "apiextensions.k8s.io", _) => {
+        ("admissionregistration.k8s.io" | "apiregistration.k8s.io" | DEFINITION_GROUP, _) => {
             admission::apply(kind, object);
         }
         ("scheduling.k8s.io", "PriorityClass") => {

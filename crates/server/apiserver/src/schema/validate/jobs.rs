@@ -1,6 +1,9 @@
 //! Jobs and CronJobs.
 
-use kogge_model::object::{items, text};
+use kogge_model::{
+    object::{items, text},
+    well_known::{JOB_NAME_LABEL, JOB_UID_LABEL},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -20,9 +23,9 @@ pub fn job(object: &Value, causes: &mut Causes) {
 fn own_selector(job: &Value, causes: &mut Causes) {
     let selector = &job["spec"]["selector"];
     let uid = &job["metadata"]["uid"];
-    let own = json!({"matchLabels": {"batch.kubernetes.io/controller-uid": uid}});
+    let own = json!({"matchLabels": {JOB_UID_LABEL: uid}});
     let old = json!({"matchLabels": {"controller-uid": uid}});
-    let named = json!({"matchLabels": {"batch.kubernetes.io/job-name": job["metadata"]["name"]}});
+    let named = json!({"matchLabels": {JOB_NAME_LABEL: job["metadata"]["name"]}});
     let is_made = selector.is_null() || [own, old, named].contains(selector);
     if !is_made && job["spec"]["manualSelector"] != true {
         let spec = Path::Root.field("spec");

@@ -31,6 +31,7 @@ mod updates;
 mod volumes;
 mod workloads;
 
+use kogge_model::well_known::RBAC_GROUP;
 use serde_json::Value;
 
 use self::causes::Causes;
@@ -77,7 +78,7 @@ pub fn faults(group: &str, kind: &str, object: &Value) -> Vec<Cause> {
         "" => objects::validate(kind, object, &mut causes),
         "apps" | "batch" => workloads::validate(kind, object, &mut causes),
         "networking.k8s.io" => networking::validate(kind, object, &mut causes),
-        "rbac.authorization.k8s.io" => rbac::validate(kind, object, &mut causes),
+        RBAC_GROUP => rbac::validate(kind, object, &mut causes),
         "autoscaling" | "policy" => autoscaling::validate(kind, object, &mut causes),
         "storage.k8s.io" if kind == "StorageClass" => storage::storage_class(object, &mut causes),
         "scheduling.k8s.io" if kind == "PriorityClass" => {

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_model::object::{items, text};
+use kogge_model::{
+    object::{items, text},
+    well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -125,8 +128,8 @@ fn secret(object: &Value, causes: &mut Causes) {
         "kubernetes.io/basic-auth" if !has(data, "username") && !has(data, "password") => {
             &["username", "password"]
         }
-        "kubernetes.io/service-account-token" => {
-            let name = "kubernetes.io/service-account.name";
+        ACCOUNT_TOKEN_TYPE => {
+            let name = ACCOUNT_NAME;
             if text(&object["metadata"]["annotations"], name).is_empty() {
                 let meta = Path::Root.field("metadata");
                 causes.required(&meta.field("annotations").key(name), "");

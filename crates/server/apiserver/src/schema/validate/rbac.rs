@@ -1,12 +1,13 @@
 //! Roles and bindings.
 
-use kogge_model::object::{items, text};
+use kogge_model::{
+    object::{items, text},
+    well_known::RBAC_GROUP,
+};
 use serde_json::Value;
 
 use super::causes::Causes;
 use crate::schema::path::Path;
-
-const GROUP: &str = "rbac.authorization.k8s.io";
 
 pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
     match kind {
@@ -50,8 +51,8 @@ fn rules(object: &Value, namespaced: bool, causes: &mut Causes) {
 fn binding(object: &Value, namespaced: bool, causes: &mut Causes) {
     let role = &object["roleRef"];
     let path = Path::Root.field("roleRef");
-    if text(role, "apiGroup") != GROUP {
-        causes.unsupported(&path.field("apiGroup"), &role["apiGroup"], &[GROUP]);
+    if text(role, "apiGroup") != RBAC_GROUP {
+        causes.unsupported(&path.field("apiGroup"), &role["apiGroup"], &[RBAC_GROUP]);
     }
     let kinds: &[&str] = if namespaced { &["Role", "ClusterRole"] } else { &["ClusterRole"] };
     if !kinds.contains(&text(role, "kind")) {
@@ -73,8 +74,12 @@ fn binding(object: &Value, namespaced: bool, causes: &mut Causes) {
                 }
             }
             "User" | "Group" => {
-                if text(subject, "apiGroup") != GROUP {
-                    causes.unsupported(&path.field("apiGroup"), &subject["apiGroup"], &[GROUP]);
+                if text(subject, "apiGroup") != RBAC_GROUP {
+                    causes.unsupported(
+                        &path.field("apiGroup"),
+                        &subject["apiGroup"],
+                        &[RBAC_GROUP],
+                    );
                 }
             }
             _ => {

@@ -1,5 +1,6 @@
 //! Immutable fields.
 
+use kogge_model::well_known::{DEFINITION_GROUP, RBAC_GROUP};
 use serde_json::Value;
 
 use super::causes::{Causes, has};
@@ -25,7 +26,7 @@ pub fn validate(group: &str, kind: &str, object: &Value, old: &Value, causes: &m
         ("", "PersistentVolumeClaim") => claim(object, old, &spec, causes),
         ("", "PersistentVolume") => volume(object, old, &spec, causes),
         ("", "Pod") => pod(object, old, &spec, causes),
-        ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding")
+        (RBAC_GROUP, "RoleBinding" | "ClusterRoleBinding")
             if object["roleRef"] != old["roleRef"] =>
         {
             let path = Path::Root.field("roleRef");
@@ -39,7 +40,7 @@ pub fn validate(group: &str, kind: &str, object: &Value, old: &Value, causes: &m
                 }
             }
         }
-        ("apiextensions.k8s.io", "CustomResourceDefinition") => {
+        (DEFINITION_GROUP, "CustomResourceDefinition") => {
             fixed(object, old, &spec, &["group", "scope"], causes);
             let path = spec.field("names");
             for field in ["kind", "plural"] {

@@ -1,6 +1,9 @@
 //! The ReplicaSets of a Deployment: their templates, revisions and annotations.
 
-use kogge_model::object;
+use kogge_model::{
+    object,
+    well_known::{DEPLOYMENT_REVISION, LAST_APPLIED},
+};
 use serde_json::{Map, Value, json};
 
 use super::rollout::bounds;
@@ -11,11 +14,9 @@ use crate::controllers::{
 };
 
 pub(super) const HASH: &str = "pod-template-hash";
-pub(super) const REVISION: &str = "deployment.kubernetes.io/revision";
 const HISTORY: &str = "deployment.kubernetes.io/revision-history";
 const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
 const MAX_REPLICAS: &str = "deployment.kubernetes.io/max-replicas";
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Whether the set has the Deployment's current template. Ignores the label with the hash.
 pub(super) fn has_template(set: &Value, deployment: &Value) -> bool {
@@ -27,7 +28,7 @@ pub(super) fn has_template(set: &Value, deployment: &Value) -> bool {
 }
 
 pub(super) fn revision(it: &Value) -> u64 {
-    object::annotation(it, REVISION).and_then(|it| it.parse().ok()).unwrap_or(0)
+    object::annotation(it, DEPLOYMENT_REVISION).and_then(|it| it.parse().ok()).unwrap_or(0)
 }
 
 /// Returns the revision of the new set, which is higher than that of every old set.
@@ -72,7 +73,7 @@ fn annotations(deployment: &Value, set: Option<&Value>, new_revision: u64) -> Ma
         history.push(before.to_string());
         annotations.insert(HISTORY.to_owned(), history.join(",").into());
     }
-    annotations.insert(REVISION.to_owned(), new_revision.to_string().into());
+    annotations.insert(DEPLOYMENT_REVISION.to_owned(), new_revision.to_string().into());
     annotations.extend(sizes(deployment));
     annotations
 }
@@ -117,11 +118,11 @@ pub(super) fn update(
 /// Writes the current revision to the Deployment's annotation.
 pub(super) fn record_revision(deployment: &Value, revision: u64) -> Option<Effect> {
     let revision = revision.to_string();
-    let same = object::annotation(deployment, REVISION) == Some(revision.as_str());
+    let same = object::annotation(deployment, DEPLOYMENT_REVISION) == Some(revision.as_str());
     (!same).then(|| Effect::Patch {
         key: Key::of(Kind::Deployment, deployment),
         subresource: None,
-        patch: json!({"metadata": {"annotations": {REVISION: revision}}}),
+        patch: json!({"metadata": {"annotations": {DEPLOYMENT_REVISION: revision}}}),
     })
 }
 

@@ -1,12 +1,14 @@
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object::{self, condition};
+use kogge_model::{
+    object::{self, condition},
+    well_known::DEPLOYMENT_REVISION,
+};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::{
     decide,
     rollout::{paused, rolling},
-    sets::REVISION,
 };
 use crate::controllers::{
     Effect, Plan,
@@ -190,7 +192,8 @@ impl TestCluster {
         let sets = self.cache.all(Kind::ReplicaSet);
         let mut sets: Vec<_> = sets
             .map(|it| {
-                let revision = object::annotation(it, REVISION).unwrap_or_default().to_owned();
+                let revision =
+                    object::annotation(it, DEPLOYMENT_REVISION).unwrap_or_default().to_owned();
                 (revision, it["spec"]["replicas"].as_i64().unwrap_or(-1))
             })
             .collect();
@@ -222,7 +225,7 @@ fn a_restored_template_reuses_its_old_set_with_a_new_revision() {
         assert_eq!(cluster.progressing(), ("True".into(), "NewReplicaSetAvailable".into()));
     }
     assert_eq!(cluster.sets(), [pair("2", 0), pair("3", 2)]);
-    assert_eq!(object::annotation(cluster.deployment(), REVISION), Some("3"));
+    assert_eq!(object::annotation(cluster.deployment(), DEPLOYMENT_REVISION), Some("3"));
     let newest =
         cluster.cache.all(Kind::ReplicaSet).find(|it| it["spec"]["replicas"] == 2).unwrap();
     let annotation =
@@ -289,6 +292,6 @@ fn the_next_run_finishes_an_interrupted_one() {
         cluster.settle();
     }
     assert_eq!(cluster.sets(), [pair("2", 0), pair("3", 2)]);
-    assert_eq!(object::annotation(cluster.deployment(), REVISION), Some("3"));
+    assert_eq!(object::annotation(cluster.deployment(), DEPLOYMENT_REVISION), Some("3"));
     assert_eq!(cluster.progressing(), ("True".into(), "NewReplicaSetAvailable".into()));
 }

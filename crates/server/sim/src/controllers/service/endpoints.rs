@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::object;
+use kogge_model::{object, well_known::HEADLESS_LABEL};
 use serde_json::{Map, Value, json};
 
-use super::{Backend, HEADLESS, is_headless};
+use super::{Backend, is_headless};
 use crate::controllers::{
     Effect,
     cache::Cache,
@@ -49,7 +49,7 @@ fn labels(service: &Value) -> Map<String, Value> {
     let mut labels = service["metadata"]["labels"].as_object().cloned().unwrap_or_default();
     labels.insert(MANAGED_BY.to_owned(), CONTROLLER.into());
     if is_headless(service) {
-        labels.insert(HEADLESS.to_owned(), "".into());
+        labels.insert(HEADLESS_LABEL.to_owned(), "".into());
     }
     labels
 }

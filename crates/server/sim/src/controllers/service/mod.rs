@@ -22,8 +22,6 @@ use super::{
     pods::is_finished,
 };
 
-const HEADLESS: &str = "service.kubernetes.io/headless";
-
 /// A pod that a service selects and that has an address.
 struct Backend<'a> {
     pod: &'a Value,

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::object;
+use kogge_model::{
+    object,
+    well_known::{HEADLESS_LABEL, SERVICE_NAME_LABEL, SLICE_MANAGER_LABEL},
+};
 use serde_json::{Map, Value, json};
 
-use super::{Backend, HEADLESS, is_headless};
+use super::{Backend, is_headless};
 use crate::controllers::{
     Effect,
     cache::Cache,
@@ -13,8 +16,6 @@ use crate::controllers::{
     pods::controller_ref,
 };
 
-const SERVICE: &str = "kubernetes.io/service-name";
-const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 const CONTROLLER: &str = "endpointslice-controller.k8s.io";
 /// Kubernetes' limit for one slice.
 const MAX_ENDPOINTS: usize = 100;
@@ -88,10 +89,10 @@ fn slice(service: &Value, ports: &Value, endpoints: &[Value]) -> Value {
 
 fn labels(service: &Value) -> Map<String, Value> {
     let mut labels = service["metadata"]["labels"].as_object().cloned().unwrap_or_default();
-    labels.insert(SERVICE.to_owned(), object::name(service).into());
-    labels.insert(MANAGED_BY.to_owned(), CONTROLLER.into());
+    labels.insert(SERVICE_NAME_LABEL.to_owned(), object::name(service).into());
+    labels.insert(SLICE_MANAGER_LABEL.to_owned(), CONTROLLER.into());
     if is_headless(service) {
-        labels.insert(HEADLESS.to_owned(), "".into());
+        labels.insert(HEADLESS_LABEL.to_owned(), "".into());
     }
     labels
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use kogge_api::velero::BACKUP;
 use kogge_backup::{Backup, Location, names};
-use kogge_model::duration;
+use kogge_model::{duration, well_known};
 use serde_json::{Value, json};
 
 use crate::controllers::backups::effects::{Effect, Target};
@@ -46,7 +46,7 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
             "annotations": {names::FLEET_ID: seen.hub_id, names::FOREIGN: null},
             "labels": {
                 names::STORAGE_LOCATION_LABEL: names::label_value(location),
-                names::CLUSTER: source.cluster().map(names::label_value),
+                well_known::CLUSTER_LABEL: source.cluster().map(names::label_value),
             },
         },
         "spec": {"storageLocation": location},

@@ -1,4 +1,5 @@
 use kogge_backup::{Backup, names};
+use kogge_model::well_known;
 use serde_json::{Value, json};
 
 use super::decide::{Observed, decide};
@@ -48,7 +49,10 @@ fn fleet_backup_takes_over_no_other_backup() {
 
 #[test]
 fn backup_needs_its_cluster_and_one_writable_location() {
-    check_refusal(&seen(&json!({names::CLUSTER: "asia"})), "the fleet has no cluster \"asia\"");
+    check_refusal(
+        &seen(&json!({well_known::CLUSTER_LABEL: "asia"})),
+        "the fleet has no cluster \"asia\"",
+    );
     let mut seen = seen(&json!({}));
     seen.locations.push(location("old", &json!({})));
     check_refusal(&seen, "spec.storageLocation: required, since no location has spec.default");

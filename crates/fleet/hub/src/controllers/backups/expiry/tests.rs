@@ -1,4 +1,5 @@
 use kogge_backup::{BackupPhase, Restore, names};
+use kogge_model::well_known;
 use serde_json::{Value, json};
 
 use super::decide::{Observed, decide};
@@ -10,7 +11,11 @@ fn seen(request: &Value) -> Observed {
     Observed {
         backups: vec![
             backup("all", "Completed", &json!({names::CLUSTERS: "*"})),
-            backup("all.eu", "Completed", &json!({names::PARENT: "all", names::CLUSTER: "eu"})),
+            backup(
+                "all.eu",
+                "Completed",
+                &json!({names::PARENT: "all", well_known::CLUSTER_LABEL: "eu"}),
+            ),
         ],
         locations: vec![location("s3", &json!({}))],
         requests: vec![object("request", &request)],

@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use jiff::Timestamp;
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::{API_VERSION, BACKUP, LOCATION};
 use kogge_backup::{Backup, GoDuration, Location, names};
+use kogge_model::well_known::SYSTEM_NAMESPACE;
 use serde_json::{Value, json};
 
 use crate::controllers::backups::{

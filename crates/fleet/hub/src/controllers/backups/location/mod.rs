@@ -11,12 +11,11 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream};
-use kogge_agent::SYSTEM_NAMESPACE;
 use kogge_api::velero::LOCATION;
 use kogge_backup::Location;
 use kogge_bucket::{Error as BucketError, Keys};
 use kogge_client::Error;
-use kogge_model::{ObjectKey, locks};
+use kogge_model::{ObjectKey, locks, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kogge_api::velero::RESTORE;
 use kogge_backup::{Backup, BackupPhase, Restore, Source, names};
+use kogge_model::well_known;
 use serde_json::{Value, json};
 
 use crate::controllers::backups::{
@@ -51,7 +52,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         return refuse(format!(
             "the backup {name} is not from this fleet; name the target with the annotation {}: \
              CLUSTER or {}: hub",
-            names::CLUSTER,
+            well_known::CLUSTER_LABEL,
             names::TARGET
         ));
     }
@@ -60,7 +61,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         return refuse(fault);
     }
     let annotations = match &target {
-        Source::Cluster(cluster) => json!({names::CLUSTER: cluster}),
+        Source::Cluster(cluster) => json!({well_known::CLUSTER_LABEL: cluster}),
         Source::Hub => json!({names::TARGET: "hub"}),
     };
     let begin = json!({
@@ -83,7 +84,8 @@ fn find_backup(seen: &Observed) -> Result<&Backup, String> {
         let found = seen.backups.iter().find(|it| it.name() == name);
         return found.ok_or_else(|| format!("spec.backupName: there is no Backup {name:?}"));
     }
-    let (label, cluster) = (names::label_value(schedule), seen.restore.annotation(names::CLUSTER));
+    let (label, cluster) =
+        (names::label_value(schedule), seen.restore.annotation(well_known::CLUSTER_LABEL));
     let is_suitable = |it: &&Backup| match cluster {
         Some(_) if it.is_fleet() => false,
         Some(cluster) if it.parent().is_some() => it.source().cluster() == Some(cluster),
@@ -98,7 +100,7 @@ fn find_backup(seen: &Observed) -> Result<&Backup, String> {
 }
 
 fn names_target(restore: &Restore) -> bool {
-    [names::CLUSTER, names::TARGET].iter().any(|it| restore.annotation(it).is_some())
+    [well_known::CLUSTER_LABEL, names::TARGET].iter().any(|it| restore.annotation(it).is_some())
 }
 
 /// The target of a Restore that has begun. Without its annotation, it must not become the hub.

@@ -10,12 +10,14 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
-use kogge_agent::SYSTEM_NAMESPACE;
-use kogge_api::velero::{RESTORE, RESTORE_USER};
+use kogge_api::velero::RESTORE;
 use kogge_apiserver::User;
 use kogge_backup::{Modifiers, Restore, RestorePhase, Source};
 use kogge_client::{Client, Error};
-use kogge_model::{ObjectKey, command, object};
+use kogge_model::{
+    ObjectKey, command, object,
+    well_known::{RESTORE_USER, SYSTEM_NAMESPACE},
+};
 use kogge_transfer::{Checkpoint, Contents, Restored, Restoring};
 use serde_json::{Value, json};
 

@@ -1,4 +1,5 @@
 use kogge_backup::{Backup, Restore, names};
+use kogge_model::well_known;
 use serde_json::{Value, json};
 
 use super::decide::{Observed, decide, recorded_target};
@@ -14,7 +15,7 @@ fn scheduled(name: &str, phase: &str, start: &str, annotations: &Value) -> Backu
 fn seen(spec: &Value, annotations: &Value) -> Observed {
     let restore = object("r", &json!({"metadata": {"annotations": annotations}, "spec": spec}));
     let fleet = json!({names::CLUSTERS: "*"});
-    let part = |of: &str| json!({names::PARENT: of, names::CLUSTER: "eu"});
+    let part = |of: &str| json!({names::PARENT: of, well_known::CLUSTER_LABEL: "eu"});
     Observed {
         restore: Restore::from_value(&restore).unwrap(),
         backups: vec![
@@ -48,16 +49,25 @@ fn check_refused(spec: &Value, annotations: &Value, want: &str) {
 
 #[test]
 fn schedule_gives_the_newest_completed_backup_of_the_target() {
-    let (schedule, eu) = (json!({"scheduleName": "s"}), json!({names::CLUSTER: "eu"}));
+    let (schedule, eu) = (json!({"scheduleName": "s"}), json!({well_known::CLUSTER_LABEL: "eu"}));
     check_begins(&schedule, &json!({}), "s-2", &json!({names::TARGET: "hub"}));
     check_begins(&schedule, &eu, "s-1.eu", &eu);
-    check_refused(&schedule, &json!({names::CLUSTER: "us"}), "no completed backup for cluster us");
+    check_refused(
+        &schedule,
+        &json!({well_known::CLUSTER_LABEL: "us"}),
+        "no completed backup for cluster us",
+    );
 }
 
 #[test]
 fn target_is_the_source_unless_the_backup_is_foreign() {
-    let (none, us) = (json!({}), json!({names::CLUSTER: "us"}));
-    check_begins(&json!({"backupName": "s-1.eu"}), &none, "s-1.eu", &json!({names::CLUSTER: "eu"}));
+    let (none, us) = (json!({}), json!({well_known::CLUSTER_LABEL: "us"}));
+    check_begins(
+        &json!({"backupName": "s-1.eu"}),
+        &none,
+        "s-1.eu",
+        &json!({well_known::CLUSTER_LABEL: "eu"}),
+    );
     check_refused(&json!({"backupName": "velero"}), &none, "name the target");
     check_begins(&json!({"backupName": "velero"}), &us, "velero", &us);
 }
@@ -80,6 +90,8 @@ fn running_restore_fails_without_its_target() {
         recorded_target(&seen.restore, &seen.clusters).map(|it| it.to_string())
     };
     assert_eq!(target(json!({names::TARGET: "hub"})).unwrap(), "the hub");
-    assert_eq!(target(json!({names::CLUSTER: "us"})).unwrap(), "cluster us");
-    assert!(target(json!({names::CLUSTER: "left"})).is_err() && target(json!({})).is_err());
+    assert_eq!(target(json!({well_known::CLUSTER_LABEL: "us"})).unwrap(), "cluster us");
+    assert!(
+        target(json!({well_known::CLUSTER_LABEL: "left"})).is_err() && target(json!({})).is_err()
+    );
 }

@@ -9,11 +9,11 @@ mod tests;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use kogge_api::velero::{BACKUP, BACKUP_USER};
+use kogge_api::velero::BACKUP;
 use kogge_backup::{Backup, BackupPhase, BackupStatus, Source};
 use kogge_bucket::{Error as BucketError, File, Keys};
 use kogge_client::Error;
-use kogge_model::{ObjectKey, command, object};
+use kogge_model::{ObjectKey, command, object, well_known::BACKUP_USER};
 use kogge_transfer::{Progress, Take, Taken};
 use serde_json::{Value, json};
 use tokio::sync::watch;

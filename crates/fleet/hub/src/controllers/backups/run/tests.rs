@@ -1,4 +1,5 @@
 use kogge_backup::names;
+use kogge_model::well_known;
 use serde_json::json;
 
 use super::decide::{Observed, Step, decide};
@@ -10,7 +11,7 @@ use crate::controllers::backups::{
 /// A Backup of a cluster, ten seconds after a restart of the hub has interrupted it.
 fn seen() -> Observed {
     Observed {
-        backup: backup("b", "InProgress", &json!({names::CLUSTER: "eu"})),
+        backup: backup("b", "InProgress", &json!({well_known::CLUSTER_LABEL: "eu"})),
         attempts: 1,
         message: String::new(),
         marker: Ok(None),

@@ -1,3 +1,5 @@
+use kogge_model::well_known::APPROVE_DELETIONS;
+
 use super::*;
 
 fn access() -> Access {
@@ -44,7 +46,7 @@ fn play(seen: &mut Observed) -> Vec<Effect> {
 
 #[test]
 fn connections_are_renewed_when_a_cluster_is_reachable_again() {
-    let mut seen = cluster(unready(NOT_REACHABLE));
+    let mut seen = cluster(unready(reason::CLUSTER_NOT_REACHABLE));
     assert_eq!(play(&mut seen), []);
     seen.state = cluster(Ok(())).state;
     assert_eq!(play(&mut seen), [Effect::RenewConnections]);

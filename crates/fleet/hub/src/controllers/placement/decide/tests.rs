@@ -1,5 +1,6 @@
+use kogge_model::well_known::CLUSTER_POLICY_NAME;
+
 use super::{super::place::could_leave, *};
-use crate::state::bindings::CLUSTER_POLICY_NAME;
 
 fn seen(binding: Option<Value>) -> Observed {
     let template = json!({"apiVersion": "apps/v1", "kind": "Deployment",

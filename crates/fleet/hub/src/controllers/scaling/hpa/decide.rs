@@ -5,7 +5,7 @@
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition,
+    Condition, condition, reason,
     scaling::{FederatedHpa, HpaStatus},
     set_condition, whole_seconds,
 };
@@ -17,9 +17,6 @@ use super::{
     proposal::{Proposal, Workload, propose},
 };
 
-pub(super) const ABLE: &str = "AbleToScale";
-pub(super) const ACTIVE: &str = "ScalingActive";
-pub(super) const LIMITED: &str = "ScalingLimited";
 const COMPLETE: &str = "MetricsComplete";
 
 pub(crate) const NO_EXTERNAL: &str = "spec.metrics[].external is not supported, as in Karmada; the \
@@ -58,12 +55,12 @@ pub(super) fn decide(seen: Observed<'_>) -> Plan<'_> {
         Ok(workload) => plan.scale(&workload),
         Err(it) => {
             plan.set(&it.kind, false, &it.reason, &it.message);
-            plan.set(ACTIVE, false, &it.reason, &it.message);
+            plan.set(condition::SCALING_ACTIVE, false, &it.reason, &it.message);
             plan.history = History::new(hpa.status.last_scale_time);
         }
     }
     if hpa.spec.metrics.iter().any(|it| Metric::of(it).is_external()) {
-        plan.set("Unsupported", true, "FieldsNotSupported", NO_EXTERNAL);
+        plan.set(condition::UNSUPPORTED, true, reason::FIELDS_NOT_SUPPORTED, NO_EXTERNAL);
     }
     plan
 }
@@ -73,9 +70,14 @@ impl Plan<'_> {
     pub fn finish(&mut self, result: Result<(), String>) {
         let (from, to) = (self.status.current_replicas, self.status.desired_replicas);
         if let Err(why) = result {
-            return self.set(ABLE, false, "FailedUpdateScale", &why);
+            return self.set(condition::ABLE_TO_SCALE, false, "FailedUpdateScale", &why);
         }
-        self.set(ABLE, true, "SucceededRescale", &format!("scaled from {from} to {to} replicas"));
+        self.set(
+            condition::ABLE_TO_SCALE,
+            true,
+            "SucceededRescale",
+            &format!("scaled from {from} to {to} replicas"),
+        );
         self.status.last_scale_time = Some(whole_seconds(self.now));
         self.history.record_change(from, to, self.now);
     }
@@ -83,11 +85,16 @@ impl Plan<'_> {
     fn scale(&mut self, workload: &Workload) {
         let (spec, current) = (&self.hpa.spec, workload.replicas);
         (self.status.current_replicas, self.status.desired_replicas) = (current, current);
-        self.set(ABLE, true, "ReadyForNewScale", "no stabilization window delays a change");
+        self.set(
+            condition::ABLE_TO_SCALE,
+            true,
+            "ReadyForNewScale",
+            "no stabilization window delays a change",
+        );
         if current == 0 {
             let message = "the target has 0 replicas; scale it up to resume";
             self.history = History::default();
-            return self.set(ACTIVE, false, "ScalingDisabled", message);
+            return self.set(condition::SCALING_ACTIVE, false, reason::SCALING_DISABLED, message);
         }
         let proposal = self.measure(workload);
         let bounded = current.max(spec.min_replicas).min(spec.max_replicas);
@@ -123,17 +130,27 @@ impl Plan<'_> {
         let is_lower = highest.as_ref().is_none_or(|it| it.replicas < workload.replicas);
         if let Some((metric, why)) = failure.filter(|_| is_lower) {
             if metric.is_external() {
-                self.set(ACTIVE, false, "InvalidMetricSourceType", NO_EXTERNAL);
+                self.set(condition::SCALING_ACTIVE, false, "InvalidMetricSourceType", NO_EXTERNAL);
             } else {
                 let reason = format!("FailedGet{}Metric", metric.kind);
-                self.set(ACTIVE, false, &reason, &format!("metric {}: {why}", metric.name()));
+                self.set(
+                    condition::SCALING_ACTIVE,
+                    false,
+                    &reason,
+                    &format!("metric {}: {why}", metric.name()),
+                );
             }
             return None;
         }
         let highest = highest?;
-        self.set(ACTIVE, true, "ValidMetricFound", &highest.description);
+        self.set(condition::SCALING_ACTIVE, true, "ValidMetricFound", &highest.description);
         if is_lower && !is_complete {
-            self.set(LIMITED, true, "ScaleDownHeld", "scaling down needs metrics of all clusters");
+            self.set(
+                condition::SCALING_LIMITED,
+                true,
+                "ScaleDownHeld",
+                "scaling down needs metrics of all clusters",
+            );
             return None;
         }
         Some(highest)
@@ -163,21 +180,26 @@ impl Plan<'_> {
             let reason = if stable < wanted { "ScaleUpStabilized" } else { "ScaleDownStabilized" };
             let message =
                 format!("the metrics suggest {wanted}; the stabilization window keeps {stable}");
-            self.set(ABLE, true, reason, &message);
+            self.set(condition::ABLE_TO_SCALE, true, reason, &message);
         }
         let bounded = stable.max(spec.min_replicas).min(spec.max_replicas);
         let allowed = self.history.limit(spec.behavior.as_ref(), (current, bounded), self.now);
         let limits = [
             (allowed < bounded, "ScaleUpLimit", "the rate limit allows"),
             (bounded < allowed, "ScaleDownLimit", "the rate limit keeps"),
-            (bounded < stable, "TooManyReplicas", "maxReplicas is"),
+            (bounded < stable, reason::TOO_MANY_REPLICAS, "maxReplicas is"),
             (stable < bounded, "TooFewReplicas", "minReplicas is"),
         ];
         if let Some((_, reason, limit)) = limits.into_iter().find(|it| it.0) {
             let message = format!("the metrics suggest {stable}, but {limit} {allowed}");
-            self.set(LIMITED, true, reason, &message);
+            self.set(condition::SCALING_LIMITED, true, reason, &message);
         } else {
-            self.set(LIMITED, false, "DesiredWithinRange", "no bound or rate limit applies");
+            self.set(
+                condition::SCALING_LIMITED,
+                false,
+                "DesiredWithinRange",
+                "no bound or rate limit applies",
+            );
         }
         allowed
     }

@@ -16,7 +16,7 @@ mod tests;
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use kogge_api::{
-    Condition, find_condition,
+    Condition, condition, find_condition, reason,
     scaling::{FederatedHpa, HPA_KIND, ScaleTarget},
 };
 use kogge_apiserver::schema::builtin_defaults;
@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 
 pub(crate) use self::decide::NO_EXTERNAL;
 use self::{
-    decide::{ABLE, ACTIVE, LIMITED, Observed, Plan, decide},
+    decide::{Observed, Plan, decide},
     history::History,
     observe::obstacle,
     proposal::Workload,
@@ -96,11 +96,12 @@ impl HpaController {
         key: &ObjectKey,
         hpa: &FederatedHpa,
     ) -> Result<(Workload, (Target<'_>, String)), Condition> {
-        let unreadable = |why: String| obstacle(ABLE, "FailedGetScale", why);
+        let unreadable =
+            |why: String| obstacle(condition::ABLE_TO_SCALE, reason::FAILED_GET_SCALE, why);
         let target = Target::find(&self.hub, &key.namespace, &hpa.spec.scale_target_ref);
         let target = target.map_err(|why| {
             self.with_memory(key, hpa, |it| it.selector = None);
-            obstacle(ABLE, "FailedGetScaleTargetRef", why)
+            obstacle(condition::ABLE_TO_SCALE, "FailedGetScaleTargetRef", why)
         })?;
         let scale = target.scale().await.map_err(unreadable)?;
         let selector = scale["status"]["selector"].as_str().and_then(|it| Selector::parse(it).ok());
@@ -108,7 +109,7 @@ impl HpaController {
         let mut workload = observe::workload(&self.hub, hpa, &target.key, &scale).await?;
         if let Some(other) = self.competitor(key, hpa, &workload) {
             let message = format!("FederatedHPA {other} scales the same pods; delete one of them");
-            return Err(obstacle(ACTIVE, "AmbiguousSelector", message));
+            return Err(obstacle(condition::SCALING_ACTIVE, "AmbiguousSelector", message));
         }
         // The template may have changed while the clusters answered.
         let scale = target.scale().await.map_err(unreadable)?;
@@ -134,7 +135,8 @@ impl HpaController {
     /// Records an event for each condition that reports a new problem.
     fn warn(&self, stored: &Value, before: &[Condition], now: &[Condition]) {
         let is_new = |it: &&Condition| before.iter().all(|old| old.reason != it.reason);
-        let problems = now.iter().filter(|it| it.kind != LIMITED && !it.is_true());
+        let problems =
+            now.iter().filter(|it| it.kind != condition::SCALING_LIMITED && !it.is_true());
         let mut problems: Vec<&Condition> = problems.filter(is_new).collect();
         problems.dedup_by(|one, other| one.reason == other.reason);
         for Condition { reason, message, .. } in problems {
@@ -168,7 +170,8 @@ impl HpaController {
         });
         write_status(&self.hub, key, &json!(status)).await?;
         self.warn(stored, &hpa.status.conditions, &status.conditions);
-        let is_active = find_condition(&status.conditions, ACTIVE).is_some_and(Condition::is_true);
+        let is_active = find_condition(&status.conditions, condition::SCALING_ACTIVE)
+            .is_some_and(Condition::is_true);
         Ok(if is_active || EARLY_ROUNDS < rounds { PERIOD } else { EARLY_PERIOD })
     }
 }

@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use kogge_api::{
-    Condition,
+    Condition, condition,
     scaling::FederatedHpa,
     work::{BindingSpec, ResourceBinding},
 };
@@ -10,7 +10,6 @@ use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
 use super::{
-    decide::{ABLE, ACTIVE},
     proposal::{Share, Workload},
     read::Query,
 };
@@ -44,7 +43,7 @@ pub(super) async fn workload(
     let selector = object::text(scale, "/status/selector");
     if selector.is_empty() {
         let message = "the scale subresource of the target has no selector";
-        return Err(obstacle(ACTIVE, "InvalidSelector", message));
+        return Err(obstacle(condition::SCALING_ACTIVE, "InvalidSelector", message));
     }
     let resource = &|version: &str, kind: &str| target::resource(hub, version, kind);
     let query =
@@ -70,7 +69,7 @@ fn binding(hub: &Context, template: &ObjectKey) -> Result<(BindingSpec, bool), C
         None => "FailedGetBinding",
     };
     Err(obstacle(
-        ABLE,
+        condition::ABLE_TO_SCALE,
         reason,
         format!("the target runs nowhere; run: {run}", run = command!("kogge why {}", template)),
     ))

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_api::condition;
 use kogge_model::{
     Labels, duration, labels_of,
     object::{self, items, text},
@@ -50,7 +51,7 @@ impl Pod {
     /// `None` for a pod that has failed or is being deleted.
     pub fn of(pod: &Value) -> Option<Self> {
         let phase = text(pod, "/status/phase");
-        let ready = object::condition(pod, "Ready").unwrap_or(&Value::Null);
+        let ready = object::condition(pod, condition::READY).unwrap_or(&Value::Null);
         let container =
             |it: &Value| (text(it, "/name").to_owned(), it["resources"]["requests"].clone());
         (phase != "Failed" && !object::is_deleting(pod)).then(|| Self {

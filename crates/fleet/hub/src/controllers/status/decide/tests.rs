@@ -1,5 +1,8 @@
 use kogge_agent::link::Outcome;
-use kogge_api::work::{BindingSpec, TargetCluster};
+use kogge_api::{
+    condition,
+    work::{BindingSpec, TargetCluster},
+};
 
 use super::*;
 use crate::reports::ObjectReport;
@@ -317,7 +320,7 @@ fn binding_names_fields_without_effect_while_they_are_used() {
         });
         let status = decide(&it).binding.unwrap();
         it.binding.as_mut().unwrap().status = status.clone();
-        find_condition(&status.conditions, UNSUPPORTED).map(|it| it.message.clone())
+        find_condition(&status.conditions, condition::UNSUPPORTED).map(|it| it.message.clone())
     };
     let message = unsupported(&["spec.schedulePriority"]);
     assert_eq!(message.as_deref(), Some("without effect: spec.schedulePriority"));

@@ -1,0 +1,60 @@
+//! The reasons of conditions and Events that one module writes and another one reads or repeats.
+//!
+//! `cargo xtask tidy` refuses a second spelling of these strings, outside tests. A reason that only
+//! one module knows stays in that module.
+
+// Clusters and Federations.
+pub const CLUSTER_READY: &str = "ClusterReady";
+pub const CLUSTER_NOT_READY: &str = "ClusterNotReady";
+pub const CLUSTER_NOT_REACHABLE: &str = "ClusterNotReachable";
+pub const CLUSTER_DEAD: &str = "ClusterDead";
+pub const CLUSTER_BACK: &str = "ClusterBack";
+pub const CONNECTING: &str = "Connecting";
+pub const THROUGH_MEMBER: &str = "ThroughMember";
+pub const SEEN_BY_OTHERS: &str = "SeenByOthers";
+pub const HUB_CUT_OFF: &str = "HubCutOff";
+pub const BAD_CREDENTIALS: &str = "BadCredentials";
+pub const NO_CREDENTIALS: &str = "NoCredentials";
+pub const CREDENTIALS_REFUSED: &str = "CredentialsRefused";
+pub const OWNED_BY_ANOTHER_HUB: &str = "OwnedByAnotherHub";
+pub const DUPLICATE: &str = "Duplicate";
+pub const WAITS_FOR_STATE: &str = "WaitsForState";
+pub const MEMBER_CONFLICT: &str = "MemberConflict";
+
+// Placement and rollouts.
+pub const NO_POLICY: &str = "NoPolicy";
+pub const POLICY_GONE: &str = "PolicyGone";
+pub const NOWHERE_ELSE: &str = "NowhereElse";
+pub const WAITING_FOR_APPROVAL: &str = "WaitingForApproval";
+pub const SCHEDULE_BINDING_FAILED: &str = "ScheduleBindingFailed";
+pub const SCHEDULE_BINDING_SUCCEED: &str = "ScheduleBindingSucceed";
+pub const SYNC_FAILED: &str = "SyncFailed";
+pub const NOT_ACTED_ON: &str = "NotActedOn";
+
+// Autoscalers of pods and nodes.
+pub const FAILED_GET_SCALE: &str = "FailedGetScale";
+pub const TOO_MANY_REPLICAS: &str = "TooManyReplicas";
+pub const SCALING_DISABLED: &str = "ScalingDisabled";
+pub const NODE_GROUPS_REFUSED: &str = "NodeGroupsRefused";
+pub const ABOVE_MAX_AVAILABLE: &str = "AboveMaxAvailable";
+pub const MIN_AVAILABLE_NOT_REACHED: &str = "MinAvailableNotReached";
+
+// Flux's kinds.
+pub const ACCESS_DENIED: &str = "AccessDenied";
+pub const ARTIFACT_FAILED: &str = "ArtifactFailed";
+pub const AUTHENTICATION_FAILED: &str = "AuthenticationFailed";
+pub const BUILD_FAILED: &str = "BuildFailed";
+pub const DEPENDENCY_NOT_READY: &str = "DependencyNotReady";
+pub const HEALTH_CHECK_FAILED: &str = "HealthCheckFailed";
+pub const INVALID_CEL_EXPRESSION: &str = "InvalidCELExpression";
+pub const OBJECT_CONFLICT: &str = "ObjectConflict";
+pub const PROGRESSING_WITH_RETRY: &str = "ProgressingWithRetry";
+pub const RECONCILIATION_SUCCEEDED: &str = "ReconciliationSucceeded";
+pub const SOURCE_NOT_READY: &str = "SourceNotReady";
+pub const STORAGE_OPERATION_FAILED: &str = "StorageOperationFailed";
+pub const URL_INVALID: &str = "URLInvalid";
+pub const NEW_ARTIFACT: &str = "NewArtifact";
+pub const FIELDS_NOT_SUPPORTED: &str = "FieldsNotSupported";
+pub const PENDING_RELEASE: &str = "PendingRelease";
+pub const ROLLBACK_SUCCEEDED: &str = "RollbackSucceeded";
+pub const UNINSTALL_SUCCEEDED: &str = "UninstallSucceeded";

@@ -1,0 +1,83 @@
+//! Names that several crates need: namespaces, labels, annotations, taints, users and groups.
+//!
+//! `cargo xtask tidy` refuses a second spelling of these strings.
+
+// Namespaces.
+/// The namespace of kogge's own objects, on the hub and on clusters.
+pub const SYSTEM_NAMESPACE: &str = "kogge-system";
+pub const KUBE_SYSTEM: &str = "kube-system";
+pub const KUBE_PUBLIC: &str = "kube-public";
+pub const KUBE_NODE_LEASE: &str = "kube-node-lease";
+
+// kogge's labels and annotations.
+/// The cluster of an object in the fleet view, of a backup, or of an agent's request.
+pub const CLUSTER_LABEL: &str = "kogge.dev/cluster";
+/// Marks an object that an agent has applied.
+pub const MANAGED_LABEL: &str = "kogge.dev/managed";
+pub const NODE_GROUP_LABEL: &str = "kogge.dev/node-group";
+/// Marks the node that a smaller node group removes.
+pub const DELETE_NODE: &str = "kogge.dev/delete";
+/// The group of clusters that a binding uses.
+pub const AFFINITY_NAME: &str = "kogge.dev/affinity-name";
+pub const APPROVE_DELETIONS: &str = "kogge.dev/approve-deletions";
+pub const APPROVE_FAILOVER: &str = "kogge.dev/approve-failover";
+pub const PRESERVE_ON_DELETION: &str = "kogge.dev/preserve-on-deletion";
+/// The hash of the spec from which a Pod was created.
+pub const SPEC_HASH: &str = "kogge.dev/spec-hash";
+
+// Labels, annotations and taints of Kubernetes.
+pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+pub const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
+pub const DEPLOYMENT_REVISION: &str = "deployment.kubernetes.io/revision";
+pub const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
+pub const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
+pub const HEADLESS_LABEL: &str = "service.kubernetes.io/headless";
+pub const SLICE_MANAGER_LABEL: &str = "endpointslice.kubernetes.io/managed-by";
+pub const JOB_NAME_LABEL: &str = "batch.kubernetes.io/job-name";
+pub const JOB_UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
+pub const BOOTSTRAPPING_LABEL: &str = "kubernetes.io/bootstrapping";
+pub const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
+pub const OS_LABEL: &str = "kubernetes.io/os";
+pub const ARCH_LABEL: &str = "kubernetes.io/arch";
+pub const INSTANCE_TYPE_LABEL: &str = "node.kubernetes.io/instance-type";
+pub const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
+pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+pub const STORAGE_PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
+
+// ServiceAccounts and groups of users.
+pub const ACCOUNT_TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
+pub const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
+pub const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
+/// The ConfigMap with the CA of the API server, in each namespace.
+pub const ROOT_CA: &str = "kube-root-ca.crt";
+pub const MASTERS: &str = "system:masters";
+pub const AUTHENTICATED: &str = "system:authenticated";
+pub const CLUSTER_ADMINS: &str = "kogge:cluster-admins";
+/// The user that the hub impersonates to read a cluster.
+pub const BACKUP_USER: &str = "kogge:backup";
+/// The user that the hub impersonates to write to a cluster.
+pub const RESTORE_USER: &str = "kogge:restore";
+
+// Groups of the API.
+pub const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
+pub const DEFINITION_GROUP: &str = "apiextensions.k8s.io";
+pub const CERTIFICATES_GROUP: &str = "certificates.k8s.io";
+
+// Karmada.
+pub const POLICY_NAME: &str = "propagationpolicy.karmada.io/name";
+pub const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespace";
+pub const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
+pub const RETAIN_REPLICAS: &str = "resourcetemplate.karmada.io/retain-replicas";
+pub const CONFLICT_RESOLUTION: &str = "work.karmada.io/conflict-resolution";
+pub const NOT_READY_TAINT: &str = "cluster.karmada.io/not-ready";
+pub const UNREACHABLE_TAINT: &str = "cluster.karmada.io/unreachable";
+
+// Flux and Helm.
+pub const FLUX_FINALIZER: &str = "finalizers.fluxcd.io";
+pub const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
+pub const KUSTOMIZATION_NAME: &str = "kustomize.toolkit.fluxcd.io/name";
+pub const KUSTOMIZATION_NAMESPACE: &str = "kustomize.toolkit.fluxcd.io/namespace";
+pub const HELM_RELEASE_NAME: &str = "helm.toolkit.fluxcd.io/name";
+pub const HELM_RELEASE_NAMESPACE: &str = "helm.toolkit.fluxcd.io/namespace";
+pub const HELM_HOOK: &str = "helm.sh/hook";

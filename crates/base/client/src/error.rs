@@ -2,6 +2,7 @@
 
 use std::{error::Error as StdError, io};
 
+use kogge_model::describe;
 use rustls::CertificateError;
 
 /// A failed request and its fault.
@@ -103,21 +104,6 @@ impl Error {
     }
 }
 
-/// Returns an error and its causes in one line. Leaves out causes that the text has already.
-pub fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = describe(error);
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let message = describe(cause);
-        if !text.contains(&message) {
-            text.push_str(": ");
-            text.push_str(&message);
-        }
-        source = cause.source();
-    }
-    text
-}
-
 impl From<kube::Error> for Fault {
     fn from(error: kube::Error) -> Self {
         if let kube::Error::Service(cause) = &error
@@ -169,17 +155,10 @@ fn innermost(error: &dyn StdError) -> String {
     describe(cause)
 }
 
-/// Returns the text of one error. rustls explains a closed connection with a link to its manual.
-pub(crate) fn describe(error: &dyn StdError) -> String {
-    let text = error.to_string();
-    match text.split_once("peer closed connection without sending TLS close_notify") {
-        Some((before, _)) => format!("{before}the connection was closed"),
-        None => text,
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use kogge_model::chain;
+
     use super::*;
 
     #[track_caller]

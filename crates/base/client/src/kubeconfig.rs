@@ -2,6 +2,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_model::{
+    chain,
     object::text,
     yaml::{Reading, documents},
 };
@@ -11,7 +12,7 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use crate::error::{ConnectError, chain};
+use crate::error::ConnectError;
 
 /// A field for an entry in `users`, with the `file` and the `name` that it was loaded from. Without
 /// it, the tokens of an `auth-provider` are not refreshed.

@@ -32,6 +32,6 @@ pub use connect::{
     from_token_without_proxy, kube_client, through_hub,
 };
 pub use dial::{Dial, Stream};
-pub use error::{ConnectError, Error, Fault, chain};
+pub use error::{ConnectError, Error, Fault};
 pub use proxy::Proxy;
 pub use tls::tls_config;

@@ -12,16 +12,14 @@ use std::{
 
 use kogge_fetch::{Access, Client, Login, Options, Response};
 use kogge_model::{
+    chain,
     object::{claims, text},
     yaml::{Reading, documents, to_string},
 };
 use rustls::pki_types::UnixTime;
 use serde_json::Value;
 
-use crate::{
-    error::chain,
-    kubeconfig::{ORIGIN, USERS, file_or_data},
-};
+use crate::kubeconfig::{ORIGIN, USERS, file_or_data};
 
 /// A token that expires sooner is refreshed. kubectl has the same margin.
 const MARGIN: Duration = Duration::from_secs(10);

@@ -2,10 +2,11 @@
 
 use futures::{AsyncBufReadExt as _, FutureExt as _, Stream, StreamExt as _};
 use http::Method;
+use kogge_model::describe;
 
 use crate::{
     client::{Client, JSON, request},
-    error::{Error, Fault, describe},
+    error::{Error, Fault},
 };
 
 impl Client {

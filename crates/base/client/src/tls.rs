@@ -5,6 +5,7 @@
 
 use std::{io, sync::Arc};
 
+use kogge_model::chain;
 use kube::{Config, client::ConfigExt as _, config::AuthInfo};
 use rustls::{
     ClientConfig, Error, InconsistentKeys,
@@ -17,7 +18,7 @@ use tokio_rustls::TlsConnector;
 use crate::{
     address::Address,
     dial::{Dial, Stream},
-    error::{ConnectError, chain},
+    error::ConnectError,
 };
 
 /// Returns the settings that verify the server of a kubeconfig. They have no client certificate.

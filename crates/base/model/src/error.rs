@@ -1,4 +1,4 @@
-//! The error of this crate's readers, except those of quantities and YAML.
+//! The error of this crate's readers, except those of quantities and YAML, and the text of any error.
 
 /// A part of an object or a string that could not be read. `field` is a path such as
 /// `spec.containers[0].resources`.
@@ -25,5 +25,29 @@ impl Error {
             format!("{outer}.{}", self.field)
         };
         self
+    }
+}
+
+/// Returns an error and its causes in one line. Leaves out causes that the text has already.
+pub fn chain(error: &dyn std::error::Error) -> String {
+    let mut text = describe(error);
+    let mut source = error.source();
+    while let Some(cause) = source {
+        let message = describe(cause);
+        if !text.contains(&message) {
+            text.push_str(": ");
+            text.push_str(&message);
+        }
+        source = cause.source();
+    }
+    text
+}
+
+/// Returns the text of one error. rustls explains a closed connection with a link to its manual.
+pub fn describe(error: &dyn std::error::Error) -> String {
+    let text = error.to_string();
+    match text.split_once("peer closed connection without sending TLS close_notify") {
+        Some((before, _)) => format!("{before}the connection was closed"),
+        None => text,
     }
 }

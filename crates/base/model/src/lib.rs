@@ -43,7 +43,7 @@ pub mod yaml;
 
 pub use affinity::{NodeSelectorTerm, PodAffinityTerm, Spread};
 pub use certificate::{CERTIFICATE_GRACE, verification_time};
-pub use error::Error;
+pub use error::{Error, chain, describe};
 pub use node::{Node, add_aliases};
 pub use percent::IntOrPercent;
 pub use pod::{Owner, Phase, Pod, PodSpec};

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use http::{Request, header};
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
-use kogge_client::{Client, Error, chain};
-use kogge_model::Resource;
+use kogge_client::{Client, Error};
+use kogge_model::{Resource, chain};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -156,7 +156,7 @@ impl Api {
         loop {
             let frame = timeout(self.limits.timeout, body.frame()).await;
             let Some(frame) = frame.map_err(|_| self.silence())? else { return Ok(all.into()) };
-            let frame = frame.map_err(|it| Refusal::no_response(kogge_client::chain(&it)))?;
+            let frame = frame.map_err(|it| Refusal::no_response(kogge_model::chain(&it)))?;
             all.extend_from_slice(frame.data_ref().map_or(&[], |it| &it[..]));
             if all.len() > self.limits.response_bytes {
                 return Err(Refusal::too_large(self.limits.response_bytes));

@@ -15,8 +15,8 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use kogge_client::{Client, Error, chain};
-use kogge_model::Resource;
+use kogge_client::{Client, Error};
+use kogge_model::{Resource, chain};
 use serde_json::{Value, json};
 use tokio::{
     sync::watch,

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, Request};
-use kogge_client::{Client, chain, forward::IMPERSONATE_USER, tunnel};
-use kogge_model::backoff::Backoff;
+use kogge_client::{Client, forward::IMPERSONATE_USER, tunnel};
+use kogge_model::{backoff::Backoff, chain};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{

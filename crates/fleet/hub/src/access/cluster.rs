@@ -9,9 +9,10 @@ use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::upgrade;
 use kogge_apiserver::{Body, Permit, Permits, User, request_id, serve::Draining, status::Failure};
 use kogge_client::{
-    Client, chain,
+    Client,
     forward::{ResponseBody, splice},
 };
+use kogge_model::chain;
 use tokio::{
     sync::watch,
     time::{Instant, timeout},

@@ -4,9 +4,8 @@
 //! `status.artifact.digest` is its id. The controller of the sources fetches and writes the trees.
 
 use kogge_api::flux::{Artifact, Verification, VerificationMode};
-use kogge_client::chain;
 use kogge_git::{Commit, Tree};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, chain};
 use serde_json::Value;
 
 use super::git::Git;

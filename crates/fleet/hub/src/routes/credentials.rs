@@ -82,6 +82,6 @@ impl Routes {
 fn refusal(cause: &PkiError) -> Refusal {
     match cause {
         PkiError::Rotating | PkiError::NotRotating => error(409, "Conflict", &cause.to_string()),
-        _ => error(500, "InternalError", &kogge_client::chain(cause)),
+        _ => error(500, "InternalError", &kogge_model::chain(cause)),
     }
 }

@@ -15,8 +15,7 @@ use kogge_apiserver::{
     decode::{MAX_VALUES, check_values},
     serve::Incoming,
 };
-use kogge_client::chain;
-use kogge_model::{locks, rbac::share_of};
+use kogge_model::{chain, locks, rbac::share_of};
 use kogge_plan::Request;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},

@@ -8,8 +8,8 @@ use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 use futures::StreamExt as _;
 use http_body_util::BodyExt as _;
 use kogge_apiserver::{Resource, status::Failure};
-use kogge_client::{chain, encode};
-use kogge_model::{backoff::Backoff, object};
+use kogge_client::encode;
+use kogge_model::{backoff::Backoff, chain, object};
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 use tokio::{

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt as _, future::join_all};
 use http_body_util::BodyExt as _;
 use kogge_apiserver::{Encoded, Resource, status::Failure};
-use kogge_client::chain;
+use kogge_model::chain;
 use tokio::time::timeout;
 
 use super::{

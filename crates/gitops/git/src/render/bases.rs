@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use kogge_fetch::{Client, Retry};
+use kogge_model::chain;
 use tempfile::TempDir;
 
 use super::Options;
@@ -165,9 +166,5 @@ fn failed(error: &(dyn Error + 'static)) -> Failed {
     };
     let retry = std::iter::successors(Some(error), |it| (*it).source()).find_map(retry);
     // A base has its credentials in its URL.
-    (causes(error).replace(SECRET_ADVICE, ""), retry.unwrap_or_default())
-}
-
-fn causes(error: &dyn Error) -> String {
-    error.source().map_or_else(|| error.to_string(), |it| format!("{error}: {}", causes(it)))
+    (chain(error).replace(SECRET_ADVICE, ""), retry.unwrap_or_default())
 }

@@ -6,10 +6,9 @@
 use std::{collections::BTreeMap, fs, io, path::Path};
 
 use kogge_api::flux::HelmRelease;
-use kogge_client::chain;
 use kogge_git::{Access, Confined, Directory, Options};
 use kogge_model::{
-    object,
+    chain, object,
     well_known::HELM_HOOK,
     yaml::{self, Reading},
 };

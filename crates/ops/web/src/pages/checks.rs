@@ -38,7 +38,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     })?;
     let read = move |client, now| async move {
         let report = kogge_survey::check(&client, Some(group), now).await;
-        report.map_err(|it| Problem::unavailable(kogge_client::chain(&it)))
+        report.map_err(|it| Problem::unavailable(kogge_model::chain(&it)))
     };
     let survey = visit.survey(group.name(), read).await?;
     let body = html! {

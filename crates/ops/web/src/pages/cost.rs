@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kogge_client::{Client, chain};
+use kogge_client::Client;
 use kogge_cost::{Bill, By, Cost, PARTS, Period, Report, Saving, View};
-use kogge_model::{command, shell::Command};
+use kogge_model::{chain, command, shell::Command};
 use maud::{Markup, html};
 
 use crate::{

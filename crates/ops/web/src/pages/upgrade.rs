@@ -18,7 +18,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let to = Some(visit.param("to")).filter(|it| !it.is_empty()).map(str::parse::<Minor>);
     let survey = visit.survey("upgrade", |client, now| async move {
         let observed = kogge_survey::versions::observe(&client, Vec::new(), Tables::default(), now);
-        observed.await.map_err(|it| Problem::unavailable(kogge_client::chain(&it)))
+        observed.await.map_err(|it| Problem::unavailable(kogge_model::chain(&it)))
     });
     let survey = survey.await?;
     let to = to.transpose();

@@ -2,8 +2,8 @@
 
 use kogge_api::{condition, reason};
 use kogge_charts::Error;
-use kogge_client::chain;
 use kogge_fetch::Retry;
+use kogge_model::chain;
 
 pub(super) const NO_SOURCE: &str = "SourceUnavailable";
 pub(super) const NO_ARTIFACT: &str = "NoSourceArtifact";

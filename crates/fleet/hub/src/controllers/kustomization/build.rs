@@ -9,10 +9,9 @@ use kogge_api::{
     flux::{InventoryEntry, Kustomization},
     reason,
 };
-use kogge_client::chain;
 use kogge_fetch::Retry;
 use kogge_git::{Access, BuildError, Commit, Options, RenderedObject};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, chain};
 use kogge_sync::inventory::Id;
 
 use super::{

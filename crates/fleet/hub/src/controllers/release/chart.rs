@@ -8,8 +8,8 @@ use kogge_api::{
     reason,
 };
 use kogge_charts::Chart;
-use kogge_client::{Apply, DeleteOptions, Error, chain};
-use kogge_model::{ObjectKey, object};
+use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_model::{ObjectKey, chain, object};
 use kogge_release::{ChartVersion, Obstacle, origin, origin_labels};
 use serde_json::{Value, json};
 

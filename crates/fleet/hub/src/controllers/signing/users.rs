@@ -95,7 +95,7 @@ pub(super) fn decide(
     let certificate = Spec::of(request).map_err(|it| it.message).and_then(|it| {
         let now = issued(&it.request.user.name);
         let signed = authority.certify_user(&it.request, &it.usages, now, it.life.min(MAX_LIFE));
-        signed.map_err(|error| kogge_client::chain(&error))
+        signed.map_err(|error| kogge_model::chain(&error))
     });
     let status = match certificate {
         Ok(pem) => json!({"certificate": STANDARD.encode(pem)}),

@@ -1,9 +1,9 @@
 //! The reasons why a fetch made no artifact, in the words of Flux's conditions.
 
 use kogge_api::{condition, reason};
-use kogge_client::chain;
 use kogge_fetch::Retry;
 use kogge_git::{ComposeError, FetchError, lacks_space};
+use kogge_model::chain;
 
 pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
 pub(super) const SOURCE_VERIFIED: &str = "SourceVerified";

@@ -12,14 +12,13 @@ use kogge_api::{
     },
     reason,
 };
-use kogge_client::chain;
 use kogge_fetch::{
     Client, Error, Location, Login, Manifest, Options, Registry, Retry, Tls, archive,
 };
 use kogge_git::{
     Charged, Quota as _, Range, Repository, UNPACKING, lacks_space, on_disk, version_of,
 };
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, chain};
 use regex::bytes::RegexBuilder;
 
 use super::{Fetch, decide::Fetched, failure::Failure, inputs::Inputs, timeout};

@@ -7,8 +7,8 @@ use futures::{StreamExt as _, stream};
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use kogge_bucket::{Chunks, Error, Files, Result};
-use kogge_client::{Client, chain, encode, forward::ResponseBody};
-use kogge_model::object;
+use kogge_client::{Client, encode, forward::ResponseBody};
+use kogge_model::{chain, object};
 use serde_json::Value;
 use tokio::time::timeout;
 

@@ -92,6 +92,14 @@ pub fn label_value(text: &str) -> Result<(), String> {
     Err("a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')".to_owned())
 }
 
+/// The name of the hub's context in the kubeconfigs that kogge writes.
+pub const FLEET_CONTEXT: &str = "fleet";
+
+/// Returns the name of a cluster's context in those kubeconfigs. No cluster has a dot in its name.
+pub fn context_of(cluster: &str) -> &str {
+    if cluster == FLEET_CONTEXT { "fleet.cluster" } else { cluster }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,13 +5,13 @@
 
 use anyhow::ensure;
 use kogge_client::kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, Section, USERS};
-use kogge_model::object::text;
+use kogge_model::{
+    names::{FLEET_CONTEXT, context_of},
+    object::text,
+};
 use serde_json::{Value, json};
 
 use super::{access::Access, document};
-
-/// The name of the hub's context.
-const FLEET: &str = "fleet";
 
 /// Fields that decide whether a client trusts a server. Old and new ones must not be mixed.
 const TRUST: [&str; 4] = [
@@ -58,7 +58,7 @@ impl Contexts<'_> {
     pub fn merge(&self, mut config: Value) -> anyhow::Result<Value> {
         let entries = self.entries();
         if CONTEXTS.entries(&config).is_empty() && text(&config, "/current-context").is_empty() {
-            config["current-context"] = format!("{}{FLEET}", self.prefix).into();
+            config["current-context"] = format!("{}{FLEET_CONTEXT}", self.prefix).into();
         }
         let mut conflicts = Vec::new();
         for entry in &entries {
@@ -85,12 +85,10 @@ impl Contexts<'_> {
 
     fn entries(&self) -> Vec<NamedEntry> {
         let (prefix, hub) = (self.prefix, self.access.server());
-        let fleet = format!("{prefix}{FLEET}");
-        let clusters = self.clusters.iter().map(|it| {
-            // No cluster has a dot in its name.
-            let suffix = if it == FLEET { ".cluster" } else { "" };
-            (format!("{prefix}{it}{suffix}"), format!("{hub}/clusters/{it}"))
-        });
+        let fleet = format!("{prefix}{FLEET_CONTEXT}");
+        let clusters = self.clusters.iter();
+        let clusters = clusters
+            .map(|it| (format!("{prefix}{}", context_of(it)), format!("{hub}/clusters/{it}")));
         let entry = |section, name: &str, fields| NamedEntry { section, name: name.into(), fields };
         let mut user = self.access.user.as_object().cloned().unwrap_or_default();
         user.remove(ORIGIN);

@@ -1,6 +1,6 @@
 //! One fault of one object, as a rule reports it.
 
-use kogge_model::{command, shell};
+use kogge_model::{command, names::context_of, shell};
 
 use serde::Serialize;
 use serde_json::Value;
@@ -107,8 +107,7 @@ impl Command {
     /// Returns the line with the context that `kogge kubeconfig` writes for a cluster. `None` stands
     /// for the hub.
     pub(crate) fn in_context(&self, cluster: Option<&str>) -> String {
-        // The context `fleet` is the hub's.
-        let context = cluster.map(|it| if it == "fleet" { "fleet.cluster" } else { it });
+        let context = cluster.map(context_of);
         let line = match (self, context) {
             (Self::Line(line), _) => line.clone(),
             (Self::Kubectl(rest), None) => command!("kubectl {}", rest),

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{command, shell::Command};
+use kogge_model::{command, names::context_of, shell::Command};
 
 use kogge_model::Quantity;
 
@@ -176,9 +176,7 @@ fn instruction(it: &Instance, changes: &[Change], is_partial: bool) -> (String, 
     let (sentence, context) = if it.controller.is_managed {
         ("Change it at the hub, for all its clusters:", Command::default())
     } else {
-        // The context `fleet` is the hub's.
-        let context = if it.cluster == "fleet" { "fleet.cluster" } else { it.cluster };
-        ("Change it on the cluster:", command!(" --context {}", context))
+        ("Change it on the cluster:", command!(" --context {}", context_of(it.cluster)))
     };
     let workload = &it.pod.workload;
     let command = command!(

@@ -3,9 +3,7 @@
 //!
 //! Karmada's, Flux's and Velero's kinds have the upstream field names, so existing YAML works. This
 //! crate has no rules. Planners take plain data, and their callers convert these types.
-//! Reading order: `row`, `schema`, `meta`, `condition`, then a folder for each area of the API.
-//! The typed spec of a propagation policy is in the planner (`kogge-placement`, `PolicySpec`). This
-//! crate has only its schema.
+//! Reading order: `row`, `schema`, `meta`, `condition`, `kind`, then a folder for each area.
 
 mod meta;
 mod row;
@@ -15,6 +13,8 @@ mod schema;
 pub mod condition;
 pub mod fleet;
 pub mod flux;
+pub mod gossip;
+pub mod kind;
 pub mod nodes;
 pub mod policy;
 pub mod reason;
@@ -27,6 +27,7 @@ pub mod velero;
 pub mod work;
 
 pub use condition::{Condition, ConditionStatus, find_condition, set_condition, whole_seconds};
+pub use kind::{Kind, Unreadable, read};
 pub use meta::{
     LabelSelector, LabelSelectorRequirement, LocalReference, Object, ObjectMeta, OwnerReference,
 };

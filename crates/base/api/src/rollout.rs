@@ -1,7 +1,7 @@
 //! `StagedRollout`: changes of a group of templates reach the clusters stage by stage.
 
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use crate::fleet::affinity_schema;
 use crate::policy::resource_selectors;
@@ -15,6 +15,9 @@ pub const GROUP: &str = "kogge.dev";
 pub const API_VERSION: &str = "kogge.dev/v1alpha1";
 pub const KIND: &str = "StagedRollout";
 pub const CLUSTER_KIND: &str = "ClusterStagedRollout";
+
+/// Also the type of `ClusterStagedRollout`. The typed spec is in `kogge-placement`.
+pub type StagedRollout = crate::Object<IgnoredAny, RolloutStatus>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

@@ -106,6 +106,13 @@ pub struct KustomizationStatus {
     pub history: Vec<Snapshot>,
 }
 
+impl KustomizationStatus {
+    /// The value of the annotation that approves only the deletions that wait now.
+    pub fn approval(&self) -> Option<&str> {
+        self.history.first()?.metadata.get("approval").map(String::as_str)
+    }
+}
+
 /// The attempts to apply one revision with one spec. The fields are those of Flux's `Snapshot`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

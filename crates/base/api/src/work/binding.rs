@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use kogge_model::{ObjectKey, object::group_of};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -97,6 +98,12 @@ pub struct ObjectReference {
     pub uid: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub resource_version: String,
+}
+
+impl ObjectReference {
+    pub fn key(&self) -> ObjectKey {
+        ObjectKey::new(group_of(&self.api_version), &self.kind, &self.namespace, &self.name)
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 use std::hint::black_box;
 
-use kogge_placement::{Cluster, Mode, Policy, PolicyIndex, PolicySpec, Request, Template, decide};
+use kogge_api::policy::PolicySpec;
+use kogge_placement::{Cluster, Mode, Policy, PolicyIndex, Request, Template, decide};
 use serde_json::{Value, json};
 
 const CLUSTERS: u32 = 100;

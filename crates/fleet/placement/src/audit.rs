@@ -3,16 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::{
+    ClusterAffinity, DivisionPreference, Placement, PolicySpec, Preemption, PurgeMode,
+    SchedulingType, SpreadConstraint, Strategy, WorkloadAffinity,
+};
 use kogge_model::names::qualified_name;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::filter::matches;
-use crate::policy::{
-    ClusterAffinity, DivisionPreference, Placement, PolicySpec, Preemption, PurgeMode,
-    SchedulingType, SpreadConstraint, Strategy, WorkloadAffinity,
-};
 
 /// A mistake in a policy, with the path of the field.
 #[derive(Clone, Debug, PartialEq, Eq)]

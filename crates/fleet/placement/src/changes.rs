@@ -1,45 +1,44 @@
 //! Finds out whether a change of a placement or of a cluster can affect a decision.
 
+use kogge_api::policy::{Placement, SpreadConstraint};
+
 use crate::audit::affinities;
 use crate::cluster::Cluster;
-use crate::policy::{Placement, SpreadConstraint};
 
-impl Placement {
-    /// Whether a workload in this group of `clusterAffinities` has the same rules under `other`.
-    /// The other groups do not count, and a default equals its value.
-    pub fn has_same_rules(&self, other: &Self, group: Option<&str>) -> bool {
-        self == other || self.rules_in(group) == other.rules_in(group)
+/// Whether a workload in this group of `clusterAffinities` has the same rules under `other`.
+/// The other groups do not count, and a default equals its value.
+pub fn has_same_rules(placement: &Placement, other: &Placement, group: Option<&str>) -> bool {
+    placement == other || rules_in(placement, group) == rules_in(other, group)
+}
+
+fn rules_in(placement: &Placement, group: Option<&str>) -> Placement {
+    let mut rules = placement.clone();
+    if let Some(group) = group {
+        rules.cluster_affinities.retain(|it| it.affinity_name == group);
     }
-
-    fn rules_in(&self, group: Option<&str>) -> Self {
-        let mut rules = self.clone();
-        if let Some(group) = group {
-            rules.cluster_affinities.retain(|it| it.affinity_name == group);
+    for it in &mut rules.spread_constraints {
+        it.min_groups = it.min_groups.max(1);
+        if it.is_by_cluster() {
+            it.spread_by_field.clear();
         }
-        for it in &mut rules.spread_constraints {
-            it.min_groups = it.min_groups.max(1);
-            if it.is_by_cluster() {
-                it.spread_by_field.clear();
-            }
-        }
-        rules
     }
+    rules
+}
 
-    /// Whether a decision or its reasons can differ after a cluster's labels have changed.
-    pub fn is_affected_by_labels(&self, before: &Cluster, now: &Cluster) -> bool {
-        let (before, now) = (&before.labels, &now.labels);
-        let has_other_value =
-            |it: &SpreadConstraint| before.get(&it.spread_by_label) != now.get(&it.spread_by_label);
-        let mut selectors =
-            affinities(self).into_iter().filter_map(|it| it.1.label_selector.as_ref());
-        selectors.any(|it| it.matches(before) != it.matches(now))
-            || self.spread_constraints.iter().any(has_other_value)
-    }
+/// Whether a decision or its reasons can differ after a cluster's labels have changed.
+pub fn is_affected_by_labels(placement: &Placement, before: &Cluster, now: &Cluster) -> bool {
+    let (before, now) = (&before.labels, &now.labels);
+    let has_other_value =
+        |it: &SpreadConstraint| before.get(&it.spread_by_label) != now.get(&it.spread_by_label);
+    let mut selectors =
+        affinities(placement).into_iter().filter_map(|it| it.1.label_selector.as_ref());
+    selectors.any(|it| it.matches(before) != it.matches(now))
+        || placement.spread_constraints.iter().any(has_other_value)
+}
 
-    /// Whether a decision depends on the free capacity of clusters.
-    pub fn needs_room(&self) -> bool {
-        self.is_divided_by_room() || !self.spread_constraints.is_empty()
-    }
+/// Whether a decision depends on the free capacity of clusters.
+pub fn needs_room(placement: &Placement) -> bool {
+    placement.is_divided_by_room() || !placement.spread_constraints.is_empty()
 }
 
 #[cfg(test)]
@@ -56,7 +55,7 @@ mod tests {
             labels: [("tier".to_owned(), it.to_owned())].into(),
             ..Cluster::default()
         });
-        assert_eq!(placement.is_affected_by_labels(&before, &now), want);
+        assert_eq!(is_affected_by_labels(&placement, &before, &now), want);
     }
 
     #[test]

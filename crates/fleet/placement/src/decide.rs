@@ -6,12 +6,13 @@ mod messages;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use kogge_api::policy::{ClusterAffinity, OverflowAffinity, Placement, StaticWeight, Strategy};
+
 use self::messages::{summary, too_little_room, unmet_spread};
 use crate::cluster::Cluster;
 pub use crate::divide::Mode;
 use crate::divide::{by_tier, by_weight};
 use crate::filter::{Omitted, filter, matches, takes_new};
-use crate::policy::{ClusterAffinity, OverflowAffinity, Placement, StaticWeight, Strategy};
 use crate::select::Template;
 use crate::spread::{self, Candidate, sort};
 use crate::webster::Tie;

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use kogge_api::policy::{ClusterAffinity, Toleration};
 use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
 
 use crate::cluster::{Cluster, Taint};
-use crate::policy::{ClusterAffinity, Toleration};
 use crate::select::Template;
 
 /// Why a cluster is not chosen. `Display` gives a sentence about the cluster, [`Omitted::in_short`]

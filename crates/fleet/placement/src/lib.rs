@@ -1,15 +1,15 @@
 //! Chooses the clusters of a template and their replicas, with a reason for each cluster. Pure.
 //!
-//! Reading order: `policy` and `cluster` (the input), `select` (the policy of a template), `filter`
-//! and `spread` (the clusters), `webster` and `divide` (the replicas), `decide` (the whole
-//! decision), `dependencies` (ConfigMaps and other objects that a template needs), `failover`
-//! (moves off failed clusters), `audit` (mistakes in a policy).
+//! The input is `kogge_api::policy` and `cluster`. Reading order: `select` (the policy of a
+//! template), `filter` and `spread` (the clusters), `webster` and `divide` (the replicas),
+//! `decide` (the whole decision), `dependencies` (ConfigMaps and other objects that a template
+//! needs), `failover` (moves off failed clusters), `audit` (mistakes in a policy).
 //! `workload_affinity` is a further filter. `changes` finds the changes that affect a decision.
 //! `overrides` changes a template for each cluster, and `stages` orders the clusters of a rollout.
 //! The invariants are in docs/internals/placement.md.
 
 pub mod audit;
-mod changes;
+pub mod changes;
 pub mod cluster;
 pub mod decide;
 pub mod dependencies;
@@ -17,9 +17,7 @@ pub mod divide;
 pub mod failover;
 pub mod filter;
 pub mod overrides;
-pub mod policy;
 pub mod select;
-mod selector;
 mod spread;
 pub mod stages;
 pub mod webster;
@@ -27,5 +25,4 @@ pub mod workload_affinity;
 
 pub use cluster::Cluster;
 pub use decide::{Decision, Mode, Reason, Request, Target, decide};
-pub use policy::{Placement, PolicySpec};
 pub use select::{Claim, Policy, PolicyIndex, Template};

@@ -11,7 +11,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
+use kogge_api::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
 
 /// An object to place. `namespace` is empty for cluster-scoped kinds.
 #[derive(Clone, Copy, Debug)]

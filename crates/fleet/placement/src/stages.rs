@@ -1,12 +1,12 @@
 //! The spec of a staged rollout: its objects, and the stage of each cluster.
 
+use kogge_api::policy::{ClusterAffinity, ResourceSelector};
 use serde::Deserialize;
 
 use crate::{
     audit::Finding,
     cluster::Cluster,
     filter::matches,
-    policy::{ClusterAffinity, ResourceSelector},
     select::{Template, best_match},
 };
 

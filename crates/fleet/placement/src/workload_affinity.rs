@@ -5,14 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::{GroupTerm, Placement, WorkloadAffinity};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    cluster::Cluster,
-    filter::Omitted,
-    policy::{GroupTerm, Placement, WorkloadAffinity},
-    select::Template,
-};
+use crate::{cluster::Cluster, filter::Omitted, select::Template};
 
 /// The groups of a workload, each as `key=value`. A binding's `spec.workloadAffinityGroups`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

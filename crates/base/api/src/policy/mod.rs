@@ -1,4 +1,4 @@
-//! Schemas of Karmada's policies, `policy.karmada.io/v1alpha1`.
+//! Types and schemas of Karmada's policies, `policy.karmada.io/v1alpha1`.
 //!
 //! The hub accepts and stores all fields that Karmada documents. Fields without effect are reported
 //! on the affected objects, with the reason `Unsupported`.
@@ -7,9 +7,19 @@ mod marks;
 mod overrides;
 mod propagation;
 mod quota;
+mod selector;
+mod spec;
 mod taint;
 
 pub use marks::{DELETION_PROTECTED, PROTECTED, is_record, unsupported_marks};
+pub use selector::{LabelSelector, Operator, Requirement};
+pub use spec::{
+    ActivationPreference, AffinityTerm, ApplicationFailover, ClusterAffinity, ClusterFailover,
+    ConflictResolution, DecisionConditions, DivisionPreference, Failover, FieldSelector, GroupTerm,
+    OverflowAffinity, Placement, PolicySpec, Preemption, PropagationPolicy, PurgeMode,
+    ReplicaScheduling, ResourceSelector, SchedulingType, SpreadConstraint, StatePreservation,
+    StateRule, StaticWeight, Strategy, Toleration, WeightPreference, WorkloadAffinity,
+};
 pub use taint::{ClusterTaintPolicy, ClusterTaintPolicySpec, MatchCondition, TaintToAdd};
 
 pub(crate) use propagation::placement;

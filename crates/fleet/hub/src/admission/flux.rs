@@ -1,8 +1,8 @@
 //! Keeps objects of Flux's kinds from changing their meaning by accident. See [`flux`].
 
+use kogge_api::policy::PolicySpec;
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
 use kogge_model::{ObjectKey, object};
-use kogge_placement::PolicySpec;
 use serde_json::Value;
 
 use super::{HUB_USER, invalid, invalid_value};

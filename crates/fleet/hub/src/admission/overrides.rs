@@ -3,9 +3,9 @@
 //! An override can give a selected object any content on clusters. So its author needs the rights
 //! to write any such object on the hub.
 
+use kogge_api::policy::ResourceSelector;
 use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
-use kogge_placement::policy::ResourceSelector;
 use serde::Deserialize as _;
 
 use super::{

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::PolicySpec;
 use kogge_apiserver::{
     AdmissionRequest,
     status::{Cause, Failure},
 };
 use kogge_model::{ObjectKey, command, object};
 use kogge_placement::{
-    Cluster, Policy, PolicyIndex, PolicySpec,
+    Cluster, Policy, PolicyIndex,
     audit::{self, Finding},
 };
 use serde::de::DeserializeOwned;

@@ -1,6 +1,6 @@
 //! Decides which objects are templates, and maps templates and bindings to each other.
 
-use kogge_api::work::BindingSpec;
+use kogge_api::{policy::Placement, work::BindingSpec};
 use kogge_model::{
     ObjectKey, object,
     well_known::{
@@ -8,7 +8,7 @@ use kogge_model::{
         ROOT_CA,
     },
 };
-use kogge_placement::{Claim, Placement};
+use kogge_placement::Claim;
 use serde_json::Value;
 
 pub(crate) const GROUP: &str = "work.karmada.io";

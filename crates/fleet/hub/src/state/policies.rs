@@ -5,9 +5,11 @@ use std::{
     sync::{Arc, RwLock},
 };
 
-use kogge_api::{ConditionStatus, condition, find_condition, fleet};
+use kogge_api::{ConditionStatus, condition, find_condition, fleet, policy::PolicySpec};
 use kogge_model::{ObjectKey, locks};
-use kogge_placement::{Claim, Cluster, Policy, PolicyIndex, PolicySpec, Template, cluster::Taint};
+use kogge_placement::{
+    Claim, Cluster, Policy, PolicyIndex, Template, changes::is_affected_by_labels, cluster::Taint,
+};
 use serde_json::Value;
 
 use crate::state::{
@@ -105,7 +107,7 @@ impl Policies {
     /// The templates that a change of a cluster affects. `None` if more than its labels changed.
     pub fn affected_by_labels(&self, before: &Cluster, now: &Cluster) -> Option<Vec<ObjectKey>> {
         let relabelled = Cluster { labels: now.labels.clone(), ..before.clone() };
-        let is_affected = |it: &&Policy| it.spec.placement.is_affected_by_labels(before, now);
+        let is_affected = |it: &&Policy| is_affected_by_labels(&it.spec.placement, before, now);
         let index = self.index();
         (relabelled == *now).then(|| self.followers.of(index.policies().iter().filter(is_affected)))
     }

@@ -2,11 +2,11 @@ mod overflow;
 mod topology;
 mod workload_affinity;
 
+use kogge_api::policy::Strategy as Division;
 use proptest::{prelude::*, strategy::Strategy};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::policy::Strategy as Division;
 
 fn clusters(names: &[&str]) -> Vec<Cluster> {
     let one = |name: &&str| Cluster { name: (*name).to_owned(), ready: true, ..Cluster::default() };

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::policy::{ApplicationFailover, ClusterFailover, Toleration};
 use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
 
 use super::fleet::{ClusterHealth, Fleet, TimedTaint, earliest};
@@ -9,7 +10,6 @@ use super::status::MoveStatus;
 use super::tasks::{Change, Task, change};
 use super::{Millis, Settings};
 use crate::filter::{show, tolerates};
-use crate::policy::{ApplicationFailover, ClusterFailover, Toleration};
 
 /// A template, its clusters and the failover rules of its policy.
 #[derive(Clone, Debug, Default)]

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::policy::StateRule;
 use serde_json::Value;
-
-use crate::policy::StateRule;
 
 /// The labels for the new copy, and a message for each field that gave none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,9 +1,10 @@
 //! Decides when the copy on the old cluster is deleted, and when the template may return.
 
+use kogge_api::policy::PurgeMode;
+
 use super::fleet::{ClusterHealth, Fleet, TimedTaint};
 use super::moves::{Failed, Placed};
 use super::{Millis, Settings};
-use crate::policy::PurgeMode;
 
 /// The move of a template off a cluster, until the template may return.
 #[derive(Clone, Debug, PartialEq, Eq)]

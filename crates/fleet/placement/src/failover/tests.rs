@@ -7,8 +7,9 @@ mod properties;
 mod taints;
 mod tolerations;
 
+use kogge_api::policy::{ApplicationFailover, PurgeMode};
+
 use super::*;
-use crate::policy::{ApplicationFailover, PurgeMode};
 
 const SECOND: Millis = 1_000;
 const NOON: Millis = 1_750_000_000 * SECOND;

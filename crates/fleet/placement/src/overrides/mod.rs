@@ -14,6 +14,7 @@ mod spec;
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
 
+use kogge_api::policy::ResourceSelector;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -22,7 +23,6 @@ pub use self::spec::OverrideSpec;
 use crate::{
     cluster::Cluster,
     filter::matches,
-    policy::ResourceSelector,
     select::{Match, Template, best_match, fits},
 };
 

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::policy::{ClusterAffinity, ResourceSelector};
 use serde::Deserialize;
 use serde_json::Value;
-
-use crate::policy::{ClusterAffinity, ResourceSelector};
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]

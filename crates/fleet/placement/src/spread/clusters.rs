@@ -1,7 +1,8 @@
 //! Applies the spread constraint by cluster, which bounds the number of clusters.
 
+use kogge_api::policy::SpreadConstraint;
+
 use crate::cluster::Cluster;
-use crate::policy::SpreadConstraint;
 
 /// A cluster that passed the filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

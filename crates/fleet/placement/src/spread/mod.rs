@@ -12,11 +12,15 @@ mod topology;
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::{Placement, Strategy};
+
 pub(crate) use self::clusters::{Candidate, TooFew, sort};
-use self::{search::Search, topology::Limits};
+use self::{
+    search::Search,
+    topology::{Limits, Topology as _},
+};
 use crate::cluster::Cluster;
 use crate::filter::Omitted;
-use crate::policy::{Placement, Strategy};
 
 /// Returns the reason to omit a cluster that lacks the field or label of a constraint. Static
 /// weights ignore all bounds, but Karmada still requires the fields.

@@ -5,9 +5,10 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
+use kogge_api::policy::SpreadConstraint;
+
 use super::clusters::{Candidate, TooFew};
-use super::topology::{Bounds, Limits};
-use crate::policy::SpreadConstraint;
+use super::topology::{Bounds, Limits, Topology as _};
 
 /// A step checks one candidate against one topology. Choosing all of 1,000 clusters takes 500,000
 /// steps for each topology.

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::SpreadConstraint;
+
 use super::clusters::Candidate;
 use crate::cluster::Cluster;
-use crate::policy::SpreadConstraint;
 
 /// The allowed number of groups or clusters. Both ends are included.
 #[derive(Clone, Copy, Debug)]
@@ -19,33 +20,42 @@ impl Bounds {
     }
 }
 
-impl SpreadConstraint {
-    pub(super) fn bounds(&self) -> Bounds {
+/// A spread constraint as a way to group clusters.
+pub(super) trait Topology {
+    fn bounds(&self) -> Bounds;
+    fn is_by_region(&self) -> bool;
+    /// The topology's name in messages: `zone`, or `label rack`.
+    fn key(&self) -> String;
+    /// The groups of a cluster. Only zones can be several.
+    fn values<'a>(&self, cluster: &'a Cluster) -> Vec<&'a str>;
+    fn groups<'a>(&self, candidates: &[Candidate<'a>]) -> BTreeSet<&'a str>;
+}
+
+impl Topology for SpreadConstraint {
+    fn bounds(&self) -> Bounds {
         let max = if self.max_groups == 0 { usize::MAX } else { self.max_groups as usize };
         Bounds { min: self.min_groups.max(1) as usize, max }
     }
 
-    pub(super) fn is_by_region(&self) -> bool {
+    fn is_by_region(&self) -> bool {
         self.spread_by_label.is_empty() && self.spread_by_field == "region"
     }
 
-    /// The topology's name in messages: `zone`, or `label rack`.
-    pub(super) fn key(&self) -> String {
+    fn key(&self) -> String {
         match self.spread_by_label.as_str() {
             "" => self.spread_by_field.clone(),
             label => format!("label {label}"),
         }
     }
 
-    /// The groups of a cluster. Only zones can be several.
-    pub(super) fn values<'a>(&self, cluster: &'a Cluster) -> Vec<&'a str> {
+    fn values<'a>(&self, cluster: &'a Cluster) -> Vec<&'a str> {
         match self.spread_by_label.as_str() {
             "" => cluster.field(&self.spread_by_field),
             label => cluster.labels.get(label).map(String::as_str).into_iter().collect(),
         }
     }
 
-    pub(super) fn groups<'a>(&self, candidates: &[Candidate<'a>]) -> BTreeSet<&'a str> {
+    fn groups<'a>(&self, candidates: &[Candidate<'a>]) -> BTreeSet<&'a str> {
         candidates.iter().flat_map(|it| self.values(it.cluster)).collect()
     }
 }

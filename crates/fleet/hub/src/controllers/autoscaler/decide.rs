@@ -6,9 +6,10 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition, condition,
     nodes::{ClusterAutoscaler, ClusterAutoscalerSpec, ClusterAutoscalerStatus, ClusterNodeCounts},
+    policy::ClusterAffinity,
     reason, set_condition,
 };
-use kogge_placement::{Cluster, policy::ClusterAffinity};
+use kogge_placement::Cluster;
 use serde_json::{Value, json};
 
 pub(super) struct Observed {

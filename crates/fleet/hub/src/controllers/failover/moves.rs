@@ -4,13 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use kogge_api::work::{APPLICATION_FAILURE, EvictionTask, ResourceBinding};
-use kogge_model::object;
-use kogge_placement::{
-    Placement,
-    failover::{Cause, Failed, Millis, MoveStatus, Placed, Task, preserve_state},
-    policy::{Failover, PurgeMode},
+use kogge_api::{
+    policy::{Failover, Placement, PurgeMode},
+    work::{APPLICATION_FAILURE, EvictionTask, ResourceBinding},
 };
+use kogge_model::object;
+use kogge_placement::failover::{Cause, Failed, Millis, MoveStatus, Placed, Task, preserve_state};
 use serde_json::Value;
 
 use crate::{reports::failover_status::FailoverStatus, state::bindings};

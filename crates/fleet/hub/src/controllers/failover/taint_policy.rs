@@ -5,7 +5,7 @@
 
 use kogge_api::{
     Condition, find_condition, fleet,
-    policy::{ClusterTaintPolicy, MatchCondition},
+    policy::{ClusterAffinity, ClusterTaintPolicy, MatchCondition},
 };
 use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
 use kogge_placement::{
@@ -13,7 +13,6 @@ use kogge_placement::{
     cluster::Taint,
     failover::{Link, Millis, ObservedCluster, TimedTaint},
     filter,
-    policy::ClusterAffinity,
 };
 use serde_json::{Value, json};
 

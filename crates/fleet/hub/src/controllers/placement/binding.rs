@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::work::{BindingSpec, EvictionTask, ObjectReference, ReplicaRequirements};
+use kogge_api::{
+    policy::{ConflictResolution, Placement},
+    work::{BindingSpec, EvictionTask, ObjectReference, ReplicaRequirements},
+};
 use kogge_model::{
     Resources,
     object::{self, text},
     well_known::{AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
-use kogge_placement::{
-    Placement, Policy, Target, policy::ConflictResolution, workload_affinity::Groups,
-};
+use kogge_placement::{Policy, Target, workload_affinity::Groups};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

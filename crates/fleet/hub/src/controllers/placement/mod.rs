@@ -28,7 +28,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use jiff::Timestamp;
 use kogge_client::Error;
 use kogge_model::{ObjectKey, object};
-use kogge_placement::Cluster;
+use kogge_placement::{Cluster, changes};
 use kogge_sync::{fields::entries, ownership::may_hold_data};
 use serde_json::{Value, json};
 
@@ -257,7 +257,7 @@ pub(crate) fn observe_with(
     };
     let quota = policies.quotas().room(key);
     let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
-    let needs_room = sole_policy.is_none_or(|it| it.spec.placement.needs_room());
+    let needs_room = sole_policy.is_none_or(|it| changes::needs_room(&it.spec.placement));
     let counted = clusters.iter().filter(|_| needs_room);
     let available_replicas = counted.map(|it| (it.name.clone(), available(it))).collect();
     let peers = policies.peers.of(&key.namespace);

@@ -2,10 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::policy::{ActivationPreference, Placement};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{
-    Cluster, Decision, Mode, Placement, Policy, Reason, Request, Target, decide as plan_placement,
-    filter::Omitted, policy::ActivationPreference, workload_affinity::Peer,
+    Cluster, Decision, Mode, Policy, Reason, Request, Target,
+    changes::{has_same_rules, needs_room},
+    decide as plan_placement,
+    filter::Omitted,
+    workload_affinity::Peer,
 };
 use serde_json::Value;
 
@@ -167,7 +171,8 @@ fn plan(
     let binding = seen.binding.as_ref();
     let mode = if rebalance::is_due(binding) {
         Mode::Fresh
-    } else if last_placement(binding).is_some_and(|it| it.has_same_rules(placement, group(binding)))
+    } else if last_placement(binding)
+        .is_some_and(|it| has_same_rules(&it, placement, group(binding)))
     {
         Mode::SameRules
     } else {
@@ -209,7 +214,7 @@ fn plan(
 fn counts_as_replica(template: &Value, placement: &Placement, mode: Mode, copies: usize) -> bool {
     let has_earlier_copies = mode == Mode::SameRules && 1 < copies;
     kogge_sync::pod::is_pod(template)
-        && if placement.is_divided() { !has_earlier_copies } else { placement.needs_room() }
+        && if placement.is_divided() { !has_earlier_copies } else { needs_room(placement) }
 }
 
 fn peers<'a>(seen: &'a Observed, template: &Value, placement: &Placement) -> Vec<&'a Peer> {

@@ -3,8 +3,8 @@
 //! Earlier releases stored overflow affinities and spread by topology without applying them. A
 //! template that they placed ignores these fields until its placement changes or it is rebalanced.
 
+use kogge_api::policy::{Placement, SpreadConstraint};
 use kogge_model::object::annotation;
-use kogge_placement::{Placement, policy::SpreadConstraint};
 use serde_json::Value;
 
 use super::binding::{PLACEMENT_RULES, REBALANCED, has_placement, previous, triggered_at};

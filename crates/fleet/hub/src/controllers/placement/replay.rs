@@ -7,12 +7,17 @@ mod summary;
 
 use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
-use kogge_api::{condition, find_condition, fleet, reason, work::ResourceBinding};
+use kogge_api::{
+    condition, find_condition, fleet,
+    policy::{Placement, PolicySpec},
+    reason,
+    work::ResourceBinding,
+};
 use kogge_model::{
     object::{annotation, name, namespace, text},
     well_known::AFFINITY_NAME,
 };
-use kogge_placement::{Cluster, Placement, Policy, PolicyIndex, PolicySpec, audit};
+use kogge_placement::{Cluster, Policy, PolicyIndex, audit};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 

@@ -146,7 +146,7 @@ fn second_policy_takes_over_only_by_preemption() {
     life.policies[1] = policy("shop", "team", &with(on(&["eu"]), &named));
     life.check("eu=1");
     // The policy that took it over keeps it.
-    life.policies[1].spec.preemption = kogge_placement::policy::Preemption::Never;
+    life.policies[1].spec.preemption = kogge_api::policy::Preemption::Never;
     life.check("eu=1");
     life.policies.remove(1);
     life.check("cn=1 eu=1 us=1");

@@ -5,9 +5,13 @@
 
 use std::sync::Arc;
 
-use kogge_api::{condition, reason};
+use kogge_api::{
+    condition,
+    policy::{Placement, PolicySpec},
+    reason,
+};
 use kogge_model::object::{annotation, text};
-use kogge_placement::{Cluster, Placement, Policy, PolicySpec, Reason};
+use kogge_placement::{Cluster, Policy, Reason};
 use serde_json::{Value, json};
 
 use super::{

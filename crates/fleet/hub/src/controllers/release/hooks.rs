@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::Condition;
+use kogge_api::{Condition, policy::Placement};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, command, object};
-use kogge_placement::{Placement, audit::fits_any};
+use kogge_placement::audit::fits_any;
 use kogge_release::{Action, InstallHook, Stored, Target};
 use kogge_sync::inventory::Id;
 use serde_json::json;

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::policy::ClusterFailover;
+
 use super::*;
-use crate::policy::ClusterFailover;
 
 #[track_caller]
 fn check(placed: &Placed, task: Task, clusters: &[ObservedCluster], want: Option<Change>) {

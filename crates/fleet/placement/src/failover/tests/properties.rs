@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::policy::Toleration;
 use proptest::prelude::*;
 
 use super::{tolerations::tolerating, *};
-use crate::policy::Toleration;
 
 fn any_cluster(index: usize) -> impl Strategy<Value = ObservedCluster> {
     let link = prop_oneof![

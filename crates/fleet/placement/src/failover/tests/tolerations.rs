@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::{ClusterFailover, Toleration};
 use kogge_model::well_known::UNREACHABLE_TAINT;
 
 use super::*;
-use crate::policy::{ClusterFailover, Toleration};
 
 /// A template on `c0` and `c1` that tolerates an unreachable cluster. `None` is forever.
 pub(super) fn tolerating(seconds: Option<i64>) -> Placed {

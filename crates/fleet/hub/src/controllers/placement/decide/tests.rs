@@ -140,7 +140,7 @@ fn failed(others: &[&str]) -> Observed {
     seen.clusters = Arc::new(clusters);
     if let Some(policy) = &mut seen.policy {
         policy.spec.placement.replica_scheduling =
-            Some(kogge_placement::policy::ReplicaScheduling::default());
+            Some(kogge_api::policy::ReplicaScheduling::default());
     }
     seen
 }

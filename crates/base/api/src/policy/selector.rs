@@ -30,7 +30,7 @@ pub enum Operator {
 
 impl LabelSelector {
     /// A label that every match has, and its possible values.
-    pub(crate) fn required(&self) -> Option<(&String, &[String])> {
+    pub fn required(&self) -> Option<(&String, &[String])> {
         let exact = self.match_labels.iter().map(|(key, value)| (key, std::slice::from_ref(value)));
         let listed = self.match_expressions.iter().filter(|it| it.operator == Operator::In);
         exact.chain(listed.map(|it| (&it.key, &it.values[..]))).next()

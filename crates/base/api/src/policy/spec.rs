@@ -1,9 +1,12 @@
 //! The spec of Karmada's propagation policies. Deserializes from `.spec` unchanged.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::Value;
 
-pub use crate::selector::{LabelSelector, Operator, Requirement};
+use super::{LabelSelector, Requirement};
+
+/// Also the type of `ClusterPropagationPolicy`. Neither kind has a status.
+pub type PropagationPolicy = crate::Object<PolicySpec, IgnoredAny>;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -154,14 +157,14 @@ pub struct Placement {
 /// `spec.placement.workloadAffinity`.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct WorkloadAffinity {
+pub struct WorkloadAffinity {
     pub affinity: Option<GroupTerm>,
     pub anti_affinity: Option<GroupTerm>,
 }
 
 #[derive(PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct GroupTerm {
+pub struct GroupTerm {
     pub group_by_label_key: String,
 }
 
@@ -310,7 +313,7 @@ impl PolicySpec {
         self.propagate_deps.unwrap_or_else(|| self.has_application_failover())
     }
 
-    pub(crate) fn has_application_failover(&self) -> bool {
+    pub fn has_application_failover(&self) -> bool {
         self.failover.as_ref().is_some_and(|it| it.application.is_some())
     }
 

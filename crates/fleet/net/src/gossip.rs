@@ -5,6 +5,7 @@ mod run;
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
+use kogge_api::gossip::FleetReport;
 use kogge_gossip::{Counters, MemberInfo, Name, Node, Services, Setup, View};
 use ring::rand::SecureRandom as _;
 use tokio::{
@@ -21,7 +22,6 @@ use crate::{
     links::Links,
     reachability::Reachability,
     relay::{Destination, Relay, RelayResponse, relay_request},
-    report::FleetReport,
     side_stream::view_request,
 };
 

@@ -38,7 +38,5 @@ pub use gossip::{Gossip, Options, StartError};
 pub use hub_connector::{GossipReceiver, HubConnector, HubRoute, Tunnel};
 pub use identity::{Identity, Issued, MemberKey, Trust};
 pub use relay::{Destination, RelayResponse, RelayedStream, connect_elsewhere};
-pub use report::{
-    AmountReport, CapacityReport, FleetReport, LinkReport, MemberReport, ServicesReport,
-};
+pub use report::report;
 pub use tcp::connect;

@@ -16,15 +16,16 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{ConditionStatus::True, condition, find_condition, fleet::Cluster};
+use kogge_api::{
+    ConditionStatus::True, condition, find_condition, fleet::Cluster, gossip::FleetReport,
+};
 use kogge_gossip::{Counters, MemberInfo, Name, State, View};
 use kogge_model::{
     locks,
     names::{HUB_PREFIX, is_hub},
 };
 use kogge_net::{
-    Authority, AuthorityError, FleetReport, Gossip, Identity, Issued, KeyReport, MemberKey,
-    Options, StartError,
+    Authority, AuthorityError, Gossip, Identity, Issued, KeyReport, MemberKey, Options, StartError,
 };
 use tokio::{task::JoinSet, time::MissedTickBehavior};
 
@@ -223,7 +224,7 @@ impl FleetGossip {
     /// The fleet in the view of the hub or of member `from`. `None` if the member does not answer.
     pub async fn report(&self, from: Option<&str>) -> Option<FleetReport> {
         match from {
-            None => self.gossip.view().await.map(FleetReport::from),
+            None => self.gossip.view().await.as_ref().map(kogge_net::report),
             Some(member) => self.gossip.report_of(&Name::new(member)?).await,
         }
     }

@@ -18,7 +18,7 @@ use crate::{
     link_event::LinkEvent,
     links::Links,
     reachability::{Reachability, dial_back_peers, is_refuted},
-    report::FleetReport,
+    report::report,
     side_stream::dial_back_request,
 };
 
@@ -132,7 +132,7 @@ impl Loop {
             }
             LinkEvent::SeedConnected(name) => self.handle(Event::SeedConnected(name)),
             LinkEvent::ViewRequested { answer } => {
-                let report = FleetReport::from(self.view());
+                let report = report(&self.view());
                 let report = serde_json::to_vec(&report).expect("a report is plain JSON");
                 // The peer may have closed the stream meanwhile.
                 let _ = answer.send(report);

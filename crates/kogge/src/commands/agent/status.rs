@@ -16,7 +16,6 @@ use bytes::Bytes;
 use http::{Response, StatusCode};
 use http_body_util::Full;
 use kogge_metrics::{Encode as _, Process, Registry, from_fn};
-use kogge_net::FleetReport;
 use tokio::{net::TcpListener, time::sleep};
 
 use super::{gossip::Listen, metrics::AgentMetrics};
@@ -100,7 +99,7 @@ impl Status {
         let Some(view) = view.await else {
             return text(StatusCode::SERVICE_UNAVAILABLE, "the agent does not gossip yet");
         };
-        match serde_json::to_string(&FleetReport::from(view)) {
+        match serde_json::to_string(&kogge_net::report(&view)) {
             Ok(report) => text(StatusCode::OK, report),
             Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
         }

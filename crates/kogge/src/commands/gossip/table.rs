@@ -1,10 +1,10 @@
 //! Formats a gossip report as a table.
 
+use kogge_api::gossip::{AmountReport, CapacityReport, FleetReport, MemberReport, ServicesReport};
 use kogge_model::{
     names::is_hub,
     text::{self, count},
 };
-use kogge_net::{AmountReport, CapacityReport, FleetReport, MemberReport, ServicesReport};
 
 /// The fleet detects failed clusters only if others can connect to this many of its agents.
 pub const MIN_DIALABLE: usize = 3;
@@ -131,8 +131,9 @@ fn age(seconds: f64) -> String {
 mod tests {
     use std::collections::BTreeMap;
 
+    use kogge_api::gossip::LinkReport;
+
     use super::*;
-    use kogge_net::LinkReport;
 
     fn member(name: &str) -> MemberReport {
         MemberReport {

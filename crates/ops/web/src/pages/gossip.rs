@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use kogge_api::gossip::{FleetReport, MemberReport};
 use kogge_client::encode;
 use kogge_model::{command, text::count};
-use kogge_net::{FleetReport, MemberReport};
 use maud::{Markup, html};
 
 use crate::{

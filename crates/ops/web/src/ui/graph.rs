@@ -2,8 +2,7 @@
 
 use std::{collections::BTreeMap, f64::consts::TAU};
 
-use kogge_api::condition;
-use kogge_net::MemberReport;
+use kogge_api::{condition, gossip::MemberReport};
 use maud::{Markup, html};
 
 use crate::{

@@ -1,7 +1,7 @@
 //! The rules for an agent: its machine, its hub and its cluster.
 
 use jiff::Timestamp;
-use kogge_net::FleetReport;
+use kogge_api::gossip::FleetReport;
 
 use super::{
     VERSION, clusters,

@@ -5,13 +5,13 @@ use std::path::Path;
 use anyhow::anyhow;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
+use kogge_api::gossip::FleetReport;
 use kogge_client::Client;
 use kogge_hub::{
     diagnosis::{self, Rights},
     pull::GOSSIP_PATH,
 };
 use kogge_model::{Resource, object, well_known::KUBE_SYSTEM};
-use kogge_net::FleetReport;
 use serde_json::json;
 
 use super::{

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use kogge_api::fleet::Cluster;
+use kogge_api::{fleet::Cluster, gossip::FleetReport};
 use kogge_client::{Client, Error, Fault, encode};
 use kogge_hub::{
     Recovering,
@@ -12,7 +12,6 @@ use kogge_hub::{
     pull::{GOSSIP_PATH, RECOVERY_PATH},
 };
 use kogge_model::{Resource, object};
-use kogge_net::FleetReport;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

@@ -42,6 +42,7 @@ pub struct FederationMember {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<LocalReference>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(rename = "insecureSkipTLSVerification")]
     pub insecure_skip_tls_verification: bool,
 }
 

@@ -343,6 +343,11 @@ fn wanted(member: &FederationMember) -> BTreeMap<String, Value> {
 fn difference(cluster: &Cluster, member: &FederationMember) -> Option<Value> {
     let is = json!(cluster.spec);
     let mut wanted = wanted(member);
+    // The hub has reached this cluster with its certificate. Without the check, it would hold back
+    // the cluster's credentials.
+    if !cluster.status.kubernetes_version.is_empty() {
+        wanted.remove("insecureSkipTLSVerification");
+    }
     // Credentials from `kogge join` come with their own address.
     if cluster.spec.secret_ref.is_none() || member.secret_ref.is_some() {
         wanted.insert("apiEndpoint".to_owned(), member.url.clone().into());

@@ -143,6 +143,21 @@ fn each_member_becomes_a_cluster_without_owner_and_finalizer() {
 }
 
 #[test]
+fn member_skips_the_certificate_check_unless_the_hub_has_reached_it_with_one() {
+    let member = json!({"name": "a", "url": "https://a.example.com",
+        "insecureSkipTLSVerification": true});
+    let fed =
+        || serde_json::from_value(json!({"metadata": {"name": "fed"}, "members": [member]})).ok();
+    let mut unreached = cluster("a", Some("fed"));
+    check_idle(&seen(fed(), &[unreached.clone()]));
+    unreached.status = ClusterStatus::default();
+    for before in [seen(fed(), &[]), seen(fed(), &[unreached])] {
+        let effects = decide(&before);
+        assert!(play(before, &effects).clusters["a"].spec.insecure_skip_tls_verification);
+    }
+}
+
+#[test]
 fn joined_cluster_keeps_its_address() {
     let mut it = cluster("a", Some("fed"));
     it.spec.api_endpoint = "https://10.0.0.1:6443".into();

@@ -18,6 +18,7 @@ const CORE: &[(&str, &[&str])] = &[
     ("goyaml", &[]),
     ("sops", &["goyaml"]),
     ("cel", &[]),
+    ("derive", &[]),
 ];
 
 /// The crates above, each with the crates that it may use besides ring 0. The binary and xtask may

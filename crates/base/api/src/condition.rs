@@ -4,6 +4,8 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::schema::{HasSchema, conditions};
+
 // Types of conditions of many kinds.
 pub const READY: &str = "Ready";
 pub const RECONCILING: &str = "Reconciling";
@@ -38,25 +40,31 @@ pub const DELIVERED: &str = "Delivered";
 pub const PRUNE_HELD: &str = "PruneHeld";
 pub const REMOVAL_HELD: &str = "RemovalHeld";
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// A condition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(required(&["type"]), list(conditions))]
 pub struct Condition {
+    /// Type of the condition, in CamelCase.
     #[serde(rename = "type")]
     pub kind: String,
+    /// Whether the condition holds.
     pub status: ConditionStatus,
-    /// One word in CamelCase.
+    /// Reason of the status, as one word in CamelCase.
     #[serde(default)]
     pub reason: String,
+    /// Details about the status.
     #[serde(default)]
     pub message: String,
-    /// Whole seconds, as Kubernetes writes times.
+    /// Time of the last change of status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_transition_time: Option<Timestamp>,
+    /// Generation that this condition describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 pub enum ConditionStatus {
     True,
     False,

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::schema::HasSchema;
+
 /// An object with a spec and a status.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -61,29 +63,43 @@ pub struct OwnerReference {
     pub block_owner_deletion: Option<bool>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LabelSelector {
+    /// Labels and their values. All must match.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("Value."))]
     pub match_labels: BTreeMap<String, String>,
+    /// Requirements. All must hold.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub match_expressions: Vec<LabelSelectorRequirement>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A requirement for one label.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(required(&["key", "operator"]))]
 pub struct LabelSelectorRequirement {
+    /// Label key.
     pub key: String,
+    /// Operator.
+    #[schema(words(&["In", "NotIn", "Exists", "DoesNotExist"]))]
     pub operator: String,
+    /// Values for In and NotIn.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Value."))]
     pub values: Vec<String>,
 }
 
 /// A reference by name. Some fields also allow a namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(required(&["name"]))]
 pub struct LocalReference {
+    /// Name of the object.
+    #[schema(not_empty)]
     pub name: String,
+    /// Namespace of the object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
 }

@@ -3,10 +3,12 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::meta::Object;
-use crate::row::{Column, Row};
-use crate::schema::{Schema, count, integer, list, object, one_of, root, text, time};
-use crate::work::ObjectReference;
+use crate::{
+    meta::Object,
+    row::{Column, Row},
+    schema::{HasSchema, Schema, list, object, root, text},
+    work::ObjectReference,
+};
 
 pub const GROUP: &str = "apps.karmada.io";
 pub const API_VERSION: &str = "apps.karmada.io/v1alpha1";
@@ -14,34 +16,50 @@ pub const KIND: &str = "WorkloadRebalancer";
 
 pub type WorkloadRebalancer = Object<RebalancerSpec, RebalancerStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// The request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["workloads"]))]
 pub struct RebalancerSpec {
+    /// Workloads to place anew.
+    #[schema(with(|about| list(about, workload()).at_least_one()))]
     pub workloads: Vec<ObjectReference>,
+    /// Time from finishTime until the hub deletes this object. By default it stays.
+    #[schema(range(0, 2_147_483_647))]
     pub ttl_seconds_after_finished: Option<u32>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The results.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RebalancerStatus {
+    /// Result for each workload.
     pub observed_workloads: Vec<ObservedWorkload>,
+    /// Generation that this status describes.
     pub observed_generation: i64,
+    /// Time when every workload had a result.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub finish_time: Option<Timestamp>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A result.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(default)]
+#[schema(required(&["workload", "result"]))]
 pub struct ObservedWorkload {
+    /// A workload on the hub.
+    #[schema(with(|_| workload()))]
     pub workload: ObjectReference,
-    /// `Successful` or `Failed`.
+    /// Whether the binding received the request.
+    #[schema(words(&["Successful", "Failed"]))]
     pub result: String,
+    /// Reason of a failure: ReferencedBindingNotFound.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }
 
 pub(crate) fn rows() -> Vec<Row> {
-    let fields = [("spec", spec()), ("status", status())];
+    let fields = [("spec", RebalancerSpec::schema()), ("status", RebalancerStatus::schema())];
     vec![Row {
         group: GROUP,
         version: "v1alpha1",
@@ -66,28 +84,4 @@ fn workload() -> Schema {
         ("namespace", text("Namespace of the workload. Required for namespaced kinds.")),
     ];
     object("A workload on the hub.", fields).required(&["apiVersion", "kind", "name"])
-}
-
-fn spec() -> Schema {
-    let ttl = count("Time from finishTime until the hub deletes this object. By default it stays.");
-    let fields = [
-        ("workloads", list("Workloads to place anew.", workload()).at_least_one()),
-        ("ttlSecondsAfterFinished", ttl.range(0, i64::from(i32::MAX))),
-    ];
-    object("The request.", fields).required(&["workloads"])
-}
-
-fn status() -> Schema {
-    let result = [
-        ("workload", workload()),
-        ("result", one_of("Whether the binding received the request.", &["Successful", "Failed"])),
-        ("reason", text("Reason of a failure: ReferencedBindingNotFound.")),
-    ];
-    let result = object("A result.", result).required(&["workload", "result"]);
-    let fields = [
-        ("observedWorkloads", list("Result for each workload.", result)),
-        ("observedGeneration", integer("Generation that this status describes.")),
-        ("finishTime", time("Time when every workload had a result.")),
-    ];
-    object("The results.", fields)
 }

@@ -3,13 +3,13 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 
-use crate::fleet::affinity_schema;
-use crate::policy::resource_selectors;
-use crate::row::{Column, Row};
-use crate::schema::{
-    Schema, boolean, conditions, count, duration, integer, list, object, one_of, root, text, time,
+use crate::{
+    Condition,
+    fleet::affinity_schema,
+    policy::resource_selectors,
+    row::{Column, Row},
+    schema::{HasSchema, Schema, boolean, duration, list, object, root, text},
 };
-use crate::{Condition, reason};
 
 pub const GROUP: &str = "kogge.dev";
 pub const API_VERSION: &str = "kogge.dev/v1alpha1";
@@ -19,22 +19,33 @@ pub const CLUSTER_KIND: &str = "ClusterStagedRollout";
 /// Also the type of `ClusterStagedRollout`. The typed spec is in `kogge-placement`.
 pub type StagedRollout = crate::Object<IgnoredAny, RolloutStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The revisions and their progress. Only the hub writes it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RolloutStatus {
+    /// Generation that this status describes.
     pub observed_generation: i64,
+    /// State of the newest revision.
     pub phase: Phase,
-    /// The newest revision. Revisions count from 1, and 0 stands for none.
+    /// Newest revision: the objects as they are on the hub.
+    ///
+    /// Revisions count from 1, and 0 stands for none.
     pub revision: u32,
+    /// Last revision that has passed all stages.
     pub stable_revision: u32,
+    /// Revision that an undo restores after completion, or 0.
     pub previous_revision: u32,
+    /// Changes of the newest revision.
+    #[schema(each("An object and its change."))]
     pub changes: Vec<String>,
+    /// Revision of each stage.
     pub stages: Vec<StageStatus>,
+    /// Last stage that has received the newest revision.
     pub progress: Option<Progress>,
     pub conditions: Vec<Condition>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 pub enum Phase {
     #[default]
     Progressing,
@@ -52,21 +63,29 @@ impl Phase {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A stage.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(default)]
 pub struct StageStatus {
+    /// Name of the stage.
     pub name: String,
+    /// Revision that its clusters get.
     pub revision: u32,
+    /// Number of its clusters.
     pub clusters: usize,
 }
 
 /// The state of the last stage that has received the newest revision.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Progress {
+    /// Name of the stage.
     pub stage: String,
+    /// Whether the stage is healthy.
     pub healthy: bool,
+    /// Time when the stage began, or when its health changed.
     pub since: Timestamp,
+    /// Number of times that the stage became unhealthy during its soak.
     pub relapses: u32,
 }
 
@@ -155,7 +174,9 @@ pub(crate) fn rows() -> Vec<Row> {
         namespaced: true,
         has_status: true,
         read_only: false,
-        schema: root(about, [("spec", spec()), ("status", status())]).required(&["spec"]).build(),
+        schema: root(about, [("spec", spec()), ("status", RolloutStatus::schema())])
+            .required(&["spec"])
+            .build(),
         columns: vec![
             Column::integer("Revision", ".status.revision"),
             Column::text("Phase", ".status.phase"),
@@ -189,32 +210,4 @@ fn spec() -> Schema {
         ("stages", list(stages, object("A stage.", stage).required(&["name"])).at_least_one()),
     ];
     object("The objects and the stages.", fields).required(&["stages"])
-}
-
-fn status() -> Schema {
-    let stage = [
-        ("name", text("Name of the stage.")),
-        ("revision", count("Revision that its clusters get.")),
-        ("clusters", count("Number of its clusters.")),
-    ];
-    let progress = [
-        ("stage", text("Name of the stage.")),
-        ("healthy", boolean("Whether the stage is healthy.")),
-        ("since", time("Time when the stage began, or when its health changed.")),
-        ("relapses", count("Number of times that the stage became unhealthy during its soak.")),
-    ];
-    let phases =
-        ["Progressing", "Soaking", reason::WAITING_FOR_APPROVAL, "Stopped", "Undone", "Complete"];
-    let fields = [
-        ("observedGeneration", integer("Generation that this status describes.")),
-        ("phase", one_of("State of the newest revision.", &phases)),
-        ("revision", count("Newest revision: the objects as they are on the hub.")),
-        ("stableRevision", count("Last revision that has passed all stages.")),
-        ("previousRevision", count("Revision that an undo restores after completion, or 0.")),
-        ("changes", list("Changes of the newest revision.", text("An object and its change."))),
-        ("stages", list("Revision of each stage.", object("A stage.", stage))),
-        ("progress", object("Last stage that has received the newest revision.", progress)),
-        ("conditions", conditions()),
-    ];
-    object("The revisions and their progress. Only the hub writes it.", fields)
 }

@@ -1,7 +1,54 @@
-//! Builders for structural schemas. Each takes the description first, which `kubectl explain`
-//! shows.
+//! Structural schemas. A type derives [`HasSchema`]. The builders serve the kinds and fields that
+//! have no type of their own. Each takes the description first, which `kubectl explain` shows.
 
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+pub(crate) use kogge_derive::HasSchema;
 use serde_json::{Map, Value, json};
+
+use crate::{Condition, LabelSelector};
+
+/// A type with a schema. The field that has the type gives the description.
+pub(crate) trait HasSchema {
+    fn schema() -> Schema;
+
+    /// The schema of a list of this type.
+    fn list() -> Schema {
+        list("", Self::schema())
+    }
+}
+
+macro_rules! has_schema {
+    ($($type:ty => $builder:ident),*) => {$(
+        impl HasSchema for $type {
+            fn schema() -> Schema {
+                $builder("")
+            }
+        }
+    )*};
+}
+
+has_schema!(String => text, bool => boolean, i64 => integer, u32 => count, usize => count);
+has_schema!(Timestamp => time, Value => anything);
+
+impl<T: HasSchema> HasSchema for Option<T> {
+    fn schema() -> Schema {
+        T::schema()
+    }
+}
+
+impl<T: HasSchema> HasSchema for Vec<T> {
+    fn schema() -> Schema {
+        T::list()
+    }
+}
+
+impl<T: HasSchema> HasSchema for BTreeMap<String, T> {
+    fn schema() -> Schema {
+        map("", T::schema())
+    }
+}
 
 /// A schema under construction.
 #[derive(Clone, Debug)]
@@ -21,7 +68,7 @@ pub(crate) fn time(about: &str) -> Schema {
 
 /// A Go duration, as `1m30s`.
 pub(crate) fn duration(about: &str) -> Schema {
-    text(about).with("pattern", r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$")
+    text(about).duration()
 }
 
 pub(crate) fn integer(about: &str) -> Schema {
@@ -38,7 +85,7 @@ pub(crate) fn boolean(about: &str) -> Schema {
 }
 
 pub(crate) fn one_of(about: &str, words: &[&str]) -> Schema {
-    text(about).with("enum", words.to_vec())
+    text(about).words(words)
 }
 
 /// A quantity, as `500m` or `16Gi`; a bare number is accepted.
@@ -46,6 +93,11 @@ pub(crate) fn quantity(about: &str) -> Schema {
     let mut schema = Schema(Map::new()).with("description", about);
     schema = schema.with("x-kubernetes-int-or-string", true);
     schema.with("anyOf", json!([{"type": "integer"}, {"type": "string"}]))
+}
+
+/// Quantities by the name of their resource.
+pub(crate) fn quantities(about: &str) -> Schema {
+    map(about, quantity("Amount."))
 }
 
 pub(crate) fn list(about: &str, item: Schema) -> Schema {
@@ -56,9 +108,7 @@ pub(crate) fn list(about: &str, item: Schema) -> Schema {
 /// fields.
 pub(crate) fn list_by(about: &str, key: &str, item: Schema) -> Schema {
     let item = if item.0.contains_key("required") { item } else { item.required(&[key]) };
-    list(about, item)
-        .with("x-kubernetes-list-type", "map")
-        .with("x-kubernetes-list-map-keys", json!([key]))
+    list(about, item).keyed(key)
 }
 
 pub(crate) fn map(about: &str, item: Schema) -> Schema {
@@ -83,6 +133,40 @@ impl Schema {
     fn with(mut self, key: &str, value: impl Into<Value>) -> Self {
         self.0.insert(key.to_owned(), value.into());
         self
+    }
+
+    pub fn about(self, about: &str) -> Self {
+        self.with("description", about)
+    }
+
+    /// Describes the items of a list, or the values of a map.
+    pub fn each(mut self, about: &str) -> Self {
+        let key = if self.0.contains_key("items") { "items" } else { "additionalProperties" };
+        self.0[key]["description"] = about.into();
+        self
+    }
+
+    /// Makes a field of the items the unique key of a list.
+    pub fn keyed(self, key: &str) -> Self {
+        self.with("x-kubernetes-list-type", "map").with("x-kubernetes-list-map-keys", json!([key]))
+    }
+
+    pub fn duration(self) -> Self {
+        self.pattern(r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$")
+    }
+
+    pub fn words(self, words: &[&str]) -> Self {
+        self.with("enum", words.to_vec())
+    }
+
+    /// Takes the fields of another object. It must come before the own fields.
+    pub fn flatten(self, mut other: Self) -> Self {
+        self.with("properties", other.0["properties"].take())
+    }
+
+    /// Adds a field that the type lacks, since kogge does not read it.
+    pub fn field(self, name: &str, schema: Self) -> Self {
+        self.fields([(name, schema)])
     }
 
     /// Adds fields to an object.
@@ -133,85 +217,14 @@ pub(crate) fn root<const N: usize>(about: &str, fields: [(&str, Schema); N]) -> 
 }
 
 pub(crate) fn conditions() -> Schema {
-    list_by(
-        "Conditions of this object, one for each type.",
-        "type",
-        object(
-            "A condition.",
-            [
-                ("type", text("Type of the condition, in CamelCase.")),
-                ("status", one_of("Whether the condition holds.", &["True", "False", "Unknown"])),
-                ("reason", text("Reason of the status, as one word in CamelCase.")),
-                ("message", text("Details about the status.")),
-                ("lastTransitionTime", time("Time of the last change of status.")),
-                ("observedGeneration", integer("Generation that this condition describes.")),
-            ],
-        ),
-    )
+    list_by("Conditions of this object, one for each type.", "type", Condition::schema())
 }
 
 pub(crate) fn label_selector(about: &str) -> Schema {
-    object(
-        about,
-        [
-            ("matchLabels", map("Labels and their values. All must match.", text("Value."))),
-            (
-                "matchExpressions",
-                list(
-                    "Requirements. All must hold.",
-                    object(
-                        "A requirement for one label.",
-                        [
-                            ("key", text("Label key.")),
-                            (
-                                "operator",
-                                one_of("Operator.", &["In", "NotIn", "Exists", "DoesNotExist"]),
-                            ),
-                            ("values", list("Values for In and NotIn.", text("Value."))),
-                        ],
-                    )
-                    .required(&["key", "operator"]),
-                ),
-            ),
-        ],
-    )
-}
-
-pub(crate) fn taints(about: &str) -> Schema {
-    list(
-        about,
-        object(
-            "A taint. It keeps workloads away that do not tolerate it.",
-            [
-                ("key", text("Taint key.")),
-                ("value", text("Taint value.")),
-                (
-                    "effect",
-                    one_of(
-                        "Effect on workloads that do not tolerate the taint.",
-                        &["NoSchedule", "PreferNoSchedule", "NoExecute"],
-                    ),
-                ),
-                ("timeAdded", time("Time when the taint was added.")),
-            ],
-        )
-        .required(&["key", "effect"]),
-    )
+    LabelSelector::schema().about(about)
 }
 
 /// A reference to an object by name, in the same namespace.
 pub(crate) fn local_reference(about: &str) -> Schema {
     object(about, [("name", text("Name of the object.").not_empty())]).required(&["name"])
-}
-
-/// A reference to a namespaced object.
-pub(crate) fn reference(about: &str) -> Schema {
-    object(
-        about,
-        [
-            ("name", text("Name of the object.").not_empty()),
-            ("namespace", text("Namespace of the object.")),
-        ],
-    )
-    .required(&["name"])
 }

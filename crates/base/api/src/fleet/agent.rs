@@ -2,44 +2,35 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::schema::{Schema, count, list, object, text};
+use crate::schema::HasSchema;
 
 /// Empty fields are written too, so that a merge patch clears them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AgentSummary {
+    /// Addresses of the API server.
     pub api_servers: Vec<ApiServerAddress>,
-    /// PEM. Only a server with a certificate of this authority counts as the cluster's.
+    /// Authority of the API server's certificate, as PEM.
+    ///
+    /// Only a server with a certificate of this authority counts as the cluster's.
     pub certificate_authority: String,
-    /// The time in which another agent replaces a lost one. 0 if none does.
+    /// Time in which another agent replaces a lost one.
+    ///
+    /// It is 0 if none does.
     pub takeover_seconds: u32,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// An address.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ApiServerAddress {
-    /// `host:port`
+    /// Host and port.
     pub address: String,
-    /// The name that the server's certificate must have.
+    /// Name in the server's certificate.
     pub server_name: String,
 }
 
 impl AgentSummary {
     /// The most addresses of one cluster. Members try all of them at the same time.
     pub const MAX_ADDRESSES: usize = 4;
-}
-
-pub(super) fn schema() -> Schema {
-    let address = [
-        ("address", text("Host and port.")),
-        ("serverName", text("Name in the server's certificate.")),
-    ];
-    object(
-        "Facts from an agent that dials the hub. The hub uses them while the agent is silent.",
-        [
-            ("apiServers", list("Addresses of the API server.", object("An address.", address))),
-            ("certificateAuthority", text("Authority of the API server's certificate, as PEM.")),
-            ("takeoverSeconds", count("Time in which another agent replaces a lost one.")),
-        ],
-    )
 }

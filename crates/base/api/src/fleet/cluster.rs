@@ -5,47 +5,66 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::agent::{self, AgentSummary};
-use crate::Condition;
-use crate::meta::{LabelSelector, LocalReference, Object};
-use crate::row::{Column, Row};
-use crate::schema::{
-    Schema, boolean, conditions, count, integer, label_selector, list, map, object, one_of,
-    quantity, reference, root, taints, text,
+use super::agent::AgentSummary;
+use crate::{
+    Condition,
+    meta::{LabelSelector, LabelSelectorRequirement, LocalReference, Object},
+    row::{Column, Row},
+    schema::{HasSchema, Schema, integer, list, object, one_of, quantities, quantity, root, text},
 };
 
 pub type Cluster = Object<ClusterSpec, ClusterStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Connection to the cluster, and its properties.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterSpec {
-    /// Uid of the cluster's kube-system namespace. It prevents a cluster from joining twice.
+    /// Uid of the cluster's kube-system namespace.
+    ///
+    /// It prevents a cluster from joining twice.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub id: String,
+    /// Push: the hub dials the cluster. Pull: the cluster's agent dials the hub.
+    #[schema(default("Push"))]
     pub sync_mode: SyncMode,
+    /// URL of the cluster's API.
     #[serde(rename = "apiEndpoint", skip_serializing_if = "String::is_empty")]
     pub api_endpoint: String,
+    /// Secret with token and caBundle, or kubeconfig.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<LocalReference>,
+    /// Secret with a token that may impersonate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub impersonator_secret_ref: Option<LocalReference>,
+    /// Do not check the cluster's certificate.
     #[serde(rename = "insecureSkipTLSVerification", skip_serializing_if = "std::ops::Not::not")]
     pub insecure_skip_tls_verification: bool,
+    /// URL of a proxy to the cluster.
     #[serde(rename = "proxyURL", skip_serializing_if = "String::is_empty")]
     pub proxy_url: String,
+    /// Headers for the proxy.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("Value."))]
     pub proxy_header: BTreeMap<String, String>,
+    /// Provider of the cluster's machines.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub provider: String,
+    /// Region of the cluster.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub region: String,
-    /// Deprecated upstream in favour of `zones`. Read, but never written.
+    /// Deprecated: use zones.
+    ///
+    /// kogge reads it, and never writes it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub zone: String,
+    /// Zones of the cluster's nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Zone."))]
     pub zones: Vec<String>,
+    /// Taints of the cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub taints: Vec<Taint>,
+    /// Grades of node sizes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub resource_models: Vec<ResourceModel>,
 }
@@ -58,7 +77,7 @@ impl ClusterSpec {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 pub enum SyncMode {
     /// The hub dials the cluster.
     #[default]
@@ -67,81 +86,113 @@ pub enum SyncMode {
     Pull,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A taint. It keeps workloads away that do not tolerate it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["key", "effect"]))]
 pub struct Taint {
+    /// Taint key.
     pub key: String,
+    /// Taint value.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub value: String,
+    /// Effect on workloads that do not tolerate the taint.
+    #[schema(words(&["NoSchedule", "PreferNoSchedule", "NoExecute"]))]
     pub effect: String,
+    /// Time when the taint was added.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_added: Option<Timestamp>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A grade.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ResourceModel {
+    /// Number of the grade.
+    #[schema(with(integer))]
     pub grade: u32,
+    /// Capacity of a node of this grade.
     pub ranges: Vec<ResourceModelRange>,
 }
 
-/// Quantities as text.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A range.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ResourceModelRange {
+    /// Name of the resource.
     pub name: String,
+    /// Smallest capacity, included.
+    #[schema(with(quantity))]
     pub min: String,
+    /// Largest capacity, excluded.
+    #[schema(with(quantity))]
     pub max: String,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Last report of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterStatus {
+    /// Version of the cluster's API server.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kubernetes_version: String,
+    /// APIs that the cluster serves.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub api_enablements: Vec<ApiEnablement>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
+    /// Number of nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_summary: Option<NodeSummary>,
+    /// Resources of all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resource_summary: Option<ResourceSummary>,
+    /// Facts from an agent that dials the hub. The hub uses them while the agent is silent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<AgentSummary>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// An API.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ApiEnablement {
-    /// For example `v1` or `apps/v1`.
+    /// Group and version.
     pub group_version: String,
+    /// Resources of this version.
     pub resources: Vec<ApiResource>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A resource.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ApiResource {
+    /// Plural name.
     pub name: String,
+    /// Kind.
     pub kind: String,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeSummary {
+    /// All nodes.
     pub total_num: u32,
+    /// Ready nodes.
     pub ready_num: u32,
 }
 
 /// Quantities as text, by resource name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ResourceSummary {
-    /// The capacity of all schedulable nodes.
+    /// Capacity for pods.
+    #[schema(with(quantities))]
     pub allocatable: BTreeMap<String, String>,
-    /// The requests of pods without a node.
+    /// Requests of pods that wait for a node.
+    #[schema(with(quantities))]
     pub allocating: BTreeMap<String, String>,
-    /// The requests of pods on nodes.
+    /// Requests of pods on nodes.
+    #[schema(with(quantities))]
     pub allocated: BTreeMap<String, String>,
 }
 
@@ -157,9 +208,12 @@ pub(super) fn row() -> Row {
         namespaced: false,
         has_status: true,
         read_only: false,
-        schema: root("A member cluster of the fleet.", [("spec", spec()), ("status", status())])
-            .required(&["spec"])
-            .build(),
+        schema: root(
+            "A member cluster of the fleet.",
+            [("spec", ClusterSpec::schema()), ("status", ClusterStatus::schema())],
+        )
+        .required(&["spec"])
+        .build(),
         columns: vec![
             Column::text("Version", ".status.kubernetesVersion"),
             Column::text("Mode", ".spec.syncMode"),
@@ -174,136 +228,41 @@ pub(super) fn row() -> Row {
     }
 }
 
-fn spec() -> Schema {
-    object(
-        "Connection to the cluster, and its properties.",
-        [
-            ("id", text("Uid of the cluster's kube-system namespace.")),
-            (
-                "syncMode",
-                one_of(
-                    "Push: the hub dials the cluster. Pull: the cluster's agent dials the hub.",
-                    &["Push", "Pull"],
-                )
-                .default("Push"),
-            ),
-            ("apiEndpoint", text("URL of the cluster's API.")),
-            ("secretRef", reference("Secret with token and caBundle, or kubeconfig.")),
-            ("impersonatorSecretRef", reference("Secret with a token that may impersonate.")),
-            ("insecureSkipTLSVerification", boolean("Do not check the cluster's certificate.")),
-            ("proxyURL", text("URL of a proxy to the cluster.")),
-            ("proxyHeader", map("Headers for the proxy.", text("Value."))),
-            ("provider", text("Provider of the cluster's machines.")),
-            ("region", text("Region of the cluster.")),
-            ("zone", text("Deprecated: use zones.")),
-            ("zones", list("Zones of the cluster's nodes.", text("Zone."))),
-            ("taints", taints("Taints of the cluster.")),
-            ("resourceModels", resource_models()),
-        ],
-    )
-}
-
-fn resource_models() -> Schema {
-    let range = [
-        ("name", text("Name of the resource.")),
-        ("min", quantity("Smallest capacity, included.")),
-        ("max", quantity("Largest capacity, excluded.")),
-    ];
-    let model = [
-        ("grade", integer("Number of the grade.")),
-        ("ranges", list("Capacity of a node of this grade.", object("A range.", range))),
-    ];
-    list("Grades of node sizes.", object("A grade.", model))
-}
-
-fn status() -> Schema {
-    let resource = [("name", text("Plural name.")), ("kind", text("Kind."))];
-    let enablement = [
-        ("groupVersion", text("Group and version.")),
-        ("resources", list("Resources of this version.", object("A resource.", resource))),
-    ];
-    let amounts = |about: &str| map(about, quantity("Amount."));
-    object(
-        "Last report of the cluster.",
-        [
-            ("kubernetesVersion", text("Version of the cluster's API server.")),
-            (
-                "apiEnablements",
-                list("APIs that the cluster serves.", object("An API.", enablement)),
-            ),
-            ("conditions", conditions()),
-            ("agent", agent::schema()),
-            (
-                "nodeSummary",
-                object(
-                    "Number of nodes.",
-                    [("totalNum", count("All nodes.")), ("readyNum", count("Ready nodes."))],
-                ),
-            ),
-            (
-                "resourceSummary",
-                object(
-                    "Resources of all nodes.",
-                    [
-                        ("allocatable", amounts("Capacity for pods.")),
-                        ("allocating", amounts("Requests of pods that wait for a node.")),
-                        ("allocated", amounts("Requests of pods on nodes.")),
-                    ],
-                ),
-            ),
-        ],
-    )
-}
-
-/// The schema of `clusterAffinity`. A cluster must match every part. Without any part, all clusters
-/// match.
 pub(crate) fn affinity_schema(about: &str) -> Schema {
-    let expression = [
-        ("key", one_of("Field.", &["provider", "region", "zone"])),
-        ("operator", one_of("Operator.", &["In", "NotIn", "Exists", "DoesNotExist"])),
-        ("values", list("Values for In and NotIn.", text("Value."))),
-    ];
-    object(
-        about,
-        [
-            ("clusterNames", list("Only these clusters.", text("Name of a cluster."))),
-            ("exclude", list("Never these clusters.", text("Name of a cluster."))),
-            ("labelSelector", label_selector("Only clusters with these labels.")),
-            (
-                "fieldSelector",
-                object(
-                    "Only clusters with these fields.",
-                    [(
-                        "matchExpressions",
-                        list(
-                            "Requirements. All must hold.",
-                            object("A requirement.", expression).required(&["key", "operator"]),
-                        ),
-                    )],
-                ),
-            ),
-        ],
-    )
+    ClusterAffinity::schema().about(about)
 }
 
-/// The type of `clusterAffinity`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+fn field_requirements(about: &str) -> Schema {
+    let requirement = LabelSelectorRequirement::schema().about("A requirement.");
+    list(about, requirement.field("key", one_of("Field.", &["provider", "region", "zone"])))
+}
+
+/// A cluster must match every part. Without any part, all clusters match.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterAffinity {
+    /// Only these clusters.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Name of a cluster."))]
     pub cluster_names: Vec<String>,
+    /// Never these clusters.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Name of a cluster."))]
     pub exclude: Vec<String>,
+    /// Only clusters with these labels.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub label_selector: Option<LabelSelector>,
+    /// Only clusters with these fields.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field_selector: Option<FieldSelector>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FieldSelector {
-    pub match_expressions: Vec<crate::LabelSelectorRequirement>,
+    /// Requirements. All must hold.
+    #[schema(with(field_requirements))]
+    pub match_expressions: Vec<LabelSelectorRequirement>,
 }
 
 pub(crate) fn toleration_schema() -> Schema {

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::meta::{LocalReference, ObjectMeta};
-use crate::row::{Column, Row};
-use crate::schema::{
-    boolean, conditions, count, integer, list, list_by, map, object, one_of, reference, root, text,
-    time,
+use crate::{
+    Condition,
+    meta::{LocalReference, ObjectMeta, is_zero},
+    row::{Column, Row},
+    schema::{HasSchema, list_by, root},
 };
-use crate::{Condition, meta::is_zero};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -23,63 +22,86 @@ pub struct Federation {
     pub status: FederationStatus,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A member cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(required(&["name", "url"]))]
 pub struct FederationMember {
+    /// Name of the Cluster.
+    #[schema(pattern("^[a-z0-9]([-a-z0-9]{0,46}[a-z0-9])?$"))]
     pub name: String,
-    /// URL of the member's API.
+    /// URL of the API, as https://host:port.
+    #[schema(pattern("^https?://.+$"))]
     pub url: String,
+    /// Region of the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
+    /// Zone of the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
+    /// Provider of the cluster's machines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<String>,
     /// Labels of the Cluster.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("Value."))]
     pub labels: BTreeMap<String, String>,
-    /// A Secret with `token` and `caBundle`, or `kubeconfig`.
+    /// Secret with token and caBundle, or kubeconfig. The default namespace is kogge-system.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<LocalReference>,
+    /// Do not check the member's certificate. For tests.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[serde(rename = "insecureSkipTLSVerification")]
     pub insecure_skip_tls_verification: bool,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// State of the fleet.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FederationStatus {
+    /// Generation that this status is about.
     #[serde(skip_serializing_if = "is_zero")]
     pub observed_generation: i64,
-    /// Ready and all members, as text: `2/3`.
+    /// Ready and all members, as 2/3.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub ready: String,
+    /// Number of members.
     pub total_members: u32,
+    /// Number of ready members.
     pub ready_members: u32,
+    /// State of each member, in the order of the list.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(keyed("name"))]
     pub members: Vec<MemberStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// State of a member.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(required(&["name"]))]
 pub struct MemberStatus {
+    /// Name of the member.
     pub name: String,
+    /// State.
     pub state: MemberState,
-    /// One word in CamelCase, such as `NoCredentials`.
+    /// Reason, as one word such as NoCredentials.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
+    /// The problem, and the command that helps.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
+    /// Last contact of the hub or another member with it, to the minute.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_seen: Option<Timestamp>,
-    /// The observers at that time: `hub`, and other members by name.
+    /// The hub or members that had this contact.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Name."))]
     pub seen_by: Vec<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 pub enum MemberState {
     /// Not usable yet. The reason names the missing part.
     Pending,
@@ -103,7 +125,7 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "List of the clusters in a fleet. The hub creates a Cluster for each member.",
-            [("members", members()), ("status", status())],
+            [("members", members()), ("status", FederationStatus::schema())],
         )
         .build(),
         columns: vec![
@@ -120,74 +142,6 @@ fn members() -> crate::schema::Schema {
         "Member clusters. If you remove one from the list, its workloads move to other clusters as far \
          as their policies allow, and it leaves the fleet.",
         "name",
-        object(
-            "A member cluster.",
-            [
-                (
-                    "name",
-                    text("Name of the Cluster.").pattern("^[a-z0-9]([-a-z0-9]{0,46}[a-z0-9])?$"),
-                ),
-                ("url", text("URL of the API, as https://host:port.").pattern("^https?://.+$")),
-                ("region", text("Region of the cluster.")),
-                ("zone", text("Zone of the cluster.")),
-                ("provider", text("Provider of the cluster's machines.")),
-                ("labels", map("Labels of the Cluster.", text("Value."))),
-                (
-                    "secretRef",
-                    reference(
-                        "Secret with token and caBundle, or kubeconfig. The default namespace is \
-                         kogge-system.",
-                    ),
-                ),
-                (
-                    "insecureSkipTLSVerification",
-                    boolean("Do not check the member's certificate. For tests."),
-                ),
-            ],
-        )
-        .required(&["name", "url"]),
-    )
-}
-
-fn status() -> crate::schema::Schema {
-    object(
-        "State of the fleet.",
-        [
-            ("observedGeneration", integer("Generation that this status is about.")),
-            ("ready", text("Ready and all members, as 2/3.")),
-            ("totalMembers", count("Number of members.")),
-            ("readyMembers", count("Number of ready members.")),
-            ("conditions", conditions()),
-            (
-                "members",
-                list_by(
-                    "State of each member, in the order of the list.",
-                    "name",
-                    object(
-                        "State of a member.",
-                        [
-                            ("name", text("Name of the member.")),
-                            (
-                                "state",
-                                one_of("State.", &["Pending", "Ready", "NotReady", "Leaving"]),
-                            ),
-                            ("reason", text("Reason, as one word such as NoCredentials.")),
-                            ("message", text("The problem, and the command that helps.")),
-                            (
-                                "lastSeen",
-                                time(
-                                    "Last contact of the hub or another member with it, to the \
-                                     minute.",
-                                ),
-                            ),
-                            (
-                                "seenBy",
-                                list("The hub or members that had this contact.", text("Name.")),
-                            ),
-                        ],
-                    ),
-                ),
-            ),
-        ],
+        FederationMember::schema(),
     )
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Condition;
-use crate::meta::{LocalReference, Object};
-use crate::row::{Column, Row};
-use crate::schema::{
-    Schema, boolean, conditions, list, local_reference, map, object, one_of, root, text,
+use crate::{
+    Condition,
+    meta::{LocalReference, Object},
+    row::{Column, Row},
+    schema::{HasSchema, local_reference, root},
 };
 
 pub const NOTIFICATION_GROUP: &str = "notification.toolkit.fluxcd.io";
@@ -31,45 +31,69 @@ const KINDS: [&str; 12] = [
 
 pub type Alert = Object<AlertSpec, NotificationStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Events to send, and their Provider.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["eventSources", "providerRef"]))]
 pub struct AlertSpec {
+    /// Provider that sends the events.
+    #[schema(with(local_reference))]
     pub provider_ref: LocalReference,
-    /// `error`, or `info` for all events.
+    /// Lowest severity to send.
     #[serde(skip_serializing_if = "String::is_empty")]
+    #[schema(words(&["info", "error"]), default("info"))]
     pub event_severity: String,
+    /// Objects whose events are sent.
     pub event_sources: Vec<ObjectSelector>,
-    /// Regular expressions.
+    /// Send only messages that match one of these.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Regular expression."))]
     pub inclusion_list: Vec<String>,
+    /// Send no message that matches one of these.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Regular expression."))]
     pub exclusion_list: Vec<String>,
+    /// Fields to add to each notification.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("Value."))]
     pub event_metadata: BTreeMap<String, String>,
+    /// Older form of eventMetadata.summary.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub summary: String,
+    /// Send nothing for now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suspend: bool,
 }
 
-/// Objects of one of Flux's kinds, by name or by labels.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Objects of one kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["kind", "name"]))]
 pub struct ObjectSelector {
+    /// API version of the objects.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub api_version: String,
+    /// Kind of the objects.
+    #[schema(words(&KINDS))]
     pub kind: String,
-    /// `*` selects all names.
+    /// Name of the object, or * for all.
+    #[schema(not_empty)]
     pub name: String,
+    /// Namespace of the objects. The default is this one.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(not_empty)]
     pub namespace: Option<String>,
+    /// Labels that the objects must have.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(each("Value."))]
     pub match_labels: Option<BTreeMap<String, String>>,
 }
 
-/// The status of an Alert or a Provider. In Flux they have none, and always count as healthy. So it
-/// has neither `observedGeneration` nor a condition `Ready`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Faults that keep notifications from being sent.
+///
+/// In Flux, Alerts and Providers have no status and always count as healthy. So this one has
+/// neither `observedGeneration` nor a condition `Ready`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(default)]
 pub struct NotificationStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -88,9 +112,12 @@ pub(super) fn row() -> Row {
         namespaced: true,
         has_status: true,
         read_only: false,
-        schema: root("Events for a Provider to send.", [("spec", spec()), ("status", status())])
-            .required(&["spec"])
-            .build(),
+        schema: root(
+            "Events for a Provider to send.",
+            [("spec", AlertSpec::schema()), ("status", NotificationStatus::schema())],
+        )
+        .required(&["spec"])
+        .build(),
         columns: vec![
             Column::text("Provider", ".spec.providerRef.name"),
             Column::age(),
@@ -98,43 +125,4 @@ pub(super) fn row() -> Row {
             Column::text("Status", r#".status.conditions[?(@.type=="Valid")].message"#),
         ],
     }
-}
-
-fn spec() -> Schema {
-    let patterns = |about| list(about, text("Regular expression."));
-    object(
-        "Events to send, and their Provider.",
-        [
-            ("providerRef", local_reference("Provider that sends the events.")),
-            (
-                "eventSeverity",
-                one_of("Lowest severity to send.", &["info", "error"]).default("info"),
-            ),
-            ("eventSources", list("Objects whose events are sent.", object_selector())),
-            ("inclusionList", patterns("Send only messages that match one of these.")),
-            ("exclusionList", patterns("Send no message that matches one of these.")),
-            ("eventMetadata", map("Fields to add to each notification.", text("Value."))),
-            ("summary", text("Older form of eventMetadata.summary.")),
-            ("suspend", boolean("Send nothing for now.")),
-        ],
-    )
-    .required(&["eventSources", "providerRef"])
-}
-
-pub(super) fn object_selector() -> Schema {
-    object(
-        "Objects of one kind.",
-        [
-            ("apiVersion", text("API version of the objects.")),
-            ("kind", one_of("Kind of the objects.", &KINDS)),
-            ("name", text("Name of the object, or * for all.").not_empty()),
-            ("namespace", text("Namespace of the objects. The default is this one.").not_empty()),
-            ("matchLabels", map("Labels that the objects must have.", text("Value."))),
-        ],
-    )
-    .required(&["kind", "name"])
-}
-
-pub(super) fn status() -> Schema {
-    object("Faults that keep notifications from being sent.", [("conditions", conditions())])
 }

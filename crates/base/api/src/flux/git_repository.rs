@@ -3,84 +3,114 @@
 use serde::{Deserialize, Serialize};
 
 use super::source::{self, Artifact, SourceStatus, VerificationMode};
-use crate::meta::{LocalReference, Object};
-use crate::row::Row;
-use crate::schema::{
-    Schema, anything, boolean, duration, list, local_reference, object, one_of, root, text,
+use crate::{
+    meta::{LocalReference, Object},
+    row::Row,
+    schema::{HasSchema, Schema, anything, boolean, list, local_reference, root, text},
 };
 
 pub type GitRepository = Object<GitRepositorySpec, SourceStatus<GitObserved>>;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Address and revision of the repository.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["interval", "url"]))]
 pub struct GitRepositorySpec {
-    /// `https://`, `ssh://` or `file://`.
+    /// URL of the repository, with https, ssh or file.
+    #[schema(pattern("^(https?|ssh|file)://.*$"))]
     pub url: String,
-    /// Go duration.
+    /// Time between two fetches.
+    #[schema(duration)]
     pub interval: String,
+    /// Revision to check out. The default is branch master.
     #[serde(rename = "ref", skip_serializing_if = "Option::is_none")]
     pub reference: Option<GitRef>,
+    /// Secret with username and password, or identity and known_hosts.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub secret_ref: Option<LocalReference>,
-    /// Go duration. The default is 60s.
+    /// Time limit for a fetch.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(duration, default("60s"))]
     pub timeout: Option<String>,
+    /// Stop fetching for now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suspend: bool,
-    /// Lines in the format of .gitignore.
+    /// Files to ignore, in the format of .gitignore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ignore: Option<String>,
+    /// Signatures that a revision needs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verify: Option<Verification>,
+    /// Also fetch submodules.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub recurse_submodules: bool,
+    /// Other repositories to copy into the tree.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub include: Vec<Include>,
+    /// Directories to check out.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Directory."))]
     pub sparse_checkout: Vec<String>,
+    /// Secret with the address of a proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub proxy_secret_ref: Option<LocalReference>,
-    /// The default is `generic`.
+    /// Provider of credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(words(&["generic", "aws", "azure", "github"]))]
     pub provider: Option<String>,
+    /// ServiceAccount that gets the credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service_account_name: Option<String>,
 }
 
 /// The revision to check out. If several fields are set, the first of commit, name, semver, tag and
 /// branch counts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct GitRef {
+    /// A branch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
+    /// A tag.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tag: Option<String>,
+    /// A range of versions. The newest tag in it is used.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub semver: Option<String>,
+    /// A full reference such as refs/pull/1/head.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// A commit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["secretRef"]))]
 pub struct Verification {
+    /// The commit, the tag, or both.
+    #[schema(words(&["head", "HEAD", "Tag", "TagAndHEAD"]), default("HEAD"))]
     pub mode: VerificationMode,
-    /// The Secret with the public keys of the trusted authors.
+    /// Secret with public keys of OpenPGP or SSH.
+    #[schema(with(local_reference))]
     pub secret_ref: LocalReference,
 }
 
-/// Files of another GitRepository of the same namespace.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// A repository.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["repository"]))]
 pub struct Include {
+    /// GitRepository of the same namespace.
+    #[schema(with(local_reference))]
     pub repository: LocalReference,
-    /// The default is the root.
+    /// Path to copy. The default is the root.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub from_path: String,
-    /// The default is the name of the GitRepository.
+    /// Path of the copy. The default is the name of the GitRepository.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub to_path: String,
 }
@@ -115,82 +145,12 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "A Git repository with objects to apply.",
-            [("spec", spec()), ("status", status())],
+            [("spec", GitRepositorySpec::schema()), ("status", status())],
         )
         .required(&["spec"])
         .build(),
         columns: source::columns(),
     }
-}
-
-fn spec() -> Schema {
-    object(
-        "Address and revision of the repository.",
-        [
-            (
-                "url",
-                text("URL of the repository, with https, ssh or file.")
-                    .pattern("^(https?|ssh|file)://.*$"),
-            ),
-            ("interval", duration("Time between two fetches.")),
-            ("ref", git_ref()),
-            (
-                "secretRef",
-                local_reference("Secret with username and password, or identity and known_hosts."),
-            ),
-            ("timeout", duration("Time limit for a fetch.").default("60s")),
-            ("suspend", boolean("Stop fetching for now.")),
-            ("ignore", text("Files to ignore, in the format of .gitignore.")),
-            ("verify", verify()),
-            ("recurseSubmodules", boolean("Also fetch submodules.")),
-            ("include", list("Other repositories to copy into the tree.", include())),
-            ("sparseCheckout", list("Directories to check out.", text("Directory."))),
-            (
-                "provider",
-                one_of("Provider of credentials.", &["generic", "aws", "azure", "github"]),
-            ),
-            ("proxySecretRef", local_reference("Secret with the address of a proxy.")),
-            ("serviceAccountName", text("ServiceAccount that gets the credentials.")),
-        ],
-    )
-    .required(&["interval", "url"])
-}
-
-fn git_ref() -> Schema {
-    object(
-        "Revision to check out. The default is branch master.",
-        [
-            ("branch", text("A branch.")),
-            ("tag", text("A tag.")),
-            ("semver", text("A range of versions. The newest tag in it is used.")),
-            ("name", text("A full reference such as refs/pull/1/head.")),
-            ("commit", text("A commit.")),
-        ],
-    )
-}
-
-fn verify() -> Schema {
-    let modes = ["head", "HEAD", "Tag", "TagAndHEAD"];
-    object(
-        "Signatures that a revision needs.",
-        [
-            ("mode", one_of("The commit, the tag, or both.", &modes).default("HEAD")),
-            ("secretRef", local_reference("Secret with public keys of OpenPGP or SSH.")),
-        ],
-    )
-    .required(&["secretRef"])
-}
-
-fn include() -> Schema {
-    object(
-        "A repository.",
-        [
-            ("repository", local_reference("GitRepository of the same namespace.")),
-            ("fromPath", text("Path to copy. The default is the root.")),
-            ("toPath", text("Path of the copy. The default is the name of the GitRepository.")),
-        ],
-    )
-    .required(&["repository"])
 }
 
 fn status() -> Schema {

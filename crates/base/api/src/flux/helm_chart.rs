@@ -4,44 +4,62 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Artifact, source};
-use crate::Condition;
-use crate::meta::{Object, is_zero};
-use crate::row::{Column, Row};
-use crate::schema::{Schema, anything, boolean, duration, list, object, one_of, root, text};
+use crate::{
+    Condition,
+    meta::{Object, is_zero},
+    row::{Column, Row},
+    schema::{HasSchema, list, root, text},
+};
 
 pub type HelmChart = Object<HelmChartSpec, HelmChartStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// The chart and its source.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["chart", "interval", "sourceRef"]))]
 pub struct HelmChartSpec {
-    /// The name in a HelmRepository, or the path in a GitRepository.
+    /// Name in a HelmRepository, or path in a GitRepository.
     pub chart: String,
-    /// A version or a range. Empty means `*`.
+    /// Version or range of versions, for a HelmRepository.
     #[serde(skip_serializing_if = "String::is_empty")]
+    #[schema(default("*"))]
     pub version: String,
+    /// Source of the chart, in the same namespace.
     pub source_ref: ChartSourceRef,
-    /// Go duration.
+    /// Time between two checks for a new version.
+    #[schema(duration)]
     pub interval: String,
-    /// `ChartVersion` or `Revision`. Empty means the first.
+    /// The change in a GitRepository that gives a new artifact.
     #[serde(skip_serializing_if = "String::is_empty")]
+    #[schema(words(&["ChartVersion", "Revision"]), default("ChartVersion"))]
     pub reconcile_strategy: String,
+    /// Files that are merged and replace values.yaml.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Path."))]
     pub values_files: Vec<String>,
+    /// Skip values files that do not exist.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ignore_missing_values_files: bool,
+    /// Stop checking for now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suspend: bool,
+    /// Signature to verify.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verify: Option<Value>,
 }
 
 /// A source in the namespace of the HelmChart.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["kind", "name"]))]
 pub struct ChartSourceRef {
+    /// API version of the source.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub api_version: Option<String>,
+    /// Kind of the source.
+    #[schema(words(&["HelmRepository", "GitRepository", "Bucket"]))]
     pub kind: String,
+    /// Name of the source.
     pub name: String,
 }
 
@@ -91,39 +109,12 @@ pub(super) fn row() -> Row {
         namespaced: true,
         has_status: true,
         read_only: false,
-        schema: root("A Helm chart from a source.", [("spec", spec()), ("status", status)])
-            .required(&["spec"])
-            .build(),
+        schema: root(
+            "A Helm chart from a source.",
+            [("spec", HelmChartSpec::schema()), ("status", status)],
+        )
+        .required(&["spec"])
+        .build(),
         columns: own.into_iter().chain(shared).collect(),
     }
-}
-
-fn spec() -> Schema {
-    let source = object(
-        "Source of the chart, in the same namespace.",
-        [
-            ("apiVersion", text("API version of the source.")),
-            ("kind", one_of("Kind of the source.", &["HelmRepository", "GitRepository", "Bucket"])),
-            ("name", text("Name of the source.")),
-        ],
-    );
-    let strategy = one_of(
-        "The change in a GitRepository that gives a new artifact.",
-        &["ChartVersion", "Revision"],
-    );
-    object(
-        "The chart and its source.",
-        [
-            ("chart", text("Name in a HelmRepository, or path in a GitRepository.")),
-            ("version", text("Version or range of versions, for a HelmRepository.").default("*")),
-            ("sourceRef", source.required(&["kind", "name"])),
-            ("interval", duration("Time between two checks for a new version.")),
-            ("reconcileStrategy", strategy.default("ChartVersion")),
-            ("valuesFiles", list("Files that are merged and replace values.yaml.", text("Path."))),
-            ("ignoreMissingValuesFiles", boolean("Skip values files that do not exist.")),
-            ("suspend", boolean("Stop checking for now.")),
-            ("verify", anything("Signature to verify.")),
-        ],
-    )
-    .required(&["chart", "interval", "sourceRef"])
 }

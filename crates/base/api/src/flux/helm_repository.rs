@@ -3,37 +3,52 @@
 use serde::{Deserialize, Serialize};
 
 use super::{HelmChartStatus, source};
-use crate::meta::{LocalReference, Object};
-use crate::row::Row;
-use crate::schema::{
-    Schema, anything, boolean, duration, local_reference, object, one_of, root, text,
+use crate::{
+    meta::{LocalReference, Object},
+    row::Row,
+    schema::{HasSchema, Schema, anything, local_reference, root, text},
 };
 
 /// Its status has only the fields that all sources have.
 pub type HelmRepository = Object<HelmRepositorySpec, HelmChartStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Address and credentials of the repository.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["url"]))]
+#[schema(field("accessFrom", anything("Namespaces that may use the repository.")))]
+#[schema(field("provider", provider()))]
 pub struct HelmRepositorySpec {
-    /// `https://`, `http://` or `oci://`.
+    /// URL with https, http or oci.
+    #[schema(pattern("^(http|https|oci)://.*$"))]
     pub url: String,
-    /// `default` or `oci`.
+    /// A server with an index.yaml, or a registry.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    #[schema(words(&["default", "oci"]))]
     pub kind: Option<String>,
-    /// Go duration. The default is 1m.
+    /// Time between two fetches of the index. The default is 1m.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(duration)]
     pub interval: Option<String>,
-    /// Go duration. The default is 60s.
+    /// Time limit for a request. The default is 60s.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(duration)]
     pub timeout: Option<String>,
+    /// Secret with username and password, or .dockerconfigjson.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub secret_ref: Option<LocalReference>,
+    /// Secret with ca.crt, or tls.crt and tls.key.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub cert_secret_ref: Option<LocalReference>,
+    /// Send the credentials to other hosts of the index too.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub pass_credentials: bool,
+    /// Allow plain HTTP for a registry.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub insecure: bool,
+    /// Stop fetching the index for now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suspend: bool,
 }
@@ -43,6 +58,10 @@ impl HelmRepositorySpec {
     pub fn is_oci(&self) -> bool {
         self.kind.as_deref() == Some("oci")
     }
+}
+
+fn provider() -> Schema {
+    text("Provider of credentials.").words(&["generic", "aws", "azure", "gcp"]).default("generic")
 }
 
 pub(super) fn row() -> Row {
@@ -60,37 +79,10 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "A server or a registry with Helm charts.",
-            [("spec", spec()), ("status", status)],
+            [("spec", HelmRepositorySpec::schema()), ("status", status)],
         )
         .required(&["spec"])
         .build(),
         columns: source::columns(),
     }
-}
-
-fn spec() -> Schema {
-    object(
-        "Address and credentials of the repository.",
-        [
-            ("url", text("URL with https, http or oci.").pattern("^(http|https|oci)://.*$")),
-            ("type", one_of("A server with an index.yaml, or a registry.", &["default", "oci"])),
-            ("interval", duration("Time between two fetches of the index. The default is 1m.")),
-            ("timeout", duration("Time limit for a request. The default is 60s.")),
-            (
-                "secretRef",
-                local_reference("Secret with username and password, or .dockerconfigjson."),
-            ),
-            ("certSecretRef", local_reference("Secret with ca.crt, or tls.crt and tls.key.")),
-            ("passCredentials", boolean("Send the credentials to other hosts of the index too.")),
-            ("insecure", boolean("Allow plain HTTP for a registry.")),
-            ("suspend", boolean("Stop fetching the index for now.")),
-            (
-                "provider",
-                one_of("Provider of credentials.", &["generic", "aws", "azure", "gcp"])
-                    .default("generic"),
-            ),
-            ("accessFrom", anything("Namespaces that may use the repository.")),
-        ],
-    )
-    .required(&["url"])
 }

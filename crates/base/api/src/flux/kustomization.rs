@@ -7,11 +7,13 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::kustomization_fields as fields;
-use crate::Condition;
-use crate::meta::{LocalReference, Object, is_zero};
-use crate::row::{Column, Row};
-use crate::schema::{
-    Schema, anything, boolean, conditions, duration, integer, list, map, object, one_of, root, text,
+use crate::{
+    Condition,
+    meta::{LocalReference, Object, is_zero},
+    row::{Column, Row},
+    schema::{
+        HasSchema, Schema, anything, boolean, duration, list, map, object, one_of, root, text,
+    },
 };
 
 pub type Kustomization = Object<KustomizationSpec, KustomizationStatus>;
@@ -83,26 +85,35 @@ pub struct Dependency {
     pub ready_expr: Option<String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// State of the last reconcile.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct KustomizationStatus {
+    /// Generation that this status is about.
     #[serde(skip_serializing_if = "is_zero")]
     pub observed_generation: i64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
+    /// Last revision that was applied completely.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub last_applied_revision: String,
-    /// The revision from which an OCI artifact was made.
+    /// Origin of that revision.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub last_applied_origin_revision: String,
+    /// Last revision that was attempted.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub last_attempted_revision: String,
+    /// Last handled request to reconcile.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
+    /// Applied objects.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inventory: Option<Inventory>,
+    /// Earlier reconciles.
+    ///
     /// The attempted revisions, newest first.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "readable_snapshots")]
+    #[schema(with(|about| list(about, anything("A reconcile."))))]
     pub history: Vec<Snapshot>,
 }
 
@@ -138,15 +149,20 @@ fn readable_snapshots<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<Snapsho
     Ok(all.into_iter().filter_map(|it| serde_json::from_value(it).ok()).collect())
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Inventory {
+    /// Objects.
     pub entries: Vec<InventoryEntry>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// An object.
+#[derive(
+    Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, HasSchema,
+)]
+#[schema(required(&["id", "v"]))]
 pub struct InventoryEntry {
-    /// `namespace_name_group_kind`.
+    /// Namespace, name, group and kind, joined by _.
     pub id: String,
     /// Version.
     pub v: String,
@@ -166,7 +182,7 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "Renders a path of a source and applies the objects.",
-            [("spec", spec()), ("status", status())],
+            [("spec", spec()), ("status", KustomizationStatus::schema())],
         )
         .required(&["spec"])
         .build(),
@@ -262,24 +278,5 @@ fn depends_on() -> Schema {
     list(
         "Kustomizations that must be ready first.",
         object("A Kustomization.", dependency).required(&["name"]),
-    )
-}
-
-fn status() -> Schema {
-    let entry =
-        [("id", text("Namespace, name, group and kind, joined by _.")), ("v", text("Version."))];
-    let entries = list("Objects.", object("An object.", entry).required(&["id", "v"]));
-    object(
-        "State of the last reconcile.",
-        [
-            ("observedGeneration", integer("Generation that this status is about.")),
-            ("conditions", conditions()),
-            ("lastAppliedRevision", text("Last revision that was applied completely.")),
-            ("lastAppliedOriginRevision", text("Origin of that revision.")),
-            ("lastAttemptedRevision", text("Last revision that was attempted.")),
-            ("lastHandledReconcileAt", text("Last handled request to reconcile.")),
-            ("inventory", object("Applied objects.", [("entries", entries)])),
-            ("history", list("Earlier reconciles.", anything("A reconcile."))),
-        ],
     )
 }

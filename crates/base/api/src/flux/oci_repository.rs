@@ -4,74 +4,96 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::source::{self, SourceStatus};
-use crate::meta::{LocalReference, Object};
-use crate::row::Row;
-use crate::schema::{
-    Schema, anything, boolean, duration, local_reference, object, one_of, root, text,
+use crate::{
+    meta::{LocalReference, Object},
+    row::Row,
+    schema::{HasSchema, Schema, anything, local_reference, object, one_of, root, text},
 };
 
 pub type OciRepository = Object<OciRepositorySpec, SourceStatus<OciObserved>>;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Address and version of the artifact.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["interval", "url"]))]
 pub struct OciRepositorySpec {
-    /// `oci://HOST/PATH`, without a tag or a digest.
+    /// URL of the repository, without a tag.
+    #[schema(pattern("^oci://.*$"))]
     pub url: String,
-    /// Go duration.
+    /// Time between two checks of the registry.
+    #[schema(duration)]
     pub interval: String,
+    /// Artifact to pull. The default is the tag latest.
     #[serde(rename = "ref", skip_serializing_if = "Option::is_none")]
     pub reference: Option<OciRef>,
+    /// Layer of the artifact to use.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub layer_selector: Option<LayerSelector>,
+    /// Secret of the type kubernetes.io/dockerconfigjson.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub secret_ref: Option<LocalReference>,
+    /// Secret with ca.crt, or tls.crt and tls.key.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub cert_secret_ref: Option<LocalReference>,
+    /// Secret with the address of a proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub proxy_secret_ref: Option<LocalReference>,
-    /// The ServiceAccount whose `imagePullSecrets` have the credentials.
+    /// ServiceAccount with imagePullSecrets.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service_account_name: Option<String>,
+    /// Allow plain HTTP, and without certSecretRef any certificate.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub insecure: bool,
-    /// Go duration. The default is 60s.
+    /// Time limit for a request.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(duration, default("60s"))]
     pub timeout: Option<String>,
+    /// Stop pulling for now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suspend: bool,
-    /// Lines in the format of .gitignore.
+    /// Files to ignore, in the format of .gitignore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ignore: Option<String>,
-    /// The default is `generic`.
+    /// Provider of credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(words(&["generic", "aws", "azure", "gcp"]), default("generic"))]
     pub provider: Option<String>,
+    /// Signature to verify.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(|_| verify()))]
     pub verify: Option<Value>,
 }
 
 /// The artifact to pull. If several fields are set, the first of digest, semver and tag counts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OciRef {
+    /// A digest such as sha256:2c26b4.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,
+    /// A range of versions. The highest tag in it is used.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub semver: String,
-    /// A regular expression. `semver` selects among the tags that match it.
+    /// A regular expression that the tags of semver must match.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub semver_filter: String,
+    /// A tag.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub tag: String,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LayerSelector {
-    /// The default is the first layer.
+    /// Media type of the layer. The default is the first layer.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub media_type: String,
-    /// `extract`, the default, or `copy`.
+    /// With copy, no file is ignored.
     #[serde(skip_serializing_if = "String::is_empty")]
+    #[schema(words(&["extract", "copy"]))]
     pub operation: String,
 }
 
@@ -103,7 +125,7 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "An artifact in a container registry, with objects to apply or a Helm chart.",
-            [("spec", spec()), ("status", status)],
+            [("spec", OciRepositorySpec::schema()), ("status", status)],
         )
         .required(&["spec"])
         .build(),
@@ -111,46 +133,10 @@ pub(super) fn row() -> Row {
     }
 }
 
-fn spec() -> Schema {
-    let providers = ["generic", "aws", "azure", "gcp"];
-    object(
-        "Address and version of the artifact.",
-        [
-            ("url", text("URL of the repository, without a tag.").pattern("^oci://.*$")),
-            ("interval", duration("Time between two checks of the registry.")),
-            ("ref", oci_ref()),
-            ("layerSelector", layer_selector()),
-            ("secretRef", local_reference("Secret of the type kubernetes.io/dockerconfigjson.")),
-            ("certSecretRef", local_reference("Secret with ca.crt, or tls.crt and tls.key.")),
-            ("proxySecretRef", local_reference("Secret with the address of a proxy.")),
-            ("serviceAccountName", text("ServiceAccount with imagePullSecrets.")),
-            ("insecure", boolean("Allow plain HTTP, and without certSecretRef any certificate.")),
-            ("timeout", duration("Time limit for a request.").default("60s")),
-            ("suspend", boolean("Stop pulling for now.")),
-            ("ignore", text("Files to ignore, in the format of .gitignore.")),
-            ("provider", one_of("Provider of credentials.", &providers).default("generic")),
-            ("verify", verify()),
-        ],
-    )
-    .required(&["interval", "url"])
-}
-
 /// The default makes an empty `verify` a field in use. For Flux it means cosign without a key.
 fn verify() -> Schema {
     let provider = one_of("Tool that made the signature.", &["cosign", "notation"]);
     anything("Signature to verify.").fields([("provider", provider.default("cosign"))])
-}
-
-fn oci_ref() -> Schema {
-    object(
-        "Artifact to pull. The default is the tag latest.",
-        [
-            ("digest", text("A digest such as sha256:2c26b4.")),
-            ("semver", text("A range of versions. The highest tag in it is used.")),
-            ("semverFilter", text("A regular expression that the tags of semver must match.")),
-            ("tag", text("A tag.")),
-        ],
-    )
 }
 
 fn layer_selector() -> Schema {

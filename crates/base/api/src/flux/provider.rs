@@ -2,10 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::alert::{NOTIFICATION_GROUP, NotificationStatus, status};
-use crate::meta::{LocalReference, Object};
-use crate::row::{Column, Row};
-use crate::schema::{Schema, boolean, duration, local_reference, object, one_of, root, text};
+use super::alert::{NOTIFICATION_GROUP, NotificationStatus};
+use crate::{
+    meta::{LocalReference, Object},
+    row::{Column, Row},
+    schema::{HasSchema, duration, local_reference, root},
+};
 
 const TYPES: [&str; 34] = [
     "alertmanager",
@@ -46,34 +48,54 @@ const TYPES: [&str; 34] = [
 
 pub type Provider = Object<ProviderSpec, NotificationStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Address and credentials of the service.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["type"]))]
+#[schema(field("interval", duration("Left from older versions. Flux does not use it either.")))]
 pub struct ProviderSpec {
+    /// The service.
     #[serde(rename = "type")]
+    #[schema(words(&TYPES))]
     pub kind: String,
+    /// URL of the webhook, or of the Git repository.
+    ///
     /// The key `address` of the Secret replaces it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub address: String,
+    /// Channel of a chat.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub channel: String,
+    /// Name of the sender in a chat.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub username: String,
-    /// Go duration. The default is 15s.
+    /// Time limit for a request. The default is 15s.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(duration)]
     pub timeout: Option<String>,
+    /// Older form of proxySecretRef.
     #[serde(skip_serializing_if = "String::is_empty")]
+    #[schema(pattern("^(http|https)://.*$"))]
     pub proxy: String,
+    /// Secret with the address of a proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub proxy_secret_ref: Option<LocalReference>,
+    /// Secret with address, token or headers.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub secret_ref: Option<LocalReference>,
+    /// Secret with ca.crt, tls.crt and tls.key.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub cert_secret_ref: Option<LocalReference>,
+    /// ServiceAccount that gets a cloud's credentials.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub service_account_name: String,
-    /// A CEL expression.
+    /// CEL expression for the name of a commit status.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub commit_status_expr: String,
+    /// Send nothing for now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suspend: bool,
 }
@@ -92,7 +114,7 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "A service that receives notifications.",
-            [("spec", spec()), ("status", status())],
+            [("spec", ProviderSpec::schema()), ("status", NotificationStatus::schema())],
         )
         .required(&["spec"])
         .build(),
@@ -103,26 +125,4 @@ pub(super) fn row() -> Row {
             Column::text("Status", r#".status.conditions[?(@.type=="Delivered")].message"#),
         ],
     }
-}
-
-fn spec() -> Schema {
-    object(
-        "Address and credentials of the service.",
-        [
-            ("type", one_of("The service.", &TYPES)),
-            ("address", text("URL of the webhook, or of the Git repository.")),
-            ("channel", text("Channel of a chat.")),
-            ("username", text("Name of the sender in a chat.")),
-            ("timeout", duration("Time limit for a request. The default is 15s.")),
-            ("interval", duration("Left from older versions. Flux does not use it either.")),
-            ("proxy", text("Older form of proxySecretRef.").pattern("^(http|https)://.*$")),
-            ("proxySecretRef", local_reference("Secret with the address of a proxy.")),
-            ("secretRef", local_reference("Secret with address, token or headers.")),
-            ("certSecretRef", local_reference("Secret with ca.crt, tls.crt and tls.key.")),
-            ("serviceAccountName", text("ServiceAccount that gets a cloud's credentials.")),
-            ("commitStatusExpr", text("CEL expression for the name of a commit status.")),
-            ("suspend", boolean("Send nothing for now.")),
-        ],
-    )
-    .required(&["type"])
 }

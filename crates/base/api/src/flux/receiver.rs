@@ -3,13 +3,12 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::alert::{NOTIFICATION_GROUP, ObjectSelector, object_selector};
-use crate::Condition;
-use crate::meta::{LocalReference, Object, is_zero};
-use crate::row::{Column, Row};
-use crate::schema::{
-    Schema, anything, boolean, conditions, duration, integer, list, local_reference, object,
-    one_of, root, text,
+use super::alert::{NOTIFICATION_GROUP, ObjectSelector};
+use crate::{
+    Condition,
+    meta::{LocalReference, Object, is_zero},
+    row::{Column, Row},
+    schema::{HasSchema, local_reference, root},
 };
 
 const TYPES: [&str; 13] = [
@@ -30,48 +29,66 @@ const TYPES: [&str; 13] = [
 
 pub type Receiver = Object<ReceiverSpec, ReceiverStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Sender of the webhook, and the objects that it triggers.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["resources", "type"]))]
 pub struct ReceiverSpec {
+    /// Sender of the webhook. Gitea has the type github.
     #[serde(rename = "type")]
+    #[schema(words(&TYPES))]
     pub kind: String,
-    /// Go duration. The default is 10m.
+    /// Time between two checks of the Secret.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(duration, default("10m"))]
     pub interval: Option<String>,
-    /// Empty: all events.
+    /// Events to accept. The default is all.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Event, such as push."))]
     pub events: Vec<String>,
+    /// Objects to reconcile.
     pub resources: Vec<ReceiverResource>,
-    /// A CEL expression.
+    /// CEL expression that selects objects (res) by the request's body (req).
     #[serde(skip_serializing_if = "String::is_empty")]
     pub resource_filter: String,
+    /// Secret with the key token.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(local_reference))]
     pub secret_ref: Option<LocalReference>,
+    /// Issuers for the type generic-oidc.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("An issuer."))]
     pub oidc_providers: Vec<Value>,
+    /// Refuse requests for now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suspend: bool,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Objects of one kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(default)]
+#[schema(required(&["kind", "name"]))]
 pub struct ReceiverResource {
     #[serde(flatten)]
     pub selector: ObjectSelector,
-    /// A CEL expression.
+    /// CEL expression like resourceFilter, for these objects only.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub filter: String,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// State of the webhook.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReceiverStatus {
+    /// Generation that this status is about.
     #[serde(skip_serializing_if = "is_zero")]
     pub observed_generation: i64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
+    /// Path of the webhook's URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub webhook_path: Option<String>,
+    /// Last handled request to reconcile.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_handled_reconcile_at: Option<String>,
 }
@@ -90,7 +107,7 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "A webhook that makes the hub fetch sources at once.",
-            [("spec", spec()), ("status", status())],
+            [("spec", ReceiverSpec::schema()), ("status", ReceiverStatus::schema())],
         )
         .required(&["spec"])
         .build(),
@@ -100,38 +117,4 @@ pub(super) fn row() -> Row {
             Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
         ],
     }
-}
-
-fn spec() -> Schema {
-    let filter = text("CEL expression like resourceFilter, for these objects only.");
-    let resource = object_selector().fields([("filter", filter)]);
-    object(
-        "Sender of the webhook, and the objects that it triggers.",
-        [
-            ("type", one_of("Sender of the webhook. Gitea has the type github.", &TYPES)),
-            ("interval", duration("Time between two checks of the Secret.").default("10m")),
-            ("events", list("Events to accept. The default is all.", text("Event, such as push."))),
-            ("resources", list("Objects to reconcile.", resource)),
-            (
-                "resourceFilter",
-                text("CEL expression that selects objects (res) by the request's body (req)."),
-            ),
-            ("secretRef", local_reference("Secret with the key token.")),
-            ("oidcProviders", list("Issuers for the type generic-oidc.", anything("An issuer."))),
-            ("suspend", boolean("Refuse requests for now.")),
-        ],
-    )
-    .required(&["resources", "type"])
-}
-
-fn status() -> Schema {
-    object(
-        "State of the webhook.",
-        [
-            ("observedGeneration", integer("Generation that this status is about.")),
-            ("conditions", conditions()),
-            ("webhookPath", text("Path of the webhook's URL.")),
-            ("lastHandledReconcileAt", text("Last handled request to reconcile.")),
-        ],
-    )
 }

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::Condition;
-use crate::meta::is_zero;
-use crate::row::Column;
-use crate::schema::{Schema, conditions, integer, map, object, text, time};
+use crate::{
+    Condition,
+    meta::is_zero,
+    row::Column,
+    schema::{HasSchema, Schema, conditions, integer, map, object, text, time},
+};
 
 /// The status of a source. `Observed` has the settings with which the artifact was made.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -50,7 +52,7 @@ pub struct Artifact {
 }
 
 /// The Git objects whose signatures are verified.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 pub enum VerificationMode {
     #[default]
     #[serde(rename = "HEAD", alias = "head")]

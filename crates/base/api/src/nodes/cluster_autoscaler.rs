@@ -4,37 +4,45 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Condition;
-use crate::fleet::{ClusterAffinity, affinity_schema};
-use crate::meta::{Object, is_zero};
-use crate::row::{Column, Row};
-use crate::schema::{
-    Schema, boolean, conditions, count, duration, integer, list_by, map, object, root, text,
+use crate::{
+    Condition,
+    fleet::ClusterAffinity,
+    meta::{Object, is_zero},
+    row::{Column, Row},
+    schema::{HasSchema, root},
 };
 
 pub type ClusterAutoscaler = Object<ClusterAutoscalerSpec, ClusterAutoscalerStatus>;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Bounds for each cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterAutoscalerSpec {
-    /// `false` turns scale-down off.
+    /// Whether nodes that are not needed are removed.
+    #[schema(default(true))]
     pub scale_down_unneeded_workloads: bool,
-    /// The labels of the nodes that count.
+    /// Labels of the nodes that count.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("Value."))]
     pub node_selector: BTreeMap<String, String>,
-    /// The smallest number of nodes in each cluster.
+    /// Smallest number of nodes in each cluster.
+    #[schema(default(0))]
     pub min_available: u32,
-    /// The largest number of nodes in each cluster. With `None` only the node groups limit it.
+    /// Largest number of nodes in each cluster.
+    ///
+    /// With `None` only the node groups limit it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_available: Option<u32>,
     /// Each cluster keeps room for this many pods.
+    #[schema(default(0))]
     pub min_pods: u32,
     /// While a cluster has more pods than this, pending ones get no nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_pods: Option<u32>,
-    /// Go duration.
+    /// How long a node must be unneeded before it is removed.
+    #[schema(duration, default("10m"))]
     pub scale_down_unneeded_time: String,
-    /// The selected clusters. The default is all.
+    /// Selected clusters. The default is all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_affinity: Option<ClusterAffinity>,
 }
@@ -57,34 +65,50 @@ impl Default for ClusterAutoscalerSpec {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Nodes of each cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterAutoscalerStatus {
+    /// Generation that this status is about.
     #[serde(skip_serializing_if = "is_zero")]
     pub observed_generation: i64,
-    /// The number of `clusters`. This and the next two fields are sums, which columns cannot
-    /// compute.
+    /// Number of clusters that have reported their nodes.
+    ///
+    /// This and the next two fields are sums, which columns cannot compute.
     pub cluster_count: u32,
+    /// Ready and requested nodes of all clusters.
     pub current_node_count: u32,
+    /// Nodes of all clusters after the present changes.
     pub new_node_count: u32,
+    /// Node counts of each selected cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(keyed("name"))]
     pub clusters: Vec<ClusterNodeCounts>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
 }
 
-/// `new_node_count` = `current_node_count` + `desired_scale_up_count` - `desired_scale_down_count`,
-/// always: build it with [`ClusterNodeCounts::new`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// newNodeCount = currentNodeCount + desiredScaleUpCount - desiredScaleDownCount.
+///
+/// [`ClusterNodeCounts::new`] ensures that.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["name"]))]
 pub struct ClusterNodeCounts {
+    /// Name of the cluster.
     pub name: String,
+    /// Ready and requested nodes.
     pub current_node_count: u32,
+    /// Nodes to add.
     pub desired_scale_up_count: u32,
+    /// Nodes to remove.
     pub desired_scale_down_count: u32,
+    /// Nodes after these changes.
     pub new_node_count: u32,
+    /// Reason of the decision, as one word.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
+    /// Explanation of the decision.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
 }
@@ -119,7 +143,10 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "Keeps the number of nodes in each selected cluster within bounds.",
-            [("spec", spec()), ("status", status())],
+            [
+                ("spec", ClusterAutoscalerSpec::schema()),
+                ("status", ClusterAutoscalerStatus::schema()),
+            ],
         )
         .required(&["spec"])
         .build(),
@@ -136,62 +163,4 @@ pub(super) fn row() -> Row {
             Column::integer("Max-Pods", ".spec.maxPods").wide(),
         ],
     }
-}
-
-fn spec() -> Schema {
-    object(
-        "Bounds for each cluster.",
-        [
-            (
-                "scaleDownUnneededWorkloads",
-                boolean("Whether nodes that are not needed are removed.").default(true),
-            ),
-            ("nodeSelector", map("Labels of the nodes that count.", text("Value."))),
-            ("minAvailable", count("Smallest number of nodes in each cluster.").default(0)),
-            ("maxAvailable", count("Largest number of nodes in each cluster.")),
-            ("minPods", count("Each cluster keeps room for this many pods.").default(0)),
-            (
-                "maxPods",
-                count("While a cluster has more pods than this, pending ones get no nodes."),
-            ),
-            (
-                "scaleDownUnneededTime",
-                duration("How long a node must be unneeded before it is removed.")
-                    .default(UNNEEDED_TIME),
-            ),
-            ("clusterAffinity", affinity_schema("Selected clusters. The default is all.")),
-        ],
-    )
-}
-
-fn status() -> Schema {
-    object(
-        "Nodes of each cluster.",
-        [
-            ("observedGeneration", integer("Generation that this status is about.")),
-            ("clusterCount", count("Number of clusters that have reported their nodes.")),
-            ("currentNodeCount", count("Ready and requested nodes of all clusters.")),
-            ("newNodeCount", count("Nodes of all clusters after the present changes.")),
-            ("conditions", conditions()),
-            (
-                "clusters",
-                list_by(
-                    "Node counts of each selected cluster.",
-                    "name",
-                    object(
-                        "newNodeCount = currentNodeCount + desiredScaleUpCount - desiredScaleDownCount.",
-                        [
-                            ("name", text("Name of the cluster.")),
-                            ("currentNodeCount", count("Ready and requested nodes.")),
-                            ("desiredScaleUpCount", count("Nodes to add.")),
-                            ("desiredScaleDownCount", count("Nodes to remove.")),
-                            ("newNodeCount", count("Nodes after these changes.")),
-                            ("reason", text("Reason of the decision, as one word.")),
-                            ("message", text("Explanation of the decision.")),
-                        ],
-                    ),
-                ),
-            ),
-        ],
-    )
 }

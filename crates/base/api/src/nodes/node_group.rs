@@ -4,46 +4,63 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Condition;
-use crate::fleet::Taint;
-use crate::meta::Object;
-use crate::row::{Column, Row};
-use crate::schema::{Schema, conditions, count, map, object, quantity, root, taints, text};
+use crate::{
+    Condition,
+    fleet::Taint,
+    meta::Object,
+    row::{Column, Row},
+    schema::{HasSchema, quantities, root},
+};
 
 pub type NodeGroup = Object<NodeGroupSpec, NodeGroupStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Size and nodes of the group.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["provider", "maxSize", "template"]))]
 pub struct NodeGroupSpec {
+    /// Provider of the nodes, such as simulator.
     pub provider: String,
+    /// Smallest number of nodes.
+    #[schema(default(0))]
     pub min_size: u32,
+    /// Largest number of nodes.
     pub max_size: u32,
-    /// The requested number of nodes. The autoscaler or a user sets it.
+    /// Requested number of nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub desired_size: Option<u32>,
+    /// Properties of a new node.
     pub template: NodeTemplate,
-    /// The price of one node for an hour, as a decimal number.
+    /// Price of one node for an hour.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(pattern(r"^[0-9]+(\.[0-9]+)?$"))]
     pub price: Option<String>,
 }
 
 /// A node of the group before it exists.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["capacity"]))]
 pub struct NodeTemplate {
+    /// Labels of the node.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("Value."))]
     pub labels: BTreeMap<String, String>,
+    /// Taints of the node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub taints: Vec<Taint>,
-    /// Quantities as text, by resource name.
+    /// Capacity of the node.
+    #[schema(with(quantities))]
     pub capacity: BTreeMap<String, String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Present nodes.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeGroupStatus {
+    /// Number of ready nodes.
     pub ready_nodes: u32,
-    /// Requested nodes that are not ready yet.
+    /// Number of requested nodes that are not ready yet.
     pub coming_nodes: u32,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
@@ -63,7 +80,7 @@ pub(super) fn row() -> Row {
         read_only: false,
         schema: root(
             "Equal nodes that a provider can add and remove.",
-            [("spec", spec()), ("status", status())],
+            [("spec", NodeGroupSpec::schema()), ("status", NodeGroupStatus::schema())],
         )
         .required(&["spec"])
         .build(),
@@ -77,35 +94,4 @@ pub(super) fn row() -> Row {
             Column::text("Price", ".spec.price").wide(),
         ],
     }
-}
-
-fn spec() -> Schema {
-    let template = [
-        ("labels", map("Labels of the node.", text("Value."))),
-        ("taints", taints("Taints of the node.")),
-        ("capacity", map("Capacity of the node.", quantity("Amount."))),
-    ];
-    object(
-        "Size and nodes of the group.",
-        [
-            ("provider", text("Provider of the nodes, such as simulator.")),
-            ("minSize", count("Smallest number of nodes.").default(0)),
-            ("maxSize", count("Largest number of nodes.")),
-            ("desiredSize", count("Requested number of nodes.")),
-            ("template", object("Properties of a new node.", template).required(&["capacity"])),
-            ("price", text("Price of one node for an hour.").pattern(r"^[0-9]+(\.[0-9]+)?$")),
-        ],
-    )
-    .required(&["provider", "maxSize", "template"])
-}
-
-fn status() -> Schema {
-    object(
-        "Present nodes.",
-        [
-            ("readyNodes", count("Number of ready nodes.")),
-            ("comingNodes", count("Number of requested nodes that are not ready yet.")),
-            ("conditions", conditions()),
-        ],
-    )
 }

@@ -3,32 +3,53 @@
 use jiff::{Timestamp, tz::TimeZone};
 use serde::{Deserialize, Serialize};
 
-use super::{ScaleTarget, positive, target};
+use super::ScaleTarget;
 use crate::{
     meta::Object,
-    schema::{Schema, boolean, count, list, object, root, text, time},
+    schema::{HasSchema, Schema, count, list, object, root, text, time},
 };
 
 pub type CronFederatedHpa = Object<CronSpec, CronStatus>;
 
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+/// The target and its rules.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(required(&["scaleTargetRef", "rules"]))]
 pub struct CronSpec {
+    /// A template with a scale subresource, or a FederatedHPA.
     pub scale_target_ref: ScaleTarget,
+    /// Rules. If two run at the same time, the last one wins.
     pub rules: Vec<CronRule>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// A schedule and the replicas to set.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["name", "schedule"]))]
 pub struct CronRule {
+    /// Unique name of the rule.
+    #[schema(pattern("^.{1,32}$"))]
     pub name: String,
+    /// Times of the rule, as in a CronJob: `0 8 * * mon-fri`.
     pub schedule: String,
+    /// Time zone of the schedule, such as Europe/Berlin. By default UTC.
     pub time_zone: String,
+    /// Skips the rule.
+    #[schema(default(false))]
     pub suspend: bool,
+    /// New replicas of a template.
     pub target_replicas: Option<u32>,
+    /// New minReplicas of a FederatedHPA.
+    #[schema(range(1, 2_147_483_647))]
     pub target_min_replicas: Option<u32>,
+    /// New maxReplicas of a FederatedHPA.
+    #[schema(range(1, 2_147_483_647))]
     pub target_max_replicas: Option<u32>,
+    /// Successes to keep.
+    #[schema(range(1, 32), default(3))]
     pub successful_history_limit: usize,
+    /// Failures to keep.
+    #[schema(range(0, 32), default(3))]
     pub failed_history_limit: usize,
 }
 
@@ -78,30 +99,10 @@ pub struct Execution {
 }
 
 pub(super) fn schema() -> Schema {
-    let spec = [
-        ("scaleTargetRef", target("A template with a scale subresource, or a FederatedHPA.")),
-        ("rules", list("Rules. If two run at the same time, the last one wins.", rule())),
-    ];
-    let spec = object("The target and its rules.", spec).required(&["scaleTargetRef", "rules"]);
     let histories = ("executionHistories", list("Executions by rule.", history()));
     let status = object("Past and next executions.", [histories]);
     let about = "Scales a template or a FederatedHPA at fixed times.";
-    root(about, [("spec", spec), ("status", status)]).required(&["spec"])
-}
-
-fn rule() -> Schema {
-    let fields = [
-        ("name", text("Unique name of the rule.").pattern("^.{1,32}$")),
-        ("schedule", text("Times of the rule, as in a CronJob: `0 8 * * mon-fri`.")),
-        ("timeZone", text("Time zone of the schedule, such as Europe/Berlin. By default UTC.")),
-        ("suspend", boolean("Skips the rule.").default(false)),
-        ("targetReplicas", count("New replicas of a template.")),
-        ("targetMinReplicas", positive("New minReplicas of a FederatedHPA.")),
-        ("targetMaxReplicas", positive("New maxReplicas of a FederatedHPA.")),
-        ("successfulHistoryLimit", count("Successes to keep.").range(1, 32).default(3)),
-        ("failedHistoryLimit", count("Failures to keep.").range(0, 32).default(3)),
-    ];
-    object("A schedule and the replicas to set.", fields).required(&["name", "schedule"])
+    root(about, [("spec", CronSpec::schema()), ("status", status)]).required(&["spec"])
 }
 
 fn history() -> Schema {

@@ -2,7 +2,6 @@
 
 mod cron;
 mod hpa;
-mod hpa_schema;
 
 use serde::Deserialize;
 
@@ -12,7 +11,7 @@ pub use self::{
 };
 use crate::{
     row::{Column, Row},
-    schema::{Schema, count, object, text},
+    schema::{HasSchema, Schema, count, text},
 };
 
 pub const GROUP: &str = "autoscaling.karmada.io";
@@ -21,11 +20,17 @@ pub const HPA_KIND: &str = "FederatedHPA";
 pub const CRON_KIND: &str = "CronFederatedHPA";
 
 /// An object in the namespace of the autoscaler.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["kind", "name"]))]
 pub struct ScaleTarget {
+    /// API version of the object.
     pub api_version: String,
+    /// Kind of the object.
+    #[schema(pattern("^[^/%]*[^/%.][^/%]*$"))]
     pub kind: String,
+    /// Name of the object.
+    #[schema(pattern("^[^/%]*[^/%.][^/%]*$"))]
     pub name: String,
 }
 
@@ -53,7 +58,7 @@ pub(crate) fn rows() -> Vec<Row> {
         namespaced: true,
         has_status: true,
         read_only: false,
-        schema: hpa_schema::schema().build(),
+        schema: hpa::schema().build(),
         columns: vec![
             kind.clone(),
             name.clone(),
@@ -87,10 +92,5 @@ fn segment(about: &str) -> Schema {
 }
 
 fn target(about: &str) -> Schema {
-    let fields = [
-        ("apiVersion", text("API version of the object.")),
-        ("kind", segment("Kind of the object.")),
-        ("name", segment("Name of the object.")),
-    ];
-    object(about, fields).required(&["kind", "name"])
+    ScaleTarget::schema().about(about)
 }

@@ -7,51 +7,69 @@ use kogge_model::{ObjectKey, object::group_of};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::Condition;
-use crate::meta::{Object, is_zero};
-use crate::policy::placement;
-use crate::row::{Column, Row};
-use crate::schema::{
-    Schema, anything, boolean, conditions, count, integer, list, map, object, quantity, root, text,
-    time,
+use crate::{
+    Condition,
+    meta::{Object, is_zero},
+    policy::placement,
+    row::{Column, Row},
+    schema::{HasSchema, anything, list, quantities, root, text},
 };
 
 /// Also the type of `ClusterResourceBinding`, for templates without a namespace.
 pub type ResourceBinding = Object<BindingSpec, BindingStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Placement of the object.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["resource"]))]
+#[schema(field("components", list("Components of the object.", anything("A component."))))]
+#[schema(field("schedulerName", text("Name of the scheduler.")))]
 pub struct BindingSpec {
+    /// The placed object.
     pub resource: ObjectReference,
-    /// Absent for templates without replicas.
+    /// Replicas of the object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<u32>,
+    /// Requirements of one replica.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replica_requirements: Option<ReplicaRequirements>,
+    /// Chosen clusters.
     pub clusters: Vec<TargetCluster>,
-    /// The policy's placement at the time of the decision.
+    /// Clusters, and the division of replicas.
+    ///
+    /// It is the policy's placement at the time of the decision.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(|_| placement()))]
     pub placement: Option<Value>,
+    /// Whether the ConfigMaps, Secrets and other objects that it uses follow it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub propagate_deps: bool,
+    /// Abort or Overwrite, if the object exists on a cluster and is not managed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub conflict_resolution: String,
+    /// Time of the last request to place it anew.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reschedule_triggered_at: Option<Timestamp>,
+    /// Moves off failed clusters.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(with(|about| list(about, anything("A move off a failed cluster."))))]
     pub graceful_eviction_tasks: Vec<EvictionTask>,
     /// As in the policy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failover: Option<Value>,
+    /// As in the policy.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(with(anything))]
     pub suspension: Option<Suspension>,
+    /// As in the policy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preserve_resources_on_deletion: Option<bool>,
-    /// The groups that the placement's `workloadAffinity` gives the template.
+    /// Its affinityGroup and antiAffinityGroup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub workload_affinity_groups: Option<Value>,
-    /// Bindings of the templates that use this object.
+    /// Bindings of objects that use this one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("A binding."))]
     pub required_by: Vec<Value>,
 }
 
@@ -86,16 +104,26 @@ impl Suspension {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// The placed object.
+#[derive(
+    Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, HasSchema,
+)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["apiVersion", "kind", "name"]))]
 pub struct ObjectReference {
+    /// API version of the object.
     pub api_version: String,
+    /// Kind of the object.
     pub kind: String,
+    /// Namespace of the object.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
+    /// Name of the object.
     pub name: String,
+    /// Uid of the object.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub uid: String,
+    /// Version of the object that was placed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub resource_version: String,
 }
@@ -106,19 +134,29 @@ impl ObjectReference {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(field("namespace", text("Namespace of the quota that applies.")))]
+#[schema(field("priorityClassName", text("Priority class.")))]
 pub struct ReplicaRequirements {
+    /// Resource requests of one replica.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(with(quantities))]
     pub resource_request: BTreeMap<String, String>,
+    /// Node selector, affinity and tolerations of a replica.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_claim: Option<Value>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["name"]))]
+#[schema(field("components", list("Replicas of components.", anything("A component."))))]
 pub struct TargetCluster {
+    /// Name of the cluster.
     pub name: String,
+    /// Replicas on the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<u32>,
 }
@@ -160,48 +198,65 @@ impl EvictionTask {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// State of the object on its clusters.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BindingStatus {
+    /// Generation of this binding that the scheduler last handled.
     #[serde(skip_serializing_if = "is_zero")]
     pub scheduler_observed_generation: i64,
+    /// Same as schedulerObservingAffinityName.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub scheduler_observed_affinity_name: String,
-    /// The same value under Karmada's name.
+    /// Group of spec.placement.clusterAffinities in use.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub scheduler_observing_affinity_name: String,
+    /// Time of the last placement.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_scheduled_time: Option<Timestamp>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
+    /// Report of each cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub aggregated_status: Vec<AggregatedStatusItem>,
+    /// Old objects that stay while an override fails.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kept_objects: Vec<KeptObject>,
 }
 
-/// An object that a cluster keeps while an override fails. A restarted hub could not compute it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// An object.
+///
+/// A cluster keeps it while an override fails. A restarted hub could not compute it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct KeptObject {
+    /// Name of the cluster.
     pub cluster_name: String,
+    /// The placed object.
     pub resource: ObjectReference,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// A report.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AggregatedStatusItem {
+    /// Name of the cluster.
     pub cluster_name: String,
+    /// Status of the object on the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<Value>,
+    /// Whether the latest version is on the cluster.
     pub applied: bool,
+    /// Reason why it is not.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub applied_message: String,
-    /// `Healthy`, `Unhealthy` or `Unknown`.
+    /// Healthy, Unhealthy or Unknown.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub health: String,
-    /// A status of kstatus: `Current`, `InProgress`, `Failed`, `Terminating` or `Unknown`.
-    /// `Pending` if the object waits for something that may never come. Karmada has no such field.
+    /// Progress: Current, InProgress, Pending, Failed, Terminating or Unknown.
+    ///
+    /// These are the words of kstatus. `Pending` means that the object waits for something that may
+    /// never come. Karmada has no such field.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub state: String,
 }
@@ -226,7 +281,7 @@ pub(super) fn row(
         read_only: true,
         schema: root(
             "Clusters of one object, and their reports about it. Written by the hub.",
-            [("spec", spec()), ("status", status())],
+            [("spec", BindingSpec::schema()), ("status", BindingStatus::schema())],
         )
         .required(&["spec"])
         .build(),
@@ -237,102 +292,4 @@ pub(super) fn row(
             Column::age(),
         ],
     }
-}
-
-fn spec() -> Schema {
-    let target = [
-        ("name", text("Name of the cluster.")),
-        ("replicas", count("Replicas on the cluster.")),
-        ("components", list("Replicas of components.", anything("A component."))),
-    ];
-    let requirements = [
-        ("resourceRequest", map("Resource requests of one replica.", quantity("Amount."))),
-        ("nodeClaim", anything("Node selector, affinity and tolerations of a replica.")),
-        ("namespace", text("Namespace of the quota that applies.")),
-        ("priorityClassName", text("Priority class.")),
-    ];
-    object(
-        "Placement of the object.",
-        [
-            ("resource", resource()),
-            ("replicas", count("Replicas of the object.")),
-            ("replicaRequirements", object("Requirements of one replica.", requirements)),
-            ("components", list("Components of the object.", anything("A component."))),
-            (
-                "clusters",
-                list("Chosen clusters.", object("A cluster.", target).required(&["name"])),
-            ),
-            ("placement", placement()),
-            (
-                "propagateDeps",
-                boolean(
-                    "Whether the ConfigMaps, Secrets and other objects that it uses follow it.",
-                ),
-            ),
-            (
-                "conflictResolution",
-                text("Abort or Overwrite, if the object exists on a cluster and is not managed."),
-            ),
-            ("rescheduleTriggeredAt", time("Time of the last request to place it anew.")),
-            (
-                "gracefulEvictionTasks",
-                list("Moves off failed clusters.", anything("A move off a failed cluster.")),
-            ),
-            ("requiredBy", list("Bindings of objects that use this one.", anything("A binding."))),
-            ("workloadAffinityGroups", anything("Its affinityGroup and antiAffinityGroup.")),
-            ("schedulerName", text("Name of the scheduler.")),
-            ("failover", anything("As in the policy.")),
-            ("suspension", anything("As in the policy.")),
-            ("preserveResourcesOnDeletion", boolean("As in the policy.")),
-        ],
-    )
-    .required(&["resource"])
-}
-
-fn resource() -> Schema {
-    object(
-        "The placed object.",
-        [
-            ("apiVersion", text("API version of the object.")),
-            ("kind", text("Kind of the object.")),
-            ("namespace", text("Namespace of the object.")),
-            ("name", text("Name of the object.")),
-            ("uid", text("Uid of the object.")),
-            ("resourceVersion", text("Version of the object that was placed.")),
-        ],
-    )
-    .required(&["apiVersion", "kind", "name"])
-}
-
-fn status() -> Schema {
-    let item = [
-        ("clusterName", text("Name of the cluster.")),
-        ("status", anything("Status of the object on the cluster.")),
-        ("applied", boolean("Whether the latest version is on the cluster.")),
-        ("appliedMessage", text("Reason why it is not.")),
-        ("health", text("Healthy, Unhealthy or Unknown.")),
-        ("state", text("Progress: Current, InProgress, Pending, Failed, Terminating or Unknown.")),
-    ];
-    let kept = [("clusterName", text("Name of the cluster.")), ("resource", resource())];
-    object(
-        "State of the object on its clusters.",
-        [
-            (
-                "schedulerObservedGeneration",
-                integer("Generation of this binding that the scheduler last handled."),
-            ),
-            (
-                "schedulerObservingAffinityName",
-                text("Group of spec.placement.clusterAffinities in use."),
-            ),
-            ("schedulerObservedAffinityName", text("Same as schedulerObservingAffinityName.")),
-            ("lastScheduledTime", time("Time of the last placement.")),
-            ("conditions", conditions()),
-            ("aggregatedStatus", list("Report of each cluster.", object("A report.", item))),
-            (
-                "keptObjects",
-                list("Old objects that stay while an override fails.", object("An object.", kept)),
-            ),
-        ],
-    )
 }

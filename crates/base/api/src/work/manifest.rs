@@ -4,57 +4,78 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::Condition;
-use crate::meta::Object;
-use crate::row::{Column, Row};
-use crate::schema::{Schema, anything, boolean, conditions, count, list, object, root, text};
+use crate::{
+    Condition,
+    meta::Object,
+    row::{Column, Row},
+    schema::{HasSchema, root},
+};
 
 pub type Work = Object<WorkSpec, WorkStatus>;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Desired state of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct WorkSpec {
+    /// Objects for the cluster.
     pub workload: Workload,
+    /// Whether the cluster gets no changes for now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspend_dispatching: Option<bool>,
+    /// Whether the objects stay on the cluster when this Work is deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preserve_resources_on_deletion: Option<bool>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Workload {
+    /// Objects.
+    #[schema(each("An object."))]
     pub manifests: Vec<Value>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Report of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct WorkStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
+    /// State of each object.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub manifest_statuses: Vec<ManifestStatus>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// An object.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ManifestStatus {
+    /// Identity of the object.
     pub identifier: ManifestIdentifier,
+    /// Status of the object on the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<Value>,
+    /// Healthy, Unhealthy or Unknown.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub health: String,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ManifestIdentifier {
+    /// Index in the list of manifests.
     pub ordinal: u32,
+    /// Group.
     pub group: String,
+    /// Version.
     pub version: String,
+    /// Kind.
     pub kind: String,
+    /// Plural name.
     pub resource: String,
+    /// Namespace.
     pub namespace: String,
+    /// Name.
     pub name: String,
 }
 
@@ -72,7 +93,7 @@ pub(super) fn row() -> Row {
         read_only: true,
         schema: root(
             "Objects for one cluster. Computed when read, never stored.",
-            [("spec", spec()), ("status", status())],
+            [("spec", WorkSpec::schema()), ("status", WorkStatus::schema())],
         )
         .required(&["spec"])
         .build(),
@@ -83,43 +104,4 @@ pub(super) fn row() -> Row {
             Column::age(),
         ],
     }
-}
-
-fn spec() -> Schema {
-    let manifests = list("Objects.", anything("An object."));
-    object(
-        "Desired state of the cluster.",
-        [
-            ("workload", object("Objects for the cluster.", [("manifests", manifests)])),
-            ("suspendDispatching", boolean("Whether the cluster gets no changes for now.")),
-            (
-                "preserveResourcesOnDeletion",
-                boolean("Whether the objects stay on the cluster when this Work is deleted."),
-            ),
-        ],
-    )
-}
-
-fn status() -> Schema {
-    let identifier = [
-        ("ordinal", count("Index in the list of manifests.")),
-        ("group", text("Group.")),
-        ("version", text("Version.")),
-        ("kind", text("Kind.")),
-        ("resource", text("Plural name.")),
-        ("namespace", text("Namespace.")),
-        ("name", text("Name.")),
-    ];
-    let manifest = [
-        ("identifier", object("Identity of the object.", identifier)),
-        ("status", anything("Status of the object on the cluster.")),
-        ("health", text("Healthy, Unhealthy or Unknown.")),
-    ];
-    object(
-        "Report of the cluster.",
-        [
-            ("conditions", conditions()),
-            ("manifestStatuses", list("State of each object.", object("An object.", manifest))),
-        ],
-    )
 }

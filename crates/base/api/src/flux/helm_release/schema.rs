@@ -2,10 +2,13 @@
 
 use serde_json::json;
 
-use crate::row::{Column, Row};
-use crate::schema::{
-    Schema, anything, boolean, conditions, duration, integer, list, map, object, one_of, root,
-    text, time,
+use super::HelmReleaseStatus;
+use crate::{
+    row::{Column, Row},
+    schema::{
+        HasSchema, Schema, anything, boolean, duration, integer, list, map, object, one_of, root,
+        text,
+    },
 };
 
 /// Helm's rule for the name of a release.
@@ -14,7 +17,7 @@ const NAMESPACE: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
 
 pub(in crate::flux) fn row() -> Row {
     // Tools that wait for objects would take a HelmRelease without a status for ready.
-    let status = status().default(json!({"observedGeneration": -1}));
+    let status = HelmReleaseStatus::schema().default(json!({"observedGeneration": -1}));
     Row {
         group: "helm.toolkit.fluxcd.io",
         version: "v2",
@@ -277,59 +280,4 @@ fn test() -> Schema {
         ("filters", list("Tests to run or skip.", object("A test.", filter).required(&["name"]))),
     ];
     object("Options of `helm test`.", fields)
-}
-
-fn status() -> Schema {
-    let entry =
-        [("id", text("Namespace, name, group and kind, joined by _.")), ("v", text("Version."))];
-    let entries = list("Objects.", object("An object.", entry).required(&["id", "v"]));
-    let fields = [
-        ("observedGeneration", integer("Generation that this status is about.")),
-        ("conditions", conditions()),
-        ("helmChart", text("Namespace and name of the HelmChart that the hub has created.")),
-        ("storageNamespace", text("Namespace of Helm's Secrets.")),
-        ("history", list("The latest revisions, newest first.", snapshot())),
-        ("inventory", object("Objects of the release.", [("entries", entries)])),
-        ("observedPostRenderersDigest", text("Hash of the post-renderers of the release.")),
-        ("observedCommonMetadataDigest", text("Hash of the common metadata of the release.")),
-        ("failures", integer("Failures with the present chart, values and spec.")),
-        ("installFailures", integer("Failed installs among them.")),
-        ("upgradeFailures", integer("Failed upgrades among them.")),
-        ("lastAttemptedGeneration", integer("Generation of the last attempt.")),
-        ("lastAttemptedReleaseAction", text("`install` or `upgrade`.")),
-        ("lastAttemptedReleaseActionDuration", text("Duration of that action.")),
-        ("lastAttemptedRevision", text("Version of the chart in the last attempt.")),
-        ("lastAttemptedRevisionDigest", text("Digest of its OCI artifact.")),
-        ("lastAttemptedConfigDigest", text("Hash of the values in the last attempt.")),
-        ("lastHandledReconcileAt", text("Last handled request to reconcile.")),
-        ("lastHandledForceAt", text("Last handled request to upgrade.")),
-        ("lastHandledResetAt", text("Last handled request to reset the failures.")),
-    ];
-    object("State of the release.", fields)
-}
-
-fn snapshot() -> Schema {
-    let hook = [
-        ("lastStarted", time("Start of the test.")),
-        ("lastCompleted", time("End of the test.")),
-        ("phase", text("Result of the test.")),
-    ];
-    let fields = [
-        ("digest", text("Hash of the revision.")),
-        ("name", text("Name of the release.")),
-        ("namespace", text("Namespace of its objects.")),
-        ("version", integer("Number of the revision.")),
-        ("status", text("Helm's status of the revision.")),
-        ("action", text("The last action on the revision.")),
-        ("chartName", text("Name of the chart.")),
-        ("chartVersion", text("Version of the chart.")),
-        ("appVersion", text("Version of its application.")),
-        ("configDigest", text("Hash of the values.")),
-        ("firstDeployed", time("Time of the first revision.")),
-        ("lastDeployed", time("Time of this revision.")),
-        ("deleted", time("Time of the uninstall.")),
-        ("testHooks", map("Tests by name.", object("A test.", hook))),
-        ("ociDigest", text("Digest of the chart's OCI artifact.")),
-    ];
-    object("A revision.", fields)
 }

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use kogge_model::yaml::{Reading, documents};
 
-use crate::{Cluster, Finding, Location, Object, Rule, Snapshot, Target, trim};
+use crate::{Cluster, Finding, Location, Object, Rule, Snapshot, Target, title, trim};
 
 /// Returns the time of every snapshot.
 pub fn now() -> Timestamp {
@@ -55,5 +55,8 @@ pub fn findings(rule: &Rule, snapshot: &Snapshot) -> Vec<Finding> {
 
 /// Returns each finding as `Pod shop/web: message`.
 pub fn messages(rule: &Rule, snapshot: &Snapshot) -> Vec<String> {
-    findings(rule, snapshot).iter().map(|it| format!("{}: {}", it.object, it.message)).collect()
+    findings(rule, snapshot)
+        .iter()
+        .map(|it| format!("{}: {}", title(&it.object), it.message))
+        .collect()
 }

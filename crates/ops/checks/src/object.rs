@@ -134,12 +134,10 @@ impl Key {
     }
 }
 
-/// Writes `Deployment shop/web`.
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let slash = if self.namespace.is_empty() { "" } else { "/" };
-        write!(f, "{} {}{slash}{}", self.kind, self.namespace, self.name)
-    }
+/// Returns `Deployment shop/web`, the name of an object in findings.
+pub fn title(key: &Key) -> String {
+    let slash = if key.namespace.is_empty() { "" } else { "/" };
+    format!("{} {}{slash}{}", key.kind, key.namespace, key.name)
 }
 
 impl fmt::Display for Location {

@@ -64,7 +64,7 @@ pub fn findings_on_defaults(servers: &Servers) -> Vec<String> {
     let is_default = |it: &Object| it.label("kubernetes.io/bootstrapping").is_some();
     assert!(cluster.objects().filter(|it| is_default(it)).count() > 100);
     let on_defaults = findings.filter(|it| cluster.find(&it.object).is_none_or(is_default));
-    on_defaults.map(|it| format!("{}: {}", it.object, it.message)).collect()
+    on_defaults.map(|it| format!("{}: {}", kogge_checks::title(&it.object), it.message)).collect()
 }
 
 fn snapshot(servers: &Servers) -> Snapshot {

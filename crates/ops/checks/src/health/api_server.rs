@@ -9,11 +9,14 @@ use super::status::{
     is_settled,
 };
 use super::traffic::backends::Backends;
-use crate::kinds::{
-    API_SERVICE, DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, MUTATING_WEBHOOKS, NAMESPACE, NODE, POD,
-    SERVICE, STATEFUL_SET, VALIDATING_WEBHOOKS,
-};
 use crate::{Cluster, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
+use crate::{
+    kinds::{
+        API_SERVICE, DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, MUTATING_WEBHOOKS, NAMESPACE, NODE,
+        POD, SERVICE, STATEFUL_SET, VALIDATING_WEBHOOKS,
+    },
+    title,
+};
 
 pub const WEBHOOK_DOWN: Rule = Rule {
     id: "webhook-unavailable",
@@ -62,7 +65,8 @@ fn unavailable_webhooks(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> 
             (Severity::Error, "refuses the requests for")
         };
         let message = format!(
-            "{key} {state}, so the API server {effect} webhook {}.",
+            "{} {state}, so the API server {effect} webhook {}.",
+            title(&key),
             text(&webhook["name"])
         );
         let advice =

@@ -3,7 +3,7 @@
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use crate::{Command, Finding, Kind, Mend, Object, Rule, Snapshot, Target, fixture, kinds};
+use crate::{Command, Finding, Kind, Mend, Object, Rule, Snapshot, Target, fixture, kinds, title};
 
 pub fn ago(minutes: i64) -> String {
     (fixture::now() - SignedDuration::from_mins(minutes)).to_string()
@@ -146,7 +146,7 @@ pub fn mend(rule: &Rule, objects: &[Value]) -> String {
 #[track_caller]
 pub fn check(rule: &Rule, objects: &[Value], want: &str) {
     let line = |it: &Finding| match &it.caused_by {
-        Some(cause) => format!("{} <- {cause}", it.message),
+        Some(cause) => format!("{} <- {}", it.message, title(cause)),
         None => it.message.clone(),
     };
     let found = findings(rule, objects);

@@ -190,7 +190,7 @@ mod tests {
             let condition = format!("ScalingActive=False FailedGetResourceMetric: {message}");
             findings(&HPA_INACTIVE, &[hpa(5, &condition, 9)]).remove(0)
         };
-        assert_eq!(failing("missing request for cpu").object.to_string(), "Deployment shop/web");
+        assert_eq!(crate::title(&failing("missing request for cpu").object), "Deployment shop/web");
         let no_server = failing("unable to fetch metrics from resource metrics API: not found");
         assert_eq!(no_server.caused_by.unwrap().name, "v1beta1.metrics.k8s.io");
     }

@@ -21,7 +21,7 @@ use super::{
     ports::{Port, Ports},
     workloads::{self, Pods},
 };
-use crate::{Cluster, Kind, Object, Unread, kinds};
+use crate::{Cluster, Kind, Object, Unread, kinds, title};
 
 /// The kinds that the evaluation needs, in all namespaces.
 pub const KINDS: &[Kind] = &[
@@ -87,7 +87,7 @@ impl<'a> Network<'a> {
         let mut policies: BTreeMap<&str, Vec<Policy<'_>>> = BTreeMap::new();
         for object in cluster.all(kinds::NETWORK_POLICY) {
             let policy = Policy::read(object).map_err(|error| Unread {
-                reason: format!("{} is invalid: {error}.", object.key()),
+                reason: format!("{} is invalid: {error}.", title(&object.key())),
                 cure: "Correct the policy.".to_owned(),
             })?;
             policies.entry(policy.namespace).or_default().push(policy);

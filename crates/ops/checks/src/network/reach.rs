@@ -15,7 +15,7 @@ use super::{
 use crate::{
     Cluster, Key, Kind, Object, Snapshot,
     answer::{Answer, Table},
-    kinds,
+    kinds, title,
 };
 
 /// More workloads of one namespace with the same result are counted instead of listed.
@@ -97,7 +97,7 @@ impl Source {
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Workload(key) => key.fmt(f),
+            Self::Workload(key) => f.write_str(&title(key)),
             Self::Address(address) => address.fmt(f),
         }
     }
@@ -135,9 +135,9 @@ pub fn reach(snapshot: &Snapshot, question: &Question) -> Result<Answer, String>
     if answer.gaps.is_empty() && tables.iter().all(Table::is_empty) {
         return Err(match &question.from {
             Some(from) if has_destination => {
-                format!("no cluster has both {from} and {}", question.to)
+                format!("no cluster has both {from} and {}", title(&question.to))
             }
-            _ => format!("no cluster has {}", question.to),
+            _ => format!("no cluster has {}", title(&question.to)),
         });
     }
     answer.tables = tables.into();
@@ -147,7 +147,7 @@ pub fn reach(snapshot: &Snapshot, question: &Question) -> Result<Answer, String>
 /// The tables, in the order of `Verdict`.
 fn tables(question: &Question) -> [Table; 3] {
     let port = question.port.as_ref().map(|it| format!(" on port {it}")).unwrap_or_default();
-    let to = format!("{}{port}", question.to);
+    let to = format!("{}{port}", title(&question.to));
     let columns = &["source", "ports", "policies"];
     [
         Table::new("allowed", format!("These sources can reach {to}"), columns),
@@ -228,7 +228,7 @@ impl Asking<'_> {
                 groups
                     .entry((&workload.namespace, outcome))
                     .or_default()
-                    .insert(format!("{workload}{suffix}"));
+                    .insert(title(workload) + suffix);
             }
         }
         let rows = groups.into_iter().flat_map(|((namespace, outcome), mut names)| {

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{pretty, text};
-use crate::finding::Severity;
 use crate::object::Location;
 use crate::report::{ExceptionUse, Occurrence, Problem, Report};
 use crate::rule::Rule;
+use crate::{finding::Severity, title};
 
 /// Returns a log with one run.
 ///
@@ -69,7 +69,7 @@ fn results(problem: &Problem) -> Vec<Value> {
         if let Some(place) = &it.location {
             location["physicalLocation"] = physical(place);
         }
-        result(format!("{}: {} {}", it.object, it.message, problem.advice), location)
+        result(format!("{}: {} {}", title(&it.object), it.message, problem.advice), location)
     });
     each.collect()
 }

@@ -12,6 +12,7 @@ use super::{
 use crate::{
     Cluster, Snapshot,
     answer::{Answer, Table},
+    title,
 };
 
 const LIMITS: [&str; 3] = [
@@ -66,8 +67,7 @@ fn add_rows(tables: &mut [Table; 4], cluster: &Cluster, request: &Request) {
     let mut allowed = BTreeSet::from([&masters]);
     let add =
         |table: &mut Table, binding: &Binding<'_>, subject: &Subject, last: Option<&String>| {
-            let cells =
-                [subject.to_string(), binding.object.key().to_string(), binding.role_title()];
+            let cells = [subject.to_string(), title(&binding.object.key()), binding.role_title()];
             // The users' own grants come before the defaults.
             let rank = u8::from(binding.is_default_for(subject));
             table.add(cluster, rank, cells.into_iter().chain(last.cloned()).collect());

@@ -4,10 +4,13 @@ use kogge_model::{json::text, object::pod_template_path};
 use serde_json::{Value, json};
 
 use super::origin::Origin;
-use crate::finding::{Command, Finding, Mend};
 use crate::kinds::KUSTOMIZATION;
 use crate::object::{Key, Object};
 use crate::snapshot::{Cluster, Target};
+use crate::{
+    finding::{Command, Finding, Mend},
+    title,
+};
 
 /// A finding with the facts that its commands depend on.
 pub(super) struct Site<'a> {
@@ -92,7 +95,8 @@ impl Site<'_> {
     }
 
     fn source(&self, owner: &Key) -> String {
-        if owner.kind != KUSTOMIZATION.name {
+        let (is_release, owner) = (owner.kind != KUSTOMIZATION.name, title(owner));
+        if is_release {
             return format!("Change the chart or the values of {owner}, which installs it.");
         }
         let Some(spec) = self.owner.map(|it| &it["spec"]) else {

@@ -10,9 +10,9 @@ use super::commands::Site;
 use super::item::{self, Item};
 use super::model::{Effect, Occurrence, Problem};
 use super::origin::{self, Commit, Origin};
-use crate::finding::Cause;
 use crate::object::Key;
 use crate::snapshot::{Snapshot, Target};
+use crate::{finding::Cause, title};
 
 /// The rule, the workload and the cause. Objects with different origins stay apart, since they
 /// need different commands.
@@ -129,10 +129,10 @@ impl<'a> Folded<'a> {
 
     fn finish(self) -> Problem {
         let reach = self.reach();
-        let effect = |((rule, title, key), objects): ((_, _, Key), _)| Effect {
+        let effect = |((rule, fault, key), objects): ((_, _, Key), _)| Effect {
             rule,
-            title,
-            subject: key.to_string(),
+            title: fault,
+            subject: title(&key),
             objects,
         };
         let mut problem = Problem {
@@ -183,7 +183,7 @@ fn problem(snapshot: &Snapshot, item: &Item<'_>) -> Problem {
     Problem {
         rule: item.rule,
         severity: item.severity(),
-        subject: item.workload.to_string(),
+        subject: title(&item.workload),
         reach: String::new(),
         message: item.finding.message.clone(),
         advice,

@@ -8,7 +8,7 @@ use kogge_model::{
 };
 
 use super::plan::{Level, Obstacle};
-use crate::{Cluster, Command, Kind, Object, kinds};
+use crate::{Cluster, Command, Kind, Object, kinds, title};
 
 pub const BACKUP: Kind = Kind::namespaced("velero.io", "v1", "Backup", "backups");
 
@@ -45,7 +45,7 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
     }
     let message = match newest {
         Some((end, key)) => {
-            format!("The newest complete backup is older than a day: {key}, from {end}.")
+            format!("The newest complete backup is older than a day: {}, from {end}.", title(&key))
         }
         None => "No Backup of the cluster has completed with any object.".to_owned(),
     };

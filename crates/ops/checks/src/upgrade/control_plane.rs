@@ -12,7 +12,7 @@ use super::{
     drain::{Check, assess},
     plan::{Level, Obstacle},
 };
-use crate::{Cluster, Command, Object, kinds};
+use crate::{Cluster, Command, Object, kinds, title};
 
 const WEBHOOKS: Check = ("webhook", "Webhooks");
 const STORED: Check = ("stored-version", "Stored versions");
@@ -40,7 +40,7 @@ fn webhooks(cluster: &Cluster) -> Vec<Obstacle> {
         let hooks = items(&configuration["webhooks"]).iter();
         for hook in hooks.filter(|it| it["failurePolicy"] != "Ignore") {
             let Some((level, fault, advice)) = webhook_fault(cluster, hook) else { continue };
-            let message = format!("Webhook {} of {key} {fault}.", text(&hook["name"]));
+            let message = format!("Webhook {} of {} {fault}.", text(&hook["name"]), title(&key));
             let show = Command::on("get", &key, &["-o", "yaml"]);
             let obstacle = Obstacle::new(level, WEBHOOKS.0, message, advice);
             found.push(obstacle.shown_by(Some(&cluster.name), &show));
@@ -93,8 +93,11 @@ fn stored_versions(cluster: &Cluster) -> Vec<Obstacle> {
         let old =
             items(&definition["status"]["storedVersions"]).iter().find(|it| !is_served(it))?;
         let key = definition.key();
-        let message =
-            format!("{key} may have objects stored as {}, which it does not serve.", text(old));
+        let message = format!(
+            "{} may have objects stored as {}, which it does not serve.",
+            title(&key),
+            text(old)
+        );
         let advice = "Migrate the objects before you upgrade their operator.";
         let show = Command::on("get", &key, &["-o", "jsonpath={.status.storedVersions}"]);
         Some(

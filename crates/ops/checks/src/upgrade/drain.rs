@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kogge_model::{Node, Phase, Pod, ResourceName, Resources, Selector};
 
 use super::plan::{Level, Obstacle};
-use crate::{Cluster, Command, Key, Kind, Object, kinds};
+use crate::{Cluster, Command, Key, Kind, Object, kinds, title};
 
 /// `runs_elsewhere` is true for a workload that kogge also places on another cluster.
 pub fn obstacles(cluster: &Cluster, runs_elsewhere: &dyn Fn(&Key) -> bool) -> Vec<Obstacle> {
@@ -50,13 +50,14 @@ fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
         // Kubernetes expects no pods of a budget whose pods have no controller that it can scale.
         let has_pods = count("expectedPods") > 0 || count("currentHealthy") > 0;
         let obstacle = if status["observedGeneration"].is_null() && !has_pods {
-            let message = format!("{key} has no status.");
+            let message = format!("{} has no status.", title(&key));
             Obstacle::new(Level::NotAssessable, BUDGETS.0, message, "Check the controller manager.")
         } else if has_pods && count("disruptionsAllowed") == 0 {
             let (healthy, needed) = (count("currentHealthy"), count("desiredHealthy"));
             let message = format!(
-                "{key} allows no eviction, so a drain would not end. Healthy pods: {healthy}, \
-                 required: {needed}."
+                "{} allows no eviction, so a drain would not end. Healthy pods: {healthy}, \
+                 required: {needed}.",
+                title(&key)
             );
             let advice = match count("expectedPods") {
                 0 => "Set minAvailable to a number, since no controller counts these pods.",
@@ -97,7 +98,8 @@ fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
     let to_obstacle = |(budgets, pod): (Vec<&Key>, Key)| {
         let names: Vec<&str> = budgets.iter().map(|it| it.name.as_str()).collect();
         let message = format!(
-            "{pod} has more than one PodDisruptionBudget ({}), so no drain can evict it.",
+            "{} has more than one PodDisruptionBudget ({}), so no drain can evict it.",
+            title(&pod),
             names.join(", ")
         );
         let advice = "Delete a budget, or narrow its selector.";
@@ -169,7 +171,8 @@ fn unmanaged_pods(cluster: &Cluster) -> Vec<Obstacle> {
     let is_evicted = |pod: Pod| pod.phase != Phase::Finished && pod.node.is_some() && !pod.mirror;
     let pods = cluster.all(kinds::POD).iter().filter(|it| it.controller().is_none());
     let to_obstacle = |pod: &Object| {
-        let message = format!("{} has no controller, so a drain refuses to evict it.", pod.key());
+        let message =
+            format!("{} has no controller, so a drain refuses to evict it.", title(&pod.key()));
         let advice = "Delete the pod, or drain with --force. Nothing creates it again.";
         Obstacle::new(Level::Warning, UNMANAGED.0, message, advice)
     };
@@ -180,7 +183,7 @@ fn single_replicas(cluster: &Cluster, runs_elsewhere: &dyn Fn(&Key) -> bool) -> 
     let workloads = cluster.all(kinds::DEPLOYMENT).iter().chain(cluster.all(kinds::STATEFUL_SET));
     let singles = workloads.filter(|it| it["spec"]["replicas"] == 1).map(Object::key);
     let to_obstacle = |key: Key| {
-        let message = format!("{key} has one replica, so a drain interrupts it.");
+        let message = format!("{} has one replica, so a drain interrupts it.", title(&key));
         Obstacle::new(Level::Warning, REPLICAS.0, message, "Add a replica, or accept the pause.")
     };
     singles.filter(|it| !runs_elsewhere(it)).map(to_obstacle).collect()

@@ -15,7 +15,7 @@ use super::{
     plan::{Level, Obstacle},
 };
 use crate::{
-    Cluster, Command, Key, Kind, Object, Snapshot, kinds,
+    Cluster, Command, Key, Kind, Object, Snapshot, kinds, title,
     versions::{self, ApiUse, Minor, Source, Tables, Usage},
 };
 
@@ -133,7 +133,7 @@ fn groups(hub: &Cluster) -> Groups {
         it["spec"]["replicas"].as_i64() > Some(0) || it["spec"]["resource"]["kind"] == "DaemonSet"
     };
     let workloads = hub.all(kinds::BINDING).iter().filter(is_workload).map(placement);
-    let workloads = workloads.map(|(key, clusters)| (&clusters & &ready, key.to_string()));
+    let workloads = workloads.map(|(key, clusters)| (&clusters & &ready, title(&key)));
     regions.chain(workloads).filter(|it| it.0.len() > 1).collect()
 }
 
@@ -192,9 +192,9 @@ fn removal(snapshot: &Snapshot, it: &ApiUse, cluster: Option<&str>) -> Obstacle 
     let (level, message) = match it.source {
         Source::Request => (Level::Warning, format!("{fate}. {evidence}")),
         _ if it.api.removed.is_none() => {
-            (Level::Warning, format!("{}: {fate}. {evidence}", it.object))
+            (Level::Warning, format!("{}: {fate}. {evidence}", title(&it.object)))
         }
-        _ => (Level::Blocker, format!("{}: {fate}. {evidence}", it.object)),
+        _ => (Level::Blocker, format!("{}: {fate}. {evidence}", title(&it.object))),
     };
     let advice = format!("{} {}", tables.advice(&it.api), it.action());
     Obstacle::new(level, REMOVED, message, &advice)

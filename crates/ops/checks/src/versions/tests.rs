@@ -1,12 +1,12 @@
 use serde_json::json;
 
 use super::*;
-use crate::{Key, Object, Snapshot, Unread, fixture, kinds};
+use crate::{Key, Object, Snapshot, Unread, fixture, kinds, title};
 
 fn lines(rule: &Rule, snapshot: &Snapshot) -> String {
     let line = |it: &crate::Finding| match it.severity.unwrap_or(rule.severity) {
         _ if it.not_assessable => format!("not assessable: {}", it.message),
-        severity => format!("{} {}: {}", severity.name(), it.object, it.message),
+        severity => format!("{} {}: {}", severity.name(), title(&it.object), it.message),
     };
     fixture::findings(rule, snapshot).iter().map(line).collect::<Vec<_>>().join("\n")
 }

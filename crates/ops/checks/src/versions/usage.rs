@@ -12,7 +12,7 @@ use kogge_model::{
 use serde_json::Value;
 
 use super::{Api, Apis, Minor, Tables};
-use crate::{Command, Key, Object, Unread, kinds};
+use crate::{Command, Key, Object, Unread, kinds, title};
 
 const METRIC: &str = "apiserver_requested_deprecated_apis{";
 /// These field managers are part of Kubernetes, and change their APIs with it.
@@ -183,8 +183,10 @@ impl ApiUse {
             }
             (_, None) => "The template on the hub uses it.".to_owned(),
             (Source::Object, Some(it)) => format!("The client {:?} has written with it.", it.name),
-            (Source::Template, Some(it)) if revision.is_empty() => format!("{it} applies it."),
-            (Source::Template, Some(it)) => format!("{it} applies it from {revision}."),
+            (Source::Template, Some(it)) if revision.is_empty() => {
+                format!("{} applies it.", title(it))
+            }
+            (Source::Template, Some(it)) => format!("{} applies it from {revision}.", title(it)),
             (Source::Release, Some(it)) => {
                 format!("The Helm release {}/{} contains it.", it.namespace, Self::release(it))
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_checks::{
-    Object, Unread,
+    Object, Unread, title,
     versions::{ApiUse, Apis, Source, Usage, in_release},
 };
 use kogge_model::{
@@ -48,7 +48,10 @@ pub async fn read(server: Server<'_>, apis: &Apis, usage: &mut Usage) {
 /// The text has no part of the release, which contains its values.
 fn undecodable(secret: &Object) -> Unread {
     Unread {
-        reason: format!("{} is not a release of Helm, or has more than 64 MiB.", secret.key()),
+        reason: format!(
+            "{} is not a release of Helm, or has more than 64 MiB.",
+            title(&secret.key())
+        ),
         cure: "Save the output of helm get manifest, and pass it to kogge check versions -f."
             .to_owned(),
     }

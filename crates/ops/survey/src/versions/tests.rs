@@ -1,7 +1,7 @@
 use std::convert::Infallible;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_checks::Target;
+use kogge_checks::{Target, title};
 use kogge_client::forward::ResponseBody as Body;
 use serde_json::{Value, json};
 use zlib_rs::DeflateConfig;
@@ -27,7 +27,7 @@ async fn usage(answer: impl Fn(&str) -> Option<(u16, String)> + Send + 'static) 
 }
 
 fn found(usage: &Usage) -> Vec<String> {
-    let uses = usage.uses.iter().map(|it| format!("{} {}", it.api.api_version, it.object));
+    let uses = usage.uses.iter().map(|it| format!("{} {}", it.api.api_version, title(&it.object)));
     uses.chain(usage.unread.iter().map(|it| it.1.reason.clone())).collect()
 }
 

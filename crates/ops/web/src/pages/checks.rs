@@ -202,7 +202,7 @@ fn occurrences(finding: &Finding) -> Markup {
         details {
             summary { (count(finding.occurrences.len(), "object")) }
             @for it in finding.occurrences.iter().take(MAX_OCCURRENCES) {
-                p { (it.cluster) ": " (it.object.to_string()) }
+                p { (it.cluster) ": " (kogge_checks::title(&it.object)) }
             }
             (more(finding.occurrences.len(), MAX_OCCURRENCES))
         }

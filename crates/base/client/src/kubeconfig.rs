@@ -128,9 +128,10 @@ fn normalize(value: &mut Value) {
     }
 }
 
-/// Returns the content of `FIELD-data`, or of the file that `FIELD` names.
-pub(crate) fn file_or_data(entry: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
+/// Returns the content of `FIELD-data`, which may have line breaks, or of the file that `FIELD` names.
+pub fn file_or_data(entry: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
     if let Some(data) = entry[format!("{field}-data")].as_str() {
+        let data: String = data.split_ascii_whitespace().collect();
         return STANDARD.decode(data).map(Some).map_err(|_| format!("{field}-data is not base64"));
     }
     // The error omits the path, since a user may have pasted a key there.

@@ -3,6 +3,8 @@
 //! A *path* is a JSON pointer such as `/spec/replicas`, or the name of one field. A value of the
 //! wrong type counts as missing. kogge's own kinds are read through their types in `kogge_api`.
 
+use std::collections::BTreeMap;
+
 use base64::{
     Engine as _,
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
@@ -130,6 +132,12 @@ pub fn claims(token: &str) -> Option<Value> {
 /// Decodes a value of a Secret.
 pub fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
     STANDARD.decode(secret["data"][key].as_str()?).ok()
+}
+
+/// Decodes all values of a Secret.
+pub fn secret_fields(secret: &Value) -> BTreeMap<String, Vec<u8>> {
+    let names = json::entries(&secret["data"]).map(|(name, _)| name);
+    names.filter_map(|name| Some((name.clone(), secret_data(secret, name)?))).collect()
 }
 
 #[cfg(test)]

@@ -81,3 +81,5 @@ pub const KUSTOMIZATION_NAMESPACE: &str = "kustomize.toolkit.fluxcd.io/namespace
 pub const HELM_RELEASE_NAME: &str = "helm.toolkit.fluxcd.io/name";
 pub const HELM_RELEASE_NAMESPACE: &str = "helm.toolkit.fluxcd.io/namespace";
 pub const HELM_HOOK: &str = "helm.sh/hook";
+/// The start of the name of the Secret or ConfigMap with a revision of a release.
+pub const HELM_REVISION_PREFIX: &str = "sh.helm.release.v1.";

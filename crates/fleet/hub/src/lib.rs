@@ -1,8 +1,8 @@
 //! The hub: the Kubernetes API of a fleet, and the controllers behind it.
 //!
-//! Reading order follows an object: `admission` -> the API server's store -> `state/cache` ->
-//! `hub/dispatch` -> `controllers/placement` -> `works` -> the cluster's agent -> `reports` ->
-//! `controllers/status`. `hub` starts all of them. `engine` is shared by the controllers, `pull`
+//! Reading order follows an object: `admission` -> the API server's store -> `hub/dispatch` ->
+//! `controllers/placement` -> `works` -> the cluster's agent -> `reports` -> `controllers/status`.
+//! `hub` starts all of them, and the controllers of Flux and of backups, which ask `fleet`. `pull`
 //! and `routes` serve agents that dial the hub, and `connectors` reach the clusters that the hub
 //! dials. `access` forwards users' requests to clusters, and `view` shows their pods on the hub.
 
@@ -10,9 +10,10 @@ mod access;
 mod admission;
 mod archive;
 mod connectors;
+mod context;
 mod controllers;
 pub mod diagnosis;
-mod engine;
+mod fleet;
 mod gossip;
 mod hub;
 mod metrics;
@@ -21,41 +22,40 @@ pub mod pull;
 mod reports;
 mod routes;
 mod state;
-mod tenancy;
 mod view;
 mod works;
 
 pub use controllers::{
     cluster::{ENDPOINT, Record as EndpointRecord, member_client},
     federation::{ACCOUNT, clean_member},
-    notification::Webhooks,
     placement::handover::{from_karmada as binding_from_karmada, handed_over},
     placement::replay::{InvalidCase, replay},
 };
 pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
 pub use hub::{Hub, Options, StartError, rehearsal::Rehearsal};
+pub use kogge_backup_controllers::{Host, SavedHub};
+pub use kogge_engine::bindings::template_of;
+pub use kogge_engine::recovery::{COMMAND as RECOVERED, Recovering, mark};
+pub use kogge_flux::Tenancy;
+pub use kogge_flux::Webhooks;
+pub use kogge_flux::kinds::{ON_CLUSTERS, is_run_by_hub, leave_to_clusters};
+pub use kogge_placement::reserved::{PolicyRights, RESERVED};
 pub use metrics::SERIES_LIMIT;
 pub use reports::peer_health::{FleetHealth, PeerHealth};
 pub use routes::table::all as routes;
-pub use state::bindings::template_of;
-pub use state::flux::{ON_CLUSTERS, is_run_by_hub, leave_to_clusters};
-pub use state::recovery::{COMMAND as RECOVERED, Recovering, mark};
-pub use state::reserved::{PolicyRights, RESERVED};
-pub use state::snapshot::{Host, SavedHub};
-pub use tenancy::Tenancy;
 
 /// Whether an object may run on clusters. Objects that configure the hub never do.
 pub fn may_run(object: &kogge_model::ObjectKey) -> bool {
-    state::bindings::may_be_template(object)
+    kogge_engine::bindings::may_be_template(object)
 }
 
 /// The objects that a template's pods refer to. With `propagateDeps` they are placed with the
 /// template.
 pub fn dependencies_of(template: &serde_json::Value) -> Vec<kogge_model::ObjectKey> {
-    state::bindings::dependencies(template)
+    state::templates::dependencies(template)
 }
 
 /// The key of a template's binding.
 pub fn binding_of(template: &kogge_model::ObjectKey) -> kogge_model::ObjectKey {
-    state::bindings::key_for(template)
+    kogge_engine::bindings::key_for(template)
 }

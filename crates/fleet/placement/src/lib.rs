@@ -17,6 +17,7 @@ pub mod divide;
 pub mod failover;
 pub mod filter;
 pub mod overrides;
+pub mod reserved;
 pub mod select;
 mod spread;
 pub mod stages;

@@ -12,7 +12,7 @@ use serde_json::Value;
 pub const GROUP: &str = "helm.toolkit.fluxcd.io";
 
 /// The start of the name of each object in which Helm stores a revision.
-pub const REVISION_PREFIX: &str = "sh.helm.release.v1.";
+pub const REVISION_PREFIX: &str = kogge_model::well_known::HELM_REVISION_PREFIX;
 
 /// Helm's limit for the name of a release.
 const LONGEST_NAME: usize = 53;

@@ -12,11 +12,11 @@ pub(crate) mod proxy;
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::{ConditionStatus, condition, find_condition, fleet::Cluster, reason};
+use kogge_placement::reserved;
 use tokio::{sync::watch, task::JoinSet};
 
 use self::cluster::Facts;
 pub(crate) use self::cluster::{ClusterApi, Connection, NamespaceFilter};
-use crate::state::reserved;
 
 /// Reasons of a `Ready` condition that is not true, although the cluster may answer.
 const MAY_ANSWER: [&str; 2] = [reason::CONNECTING, reason::CLUSTER_NOT_READY];

@@ -11,7 +11,7 @@ use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, User, status::Fa
 use kogge_model::{ObjectKey, locks, object, well_known::CERTIFICATES_GROUP};
 
 use crate::{
-    engine::context::Context,
+    context::Context,
     pull::{AUTHORITY_PATH, BOOTSTRAPPERS, CLUSTERS, IDENTITY_PATH, SIGNER, refusal_of},
 };
 

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{invalid, invalid_value};
 use crate::{
-    engine::context::Context,
+    context::Context,
     pull::ADMITTER,
     state::{departures::Departure, kinds::CLUSTER_GROUP},
 };

@@ -2,11 +2,11 @@
 //! call it. Clusters get each object in the storage version, so its fields must fit that one.
 
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
+use kogge_engine::cache::Cache;
 use kogge_model::object;
 use serde_json::Value;
 
 use super::{invalid, invalid_value};
-use crate::state::cache::Cache;
 
 /// The label of restored objects. A backup has each object in the preferred version.
 const RESTORED: &str = "velero.io/restore-name";

@@ -2,18 +2,16 @@
 
 use kogge_api::policy::PolicySpec;
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
+use kogge_engine::{HUB_USER, bindings, cache::Cache};
+use kogge_flux::{
+    SOURCE_GROUP,
+    kinds::{self, ON_CLUSTERS},
+};
 use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
-use super::{HUB_USER, invalid, invalid_value};
-use crate::{
-    controllers::source,
-    state::{
-        bindings,
-        cache::Cache,
-        flux::{self, ON_CLUSTERS},
-    },
-};
+use super::{invalid, invalid_value};
+use crate::state::templates;
 
 /// Checks the annotation of a definition. An update without the annotation keeps it.
 pub(super) fn review_definition(
@@ -22,10 +20,10 @@ pub(super) fn review_definition(
 ) -> Result<(), Failure> {
     let (resource, name) = (&request.resource, object::name(&request.object));
     let key = ObjectKey::new(&resource.group, &resource.kind, "", name);
-    let Some((group, kind)) = flux::defined_by(&key) else { return Ok(()) };
-    let before = flux::is_on_clusters(&request.old);
+    let Some((group, kind)) = kinds::defined_by(&key) else { return Ok(()) };
+    let before = kinds::is_on_clusters(&request.old);
     if before && object::annotation(&request.object, ON_CLUSTERS).is_none() {
-        flux::leave_to_clusters(&mut request.object);
+        kinds::leave_to_clusters(&mut request.object);
     }
     let objects = cache.keys(|id| id.0 == group && id.1 == kind);
     let value = object::annotation(&request.object, ON_CLUSTERS).unwrap_or("false");
@@ -66,9 +64,9 @@ fn removed_field(spec: &Value) -> Option<(&'static str, &'static str)> {
 /// Warns about a new source of a kind that is left to clusters, since no policy places sources.
 pub(super) fn advise_source(request: &AdmissionRequest) -> Option<String> {
     let (group, kind) = (&request.resource.group, &request.resource.kind);
-    let definition = flux::definition_of(group, kind)?;
-    (request.operation == Operation::Create && group == source::GROUP).then(|| {
-        format!("the hub neither fetches nor places this {kind}; {}", flux::how_to_run(definition))
+    let definition = kinds::definition_of(group, kind)?;
+    (request.operation == Operation::Create && group == SOURCE_GROUP).then(|| {
+        format!("the hub neither fetches nor places this {kind}; {}", kinds::how_to_run(definition))
     })
 }
 
@@ -77,9 +75,9 @@ pub(super) fn advise_policy(spec: &PolicySpec, cache: &Cache) -> Vec<String> {
     let selectors = spec.resource_selectors.iter().enumerate();
     let warnings = selectors.filter_map(|(index, it)| {
         let (group, kind) = (it.api_version.split_once('/')?.0, &it.kind);
-        let definition = flux::definition_of(group, kind)?;
+        let definition = kinds::definition_of(group, kind)?;
         let key = ObjectKey::new(group, kind, "any", "any");
-        (bindings::may_be_template(&key) && !cache.may_be_template(&key)).then(|| {
+        (bindings::may_be_template(&key) && !templates::is_template(cache, &key)).then(|| {
             format!(
                 "spec.resourceSelectors[{index}]: the hub runs each {kind} itself; to place them on \
                  clusters with Flux, apply the CustomResourceDefinition {definition} with the \

@@ -5,7 +5,7 @@
 
 use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, status::Failure};
 
-use crate::{controllers::placement::handover::is_handed_over, engine::context::Context};
+use crate::{context::Context, controllers::placement::handover::is_handed_over};
 
 /// Reviews a user's write to a read-only kind.
 pub(super) fn review(
@@ -36,5 +36,5 @@ fn allows(request: &AdmissionRequest, hub: &Context) -> bool {
     };
     request.resource.kind.ends_with("ResourceBinding")
         && is_handed_over(binding)
-        && hub.written.server().allows(&request.user, &everything)
+        && hub.server.allows(&request.user, &everything)
 }

@@ -4,10 +4,10 @@ use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
+use kogge_health::{FleetRules, config_map};
 use kogge_model::object;
 
 use super::invalid;
-use crate::state::health::{FleetRules, config_map};
 
 pub(super) fn review(request: &AdmissionRequest) -> Result<(), Failure> {
     let (resource, key) = (&request.resource, config_map());

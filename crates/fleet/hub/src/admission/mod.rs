@@ -6,7 +6,6 @@
 //! `overrides` override policies. `backups` checks Velero's kinds.
 
 mod agents;
-mod backups;
 mod cluster;
 mod conversion;
 mod flux;
@@ -35,27 +34,25 @@ use kogge_apiserver::{
     Admission, AdmissionRequest, ApiServer, Operation, RequestInfo, User,
     status::{Cause, Failure},
 };
+use kogge_backup_controllers::admission as backups;
+use kogge_engine::{
+    HUB_USER,
+    cache::{Cache, GroupKind},
+};
+use kogge_flux::{KUSTOMIZATION_GROUP, SOURCE_GROUP, Unsupported, kinds};
 use kogge_model::{ObjectKey, well_known};
 use serde_json::Value;
 
 use self::agents::Pace;
 use crate::{
-    controllers::{
-        backups::check_name,
-        kustomization, signing,
-        source::{self, Unsupported},
-    },
-    engine::context::{Context, Shared},
+    context::{Context, Shared},
+    controllers::signing,
     state::{
-        cache::{Cache, GroupKind},
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, CLUSTER_GROUP},
         policies::{self, Policies},
         rollouts::is_rollout,
     },
 };
-
-/// The user of the hub's own controllers.
-pub(crate) const HUB_USER: &str = "system:kogge:hub";
 
 /// The hub, once it has started. The reference is weak, since the hub holds the API server, which
 /// holds these hooks.
@@ -124,7 +121,7 @@ impl HubAdmission {
         if id.0 == kogge_release::GROUP {
             return release::review(request);
         }
-        if id.0 == source::GROUP || id.0 == kustomization::GROUP {
+        if id.0 == SOURCE_GROUP || id.0 == KUSTOMIZATION_GROUP {
             return Ok(Unsupported::of(&id.1, &request.object["spec"]).messages());
         }
         if id.0 == kogge_api::flux::NOTIFICATION_GROUP {
@@ -164,7 +161,7 @@ impl Admission for HubAdmission {
             return handover::review(request, self.hub.get().as_deref());
         }
         let hub = self.hub.get();
-        let server = hub.as_ref().map(|it| it.written.server());
+        let server = hub.as_ref().map(|it| &it.server);
         if is_rollout(&id.0, &id.1) {
             return rollout::review(request, &self.policies, server);
         }
@@ -196,7 +193,7 @@ impl Admission for HubAdmission {
             return Ok(Vec::new());
         }
         flux::review_definition(request, &self.cache)?;
-        if self.cache.is_left_to_clusters(&ObjectKey::new(&id.0, &id.1, "", "")) {
+        if kinds::is_left_to_clusters(&self.cache, &ObjectKey::new(&id.0, &id.1, "", "")) {
             let mut warnings = template::advise(request, &self.policies, &self.cache);
             warnings.extend(flux::advise_source(request));
             return Ok(warnings);
@@ -205,7 +202,7 @@ impl Admission for HubAdmission {
     }
 
     fn authorize(&self, user: &User, request: &RequestInfo) -> Result<(), Failure> {
-        check_name(user).map_err(Failure::forbidden)?;
+        backups::check_name(user).map_err(Failure::forbidden)?;
         pod::authorize(request)?;
         self.hub.get().map_or(Ok(()), |hub| agents::authorize(&hub, user, request))
     }

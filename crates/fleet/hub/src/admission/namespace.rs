@@ -6,14 +6,9 @@
 
 use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, status::Failure};
 use kogge_model::object;
+use kogge_placement::reserved::{ALLOW_OVERWRITE, RESERVED};
 
-use crate::{
-    engine::context::Context,
-    state::{
-        policies,
-        reserved::{ALLOW_OVERWRITE, RESERVED},
-    },
-};
+use crate::{context::Context, state::policies};
 
 /// The labels that Pod Security admission enforces, each with its strictest value.
 const POD_SECURITY: [(&str, &str); 2] = [
@@ -38,7 +33,7 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
         resource: resource.plural.clone(),
         ..RequestInfo::default()
     };
-    if hub.written.server().allows(&request.user, &everywhere) {
+    if hub.server.allows(&request.user, &everywhere) {
         return Ok(());
     }
     let (name, plural) = (&request.user.name, &resource.plural);

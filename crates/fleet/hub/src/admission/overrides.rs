@@ -5,6 +5,7 @@
 
 use kogge_api::policy::ResourceSelector;
 use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
+use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
 use serde::Deserialize as _;
 
@@ -14,9 +15,9 @@ use super::{
     template::ignored_marks,
 };
 use crate::state::{
-    cache::Cache,
     overrides::{self, INACTIVE},
     policies::Policies,
+    templates,
 };
 
 /// The number of workloads that the warnings about a policy name.
@@ -62,7 +63,7 @@ pub(super) fn review(
     // Few objects have the field, and only they are parsed.
     let workloads = workloads.filter_map(|key| {
         cache.get(key).filter(|it| {
-            it.mentions("initContainers") && cache.may_be_template(key) && is_visible(key)
+            it.mentions("initContainers") && templates::is_template(cache, key) && is_visible(key)
         })
     });
     let skipped = workloads.filter_map(|it| policy.skipped_init_containers(&it.value()));

@@ -6,13 +6,14 @@ use kogge_apiserver::{
     AdmissionRequest, Operation, RequestInfo,
     status::{Cause, Failure},
 };
+use kogge_engine::cache::Cache;
 use kogge_model::{
     object::{self, items},
     well_known::CLUSTER_LABEL,
 };
 use serde_json::Value;
 
-use crate::state::{cache::Cache, kinds::cluster_key, unplaced};
+use crate::state::{kinds::cluster_key, unplaced};
 
 /// Refuses the Pods of `kubectl debug`. They are meant for one cluster, and may be privileged.
 pub(super) fn authorize(request: &RequestInfo) -> Result<(), Failure> {

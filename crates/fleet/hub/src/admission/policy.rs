@@ -8,10 +8,12 @@ use kogge_apiserver::{
     AdmissionRequest,
     status::{Cause, Failure},
 };
+use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, command, object};
 use kogge_placement::{
     Cluster, Policy, PolicyIndex,
     audit::{self, Finding},
+    reserved::{ALLOW_OVERWRITE, RESERVED, allows_overwrite},
 };
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -20,10 +22,8 @@ use super::{crossed, invalid, template::ignored_marks};
 use crate::{
     controllers::placement::{how_to_take_over, name_of},
     state::{
-        bindings::{self, claim},
-        cache::Cache,
         policies::{self, Policies},
-        reserved::{ALLOW_OVERWRITE, RESERVED, allows_overwrite},
+        templates::{self, claim},
     },
 };
 
@@ -181,7 +181,7 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
     let all = policies.index_with(policy);
     let keys = cache.keys(|id| kinds.contains("*") || kinds.contains(&id.1));
     let mut selects_something = false;
-    for (i, key) in keys.iter().filter(|it| cache.may_be_template(it)).enumerate() {
+    for (i, key) in keys.iter().filter(|it| templates::is_template(cache, it)).enumerate() {
         if selects_something && MAX_CHECKED <= i {
             break;
         }

@@ -1,10 +1,10 @@
 //! Checks the rules of a HelmRelease that its schema cannot express.
 
 use kogge_apiserver::{AdmissionRequest, status::Failure};
+use kogge_flux::Unsupported;
 use kogge_model::object::text;
 
 use super::{invalid, invalid_value};
-use crate::controllers::source::Unsupported;
 
 /// Returns the warnings about unsupported fields.
 pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {

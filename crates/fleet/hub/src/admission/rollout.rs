@@ -2,13 +2,14 @@
 
 use kogge_api::rollout::{Phase, RolloutRequest, RolloutStatus};
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
+use kogge_engine::HUB_USER;
 use kogge_model::{ObjectKey, duration, object};
 use kogge_placement::{audit::Finding, stages::RolloutSpec};
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{
-    HUB_USER, invalid,
+    invalid,
     overrides::check_rights,
     policy::{cause, read},
 };

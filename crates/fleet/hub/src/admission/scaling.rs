@@ -11,6 +11,7 @@ use kogge_apiserver::{
     schema::validate,
     status::{Cause, Failure},
 };
+use kogge_engine::HUB_USER;
 use kogge_model::{
     Selector,
     object::{annotation, items},
@@ -18,7 +19,7 @@ use kogge_model::{
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{HUB_USER, crossed, invalid};
+use super::{crossed, invalid};
 use crate::{
     controllers::scaling::hpa::{
         NO_EXTERNAL,

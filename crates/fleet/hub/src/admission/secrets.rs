@@ -11,7 +11,7 @@ use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, User, status::Fa
 use kogge_model::ObjectKey;
 use serde_json::Value;
 
-use crate::{controllers::cluster, engine::context::Context, state::kinds::CLUSTER_GROUP};
+use crate::{context::Context, controllers::cluster, state::kinds::CLUSTER_GROUP};
 
 /// A Secret and the server that would get it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ fn may_read(hub: &Context, user: &User, secret: &ObjectKey) -> bool {
         name: Some(secret.name.clone()),
         ..RequestInfo::default()
     };
-    hub.written.server().allows(user, &get)
+    hub.server.allows(user, &get)
 }
 
 fn of_cluster(object: &Value) -> Vec<Use> {

@@ -7,15 +7,15 @@ use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
+use kogge_engine::{HUB_USER, bindings, cache::Cache};
 use kogge_model::{ObjectKey, object};
 use kogge_sync::steered;
 use serde_json::Value;
 
-use super::HUB_USER;
 use crate::{
+    context::Context,
     controllers::deletions,
-    engine::context::Context,
-    state::{bindings, cache::Cache, policies::Policies},
+    state::{policies::Policies, templates},
     works::claims::propagation,
 };
 
@@ -67,7 +67,7 @@ pub(super) fn await_stored_deletion(
     let is_stored = || {
         hub.cache.get(&key).is_some_and(|it| it.is_deleting()) && deletions::is_stored(hub, &key)
     };
-    if hub.cache.may_be_template(&key) && !is_stored() {
+    if templates::is_template(&hub.cache, &key) && !is_stored() {
         return Err(Failure::conflict(format!("the deletion of {key} is not stored yet")));
     }
     Ok(())
@@ -120,7 +120,10 @@ pub(super) fn advise(
     let mut warnings = ignored_marks(object);
     let is_new = request.operation == Operation::Create;
     warnings.extend(runs_nowhere(&key).filter(|_| is_new));
-    if cache.may_be_template(&key) && key.kind != "Namespace" && policies.select(object).is_none() {
+    if templates::is_template(cache, &key)
+        && key.kind != "Namespace"
+        && policies.select(object).is_none()
+    {
         let binding = cache.value(&bindings::key_for(&key)).filter(|_| !is_new);
         warnings.push(unselected(&key.kind, binding.as_ref()));
     }

@@ -8,21 +8,18 @@ use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_agent::link::Propagation;
 use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_engine::{
+    bindings,
+    cache::{Changed, Object},
+    runner::{Controller, Handle, Requeue},
+};
 use kogge_model::{ObjectKey, Resource, locks, object};
 use kogge_sync::{ownership::may_hold_data, strip::INTERNAL_MANAGER};
 use serde_json::{Value, json};
 
 use crate::{
-    engine::{
-        context::{Context, Shared},
-        runner::{Controller, Handle, Requeue},
-    },
-    state::{
-        bindings,
-        cache::{Changed, Object},
-        deletions,
-        kinds::cluster_key,
-    },
+    context::{Context, Shared},
+    state::{deletions, kinds::cluster_key},
     works::deletions::Deletions,
 };
 

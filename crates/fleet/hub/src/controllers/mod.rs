@@ -2,24 +2,17 @@
 //! rules.
 
 pub(crate) mod autoscaler;
-pub(crate) mod backups;
-pub(crate) mod charts;
 pub(crate) mod cluster;
 pub(crate) mod deletions;
 pub(crate) mod failover;
 pub(crate) mod federation;
 pub(crate) mod history;
-pub(crate) mod kustomization;
-pub(crate) mod notification;
 pub(crate) mod placement;
 pub(crate) mod quota;
 pub(crate) mod rebalancer;
-pub(crate) mod release;
 pub(crate) mod rollout;
-pub(crate) mod rules;
 pub(crate) mod scaling;
 pub(crate) mod services;
 pub(crate) mod signing;
-pub(crate) mod source;
 pub(crate) mod status;
 pub(crate) mod works;

@@ -35,9 +35,7 @@ use self::{
     health::{HealthTracker, is_cut_off},
     rotation::Rotation,
 };
-use crate::{
-    engine::context::Shared, reports::peer_health::FleetHealth, state::kinds::CLUSTER_GROUP,
-};
+use crate::{context::Shared, reports::peer_health::FleetHealth, state::kinds::CLUSTER_GROUP};
 
 /// The life of a member's certificate. It is renewed after two thirds.
 const MEMBER_CERTIFICATE_LIFE: Duration = Duration::from_hours(24);

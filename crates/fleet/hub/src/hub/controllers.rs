@@ -2,48 +2,40 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use kogge_model::ObjectKey;
+use kogge_backup_controllers::Backups;
+use kogge_engine::{
+    controllers::{Queues, Starter},
+    runner::Handle,
+};
+use kogge_flux::{Git, Webhooks};
 use tokio::task::JoinSet;
 
 use crate::{
+    context::Shared,
     controllers::{
         autoscaler::AutoscalerController,
-        backups::{
-            BackupController, Backups, EraseController, ExpiryController, LocationController,
-            RestoreController, RunController, ScheduleController,
-        },
-        charts::{ChartController, Charts, RepositoryController},
         cluster::ClusterController,
         deletions::DeletionsController,
         failover::FailoverController,
         federation::FederationController,
         history::HistoryController,
-        kustomization::KustomizationController,
-        notification::{self, NotificationStatusController, Outbox, ReceiverController, Webhooks},
         placement::PlacementController,
         quota::QuotaController,
         rebalancer::RebalancerController,
-        release::ReleaseController,
         rollout::RolloutController,
-        scaling::CronController,
-        scaling::HpaController,
+        scaling::{CronController, HpaController},
         services::{DefinitionsController, ServicesController},
         signing::SigningController,
-        source::SourceController,
         status::StatusController,
         works::WorksController,
     },
-    engine::{
-        context::Shared,
-        git::Git,
-        runner::{self, Controller, Handle},
-    },
+    fleet::HubState,
     pull::AgentCertificates,
     reports::{
         failover_status::FailoverStatuses, peer_health::FleetHealth,
         placement_status::PlacementStatuses,
     },
-    state::{cache::Changed, policies::Policies},
+    state::policies::Policies,
 };
 
 /// The state that the controllers share beside the hub's context.
@@ -71,15 +63,7 @@ pub(super) struct Controllers {
     pub works: Handle,
     pub webhooks: Webhooks,
     /// Every controller, also those without a field.
-    all: Vec<Running>,
-}
-
-/// Updates a controller's indexes with a change, and returns the keys that the change affects.
-type Observe = dyn Fn(&Changed) -> Vec<ObjectKey> + Send + Sync;
-
-struct Running {
-    observe: Box<Observe>,
-    handle: Handle,
+    pub all: Queues,
 }
 
 impl Controllers {
@@ -93,9 +77,10 @@ impl Controllers {
         let Parts { hub, policies, fleet_health, placement_statuses, git, charts, backups } = parts;
         let (failover_statuses, reports) =
             (FailoverStatuses::default(), fleet_health.reports().clone());
+        let state =
+            HubState { hub: hub.clone(), policies: policies.clone(), reports: reports.clone() };
+        let mut start = Starter { engine: &hub.engine, runs, tasks, queues: Queues::default() };
         let (hub, policies, reports) = (|| hub.clone(), || policies.clone(), || reports.clone());
-        let mut start = Start { hub: hub(), runs, tasks, all: Vec::new() };
-        let webhooks = start.add_notifications();
         let cluster = start.add(ClusterController::new(hub(), reports()));
         start.add(FederationController::new(hub(), fleet_health.clone()));
         let autoscaler = start.add(AutoscalerController::new(hub(), policies(), reports()));
@@ -126,21 +111,8 @@ impl Controllers {
         start.add(CronController::new(hub()));
         let services = start.add(ServicesController::new(hub(), reports()));
         start.add(DefinitionsController(hub()));
-        let charts = Charts::new(hub(), git.clone(), charts);
-        start.add(RepositoryController(charts.clone()));
-        start.add(ChartController(charts.clone()));
-        let queue = Arc::default();
-        let releases = ReleaseController::new(
-            hub(),
-            git.clone(),
-            charts,
-            (policies(), reports()),
-            Arc::clone(&queue),
-        );
-        queue.get_or_init(|| start.add(releases));
-        start.add(SourceController::new(hub(), git.clone()));
-        start.add(KustomizationController::new(hub(), git, policies(), reports()));
-        start.add_backups(backups);
+        let webhooks = kogge_flux::start(state.flux(), git, charts, &mut start);
+        backups.start(&mut start);
         if let Some(certificates) = certificates {
             start.add(SigningController::new(hub(), certificates));
         }
@@ -155,64 +127,7 @@ impl Controllers {
             status,
             works,
             webhooks,
-            all: start.all,
+            all: start.queues,
         }
-    }
-
-    pub fn enqueue_affected(&self, change: &Changed) {
-        for controller in &self.all {
-            for key in (controller.observe)(change) {
-                controller.handle.enqueue(key);
-            }
-        }
-    }
-}
-
-struct Start<'a> {
-    hub: Shared,
-    /// Whether the controller with this name runs.
-    runs: fn(&str) -> bool,
-    tasks: &'a mut JoinSet<()>,
-    all: Vec<Running>,
-}
-
-impl Start<'_> {
-    fn add_notifications(&mut self) -> Webhooks {
-        let (hub, outbox) = (self.hub.clone(), Outbox::default());
-        let webhooks = Webhooks::new(hub.clone());
-        self.add(ReceiverController(webhooks.clone()));
-        let status =
-            self.add(NotificationStatusController { hub: hub.clone(), outbox: outbox.clone() });
-        if (self.runs)(NotificationStatusController::NAME) {
-            let events = hub.events.for_alerts();
-            self.tasks.spawn(notification::route(hub, events, outbox, status));
-        }
-        webhooks
-    }
-
-    fn add_backups(&mut self, backups: Arc<Backups>) {
-        self.add(LocationController::new(backups.clone()));
-        self.add(ScheduleController(backups.clone()));
-        self.add(BackupController(backups.clone()));
-        self.add(RunController(backups.clone()));
-        self.add(RestoreController(backups.clone()));
-        self.add(ExpiryController(backups.clone()));
-        self.add(EraseController(backups));
-    }
-
-    fn add<C: Controller>(&mut self, controller: C) -> Handle {
-        if !(self.runs)(C::NAME) {
-            return Handle::stopped();
-        }
-        let controller = Arc::new(controller);
-        let (recovering, server) = (self.hub.recovery.subscribe(), self.hub.written.server());
-        let handle = runner::start(controller.clone(), recovering, server.metrics(), self.tasks);
-        let observe = Box::new(move |change: &Changed| {
-            let mut keys = controller.index(change);
-            keys.extend(controller.affected_keys(change));
-            keys
-        });
-        self.all.push(Running { observe, handle: handle.clone() });
-        handle
     }
 }

@@ -13,24 +13,27 @@ use std::{
 use futures::StreamExt as _;
 use kogge_agent::link::{AgentEvent, Drift};
 use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange};
+use kogge_engine::{
+    cache::{Changed, NOT_CACHED, Object},
+    causes::Causes,
+    events::Event,
+};
+use kogge_flux::kinds;
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
 
 use super::controllers::Controllers;
 use crate::{
+    context::Shared,
     controllers::{deletions, failover},
-    engine::{context::Shared, events::Event},
     reports::{ReportEvent, ReportEvents, placement_status::PlacementStatuses},
     state::{
-        cache::{Changed, NOT_CACHED, Object},
-        causes::Causes,
-        flux,
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, cluster_key, is_cluster},
         overrides::{Overrides, may_affect},
         policies::Policies,
         quotas::is_quota,
         rollouts::is_rollout,
-        services,
+        services, templates,
     },
 };
 
@@ -129,7 +132,7 @@ impl Dispatch {
         for key in listed {
             let object = self.hub.cache.get(&key);
             deletions::observe(&self.hub, &key, object.as_ref(), false);
-            self.controllers.enqueue_affected(&Changed::new(key, object, None));
+            self.controllers.all.enqueue_affected(&Changed::new(key, object, None));
         }
         tokio::spawn(self.clone().complete_all_sets());
     }
@@ -148,7 +151,7 @@ impl Dispatch {
         self.enqueue_overridden(&change.key, &overrides, cluster.as_ref());
         self.enqueue_staged(change);
         self.enqueue_defined(&change.key);
-        self.controllers.enqueue_affected(change);
+        self.controllers.all.enqueue_affected(change);
         if is_cluster(&change.key) && change.object.is_some() {
             self.complete_set(&change.key.name);
         } else if is_cluster(&change.key) {
@@ -161,7 +164,7 @@ impl Dispatch {
     fn affected_templates(&self, key: &ObjectKey, before: Option<&Cluster>) -> Vec<ObjectKey> {
         let some = before.and_then(|it| self.policies.affected_by_labels(it, &self.cluster(key)?));
         some.unwrap_or_else(|| {
-            let all = self.hub.cache.templates().into_iter();
+            let all = templates::all(&self.hub.cache).into_iter();
             all.filter(|it| key.namespace.is_empty() || it.namespace == key.namespace).collect()
         })
     }
@@ -190,7 +193,7 @@ impl Dispatch {
         if changed.is_empty() {
             return;
         }
-        for template in self.hub.cache.templates() {
+        for template in templates::all(&self.hub.cache) {
             if changed.iter().any(|it| may_affect(it, &template)) {
                 self.controllers.works.enqueue(template);
             }
@@ -214,9 +217,9 @@ impl Dispatch {
 
     /// Enqueues the objects of one of Flux's kinds, since its definition decides who runs them.
     fn enqueue_defined(&self, definition: &ObjectKey) {
-        let Some((group, kind)) = flux::defined_by(definition) else { return };
+        let Some((group, kind)) = kinds::defined_by(definition) else { return };
         for (key, object) in self.hub.cache.all(group, kind) {
-            self.controllers.enqueue_affected(&Changed::new(key, Some(object), None));
+            self.controllers.all.enqueue_affected(&Changed::new(key, Some(object), None));
         }
     }
 

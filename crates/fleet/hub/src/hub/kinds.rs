@@ -1,9 +1,8 @@
 //! Converts the hub's own kinds to rows of the API server's table of kinds.
 
 use kogge_apiserver::{Column, KindRow, OnDefinition, Scope, VersionRow, resource_metrics};
+use kogge_flux::kinds;
 use kogge_model::well_known;
-
-use crate::state::flux;
 
 pub(crate) fn rows() -> Vec<KindRow> {
     kogge_api::rows().into_iter().map(row).chain(resource_metrics::rows()).collect()
@@ -46,9 +45,9 @@ fn on_definition(group: &str, kind: &str) -> OnDefinition {
     if group == kogge_api::services::GROUP {
         // Other implementations of this API need their own versions and fields.
         OnDefinition::Replace
-    } else if flux::definition_of(group, kind).is_some() {
-        OnDefinition::ReplaceIf(flux::ON_CLUSTERS)
-    } else if flux::is_flux(group) {
+    } else if kinds::definition_of(group, kind).is_some() {
+        OnDefinition::ReplaceIf(kinds::ON_CLUSTERS)
+    } else if kinds::is_flux(group) {
         OnDefinition::Ignore
     } else if group == kogge_api::velero::GROUP {
         OnDefinition::Share(well_known::SYSTEM_NAMESPACE)
@@ -62,7 +61,7 @@ fn on_definition(group: &str, kind: &str) -> OnDefinition {
 fn older_versions(group: &str) -> &'static [&'static str] {
     match group {
         "helm.toolkit.fluxcd.io" => &["v2beta2", "v2beta1"],
-        _ if flux::is_flux(group) => &["v1beta2"],
+        _ if kinds::is_flux(group) => &["v1beta2"],
         _ => &[],
     }
 }

@@ -15,8 +15,16 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use jiff::Timestamp;
 use kogge_agent::link::ClusterState;
 use kogge_api::fleet::{Cluster, SyncMode};
-use kogge_apiserver::{ApiServer, Authorization, Config, User, audit::Audit, serve::Extensions};
+use kogge_apiserver::{ApiServer, Authorization, Config, audit::Audit, serve::Extensions};
 use kogge_archive::Bounds;
+use kogge_backup_controllers::{Backups, FilesRoute, Host};
+use kogge_engine::{
+    Engine,
+    cache::Cache,
+    events,
+    recovery::{Recovering, Recovery},
+};
+use kogge_flux::{Git, Tenancy, Tenants, Webhooks};
 use kogge_metrics::Registration;
 use kogge_store::Store;
 use tokio::task::JoinSet;
@@ -27,18 +35,10 @@ use self::{
 };
 use crate::{
     access::{ClusterApis, proxy},
-    admission::{HUB_USER, HubAdmission, Started},
+    admission::{HubAdmission, Started},
     archive::Inputs,
-    connectors::ClusterConnectors,
-    controllers::{
-        backups::{Backups, FilesRoute},
-        placement::upgrade::record_spread,
-    },
-    engine::{
-        context::{Context, Shared},
-        events::{self, Recorder},
-        git::Git,
-    },
+    context::{Context, Shared},
+    controllers::placement::upgrade::record_spread,
     gossip::{FleetGossip, GossipCell, GossipError, GossipOptions},
     metrics::{self, SERIES_LIMIT, Sources, Summaries},
     pull::{self, AgentCertificates},
@@ -46,24 +46,9 @@ use crate::{
         ReportEvents, Reports, peer_health::FleetHealth, placement_status::PlacementStatuses,
     },
     routes,
-    state::{
-        cache::Cache,
-        creations::Creations,
-        departures::Departures,
-        health::StoredRules,
-        kinds::CLUSTER_GROUP,
-        moves::Moves,
-        node_history::NodeHistories,
-        policies::Policies,
-        recovery::{Recovering, Recovery},
-        rendered::Rendered,
-        revisions::Revisions,
-        rollouts::Rollouts,
-        snapshot::Host,
-    },
-    tenancy::{Tenancy, Tenants},
+    state::{departures::Departures, kinds::CLUSTER_GROUP, policies::Policies},
     view::FleetView,
-    works::{Works, WorksView, written::Written},
+    works::{Works, WorksView},
 };
 
 /// The version that `/version` returns. The hub's API is that of Kubernetes 1.37.
@@ -145,35 +130,22 @@ impl Hub {
         let admission = HubAdmission::new(policies.clone(), cache.clone(), started.clone());
         let config = config(admission, options.now, options.audit);
         let id = options.store.id().to_string();
-        let (server, client) = start_api(options.store, config, &options.tenancy).await?;
-        let tenants = Tenants::start(options.tenancy, &server, &cache, &client).await;
-        let ((events, recorded), mut tasks) = (Recorder::new(), JoinSet::new());
-        let hub: Shared = Arc::new(Context {
-            cache,
-            client: client.clone(),
-            works: Works::new(id, recovery.is_active()),
-            events,
-            now: options.now,
-            recovery: recovery.clone(),
-            creations: Creations::default(),
-            departures: Departures::open(&options.data_dir).map_err(StartError::Recovery)?,
-            health_rules: StoredRules::default(),
-            rendered: Rendered::default(),
-            moves: Moves::default(),
-            node_histories: NodeHistories::default(),
-            rollouts: Rollouts::default(),
-            revisions: Revisions::default(),
-            connectors: ClusterConnectors::default(),
-            apis: cluster_apis(policies.clone()),
-            archive: Arc::default(),
-            written: Written::new(server.clone()),
-            tenants: tenants.map_err(StartError::Tenancy)?,
-        });
+        let server = ApiServer::start(options.store, config).await?;
+        let works = Works::new(id, recovery.is_active());
+        let (engine, recorded) = Engine::new(server.clone(), cache, recovery, options.now);
+        write_own_objects(&engine, &options.tenancy).await?;
+        let tenants = Tenants::start(options.tenancy, &engine).await;
+        let departures = Departures::open(&options.data_dir).map_err(StartError::Recovery)?;
+        let (tenants, apis) =
+            (tenants.map_err(StartError::Tenancy)?, cluster_apis(policies.clone()));
+        let (hub, mut tasks) =
+            (Context::new(engine, tenants, works, departures, apis), JoinSet::new());
         started.set(&hub);
-        pull::grant(&client).await?;
-        tasks.spawn(events::write(client, recorded, options.now));
+        pull::grant(&hub.client).await?;
+        tasks.spawn(events::write(hub.client.clone(), recorded, options.now));
         let (reports, report_events) = Reports::new();
-        let backups = Backups::new(hub.clone(), options.host, &options.data_dir);
+        let backups =
+            Backups::new(hub.engine.clone(), hub.clone(), options.host, &options.data_dir);
         tasks.spawn(serve_views(&server, &hub, &reports, backups.clone()).expire_mirrors());
         let (fleet_health, placement_statuses) =
             (FleetHealth::new(reports.clone()), PlacementStatuses::default());
@@ -218,7 +190,7 @@ impl Hub {
     }
 
     /// The webhooks of Receivers, for a listener without authentication.
-    pub fn webhooks(&self) -> crate::Webhooks {
+    pub fn webhooks(&self) -> Webhooks {
         self.dispatch.controllers.webhooks.clone()
     }
 
@@ -226,7 +198,7 @@ impl Hub {
     pub fn archive_events(&mut self, dir: PathBuf, bounds: Bounds) {
         let events = self.server.registry().find("", "v1", "events").cloned();
         let events = events.expect("Events are a built-in kind");
-        let Context { client, apis, archive, now, .. } = &*self.context;
+        let Context { engine: Engine { client, now, .. }, apis, archive, .. } = &*self.context;
         let inputs = Inputs { client: client.clone(), apis: apis.clone(), events, now: *now };
         self.tasks.spawn(archive.clone().start(inputs, dir, bounds));
     }
@@ -292,20 +264,12 @@ fn serve_views(
     fleet
 }
 
-/// Starts the API server with the hub's own objects. Returns it with the hub's client.
-async fn start_api(
-    store: Arc<dyn Store>,
-    config: Config,
-    tenancy: &Tenancy,
-) -> Result<(ApiServer, kogge_client::Client), StartError> {
-    let server = ApiServer::start(store, config).await?;
+async fn write_own_objects(engine: &Engine, tenancy: &Tenancy) -> Result<(), StartError> {
     // Placement has its own line.
-    server.log_requests(|it| it.is_local && it.group == "work.karmada.io");
-    let client = kogge_client::from_service(server.local(User::system(HUB_USER)));
-    upgrade::record(&client, &tenancy.policies.reserved).await?;
-    record_spread(&client).await?;
-    roles::create(&client).await?;
-    Ok((server, client))
+    engine.server.log_requests(|it| it.is_local && it.group == "work.karmada.io");
+    upgrade::record(&engine.client, &tenancy.policies.reserved).await?;
+    record_spread(&engine.client).await?;
+    Ok(roles::create(&engine.client).await?)
 }
 
 fn config(admission: HubAdmission, now: fn() -> Timestamp, audit: Option<Arc<Audit>>) -> Config {

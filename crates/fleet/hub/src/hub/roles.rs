@@ -7,10 +7,11 @@
 
 use kogge_api::{rollout, scaling, services};
 use kogge_client::{Client, Error};
+use kogge_engine::bindings;
 use kogge_model::rbac::TENANT_ROLE;
 use serde_json::{Value, json};
 
-use crate::state::{bindings, policies};
+use crate::state::policies;
 
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
 

@@ -14,7 +14,6 @@ use kogge_placement::{Cluster, cluster::Taint};
 use super::dispatch::Dispatch;
 use crate::{
     controllers::deletions,
-    engine::context::Context,
     state::kinds::{CLUSTER_GROUP, cluster_key},
 };
 
@@ -25,7 +24,7 @@ impl Dispatch {
     /// Completes the sets of all clusters that the hub knew before it started, also of those that
     /// do not answer.
     pub async fn complete_all_sets(self: Arc<Self>) {
-        let Context { recovery, works, .. } = &*self.hub;
+        let (recovery, works) = (&self.hub.recovery, &self.hub.works);
         // A hub that lost its state gets its objects back after its start.
         let was_recovering = recovery.is_active();
         recovery.over().await;

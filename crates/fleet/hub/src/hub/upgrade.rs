@@ -14,7 +14,10 @@ use kogge_api::{
     scaling,
 };
 use kogge_client::{Client, Error};
+use kogge_engine::upgrades::{annotate, is_done, list, mark_done, namespaces};
+use kogge_flux::kinds::{self, ON_CLUSTERS};
 use kogge_model::{Resource, object, well_known};
+use kogge_placement::reserved::{ALLOW_OVERWRITE, RESERVED};
 use serde_json::{Value, json};
 
 use crate::{
@@ -23,13 +26,10 @@ use crate::{
         failover::taint_policy,
     },
     state::{
-        flux::{self, ON_CLUSTERS},
         kinds::CLUSTER_API_VERSION,
         overrides::{self, INACTIVE},
         policies,
-        reserved::{ALLOW_OVERWRITE, RESERVED},
         unplaced::UNPLACED,
-        upgrades::{annotate, is_done, list, mark_done, namespaces},
     },
 };
 
@@ -57,14 +57,14 @@ async fn record_flux(client: &Client) -> Result<(), Error> {
         return Ok(());
     }
     let definitions =
-        client.resource_of_kind(well_known::DEFINITION_GROUP, flux::DEFINITION).await?;
-    for name in flux::definitions() {
+        client.resource_of_kind(well_known::DEFINITION_GROUP, kinds::DEFINITION).await?;
+    for name in kinds::definitions() {
         match client.get(&definitions, "", name).await {
             Err(error) if error.is_not_found() => continue,
             found => found?,
         };
         annotate(client, &definitions, ("", name), &json!({ON_CLUSTERS: "true"})).await?;
-        let advice = flux::how_to_run(name);
+        let advice = kinds::how_to_run(name);
         tracing::warn!("the hub stores objects of {name} without running them; {advice}");
     }
     mark_done(client, FLUX_DONE).await

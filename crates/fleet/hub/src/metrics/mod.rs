@@ -12,7 +12,7 @@ use kogge_metrics::{DescriptorEncoder, Encode as _, Process, Registration, Regis
 
 pub use self::fleet::SERIES_LIMIT;
 pub(crate) use self::fleet::Summaries;
-use crate::{engine::context::Shared, gossip::GossipCell, reports::Reports};
+use crate::{context::Shared, gossip::GossipCell, reports::Reports};
 
 /// The state that collectors read.
 pub(crate) struct Sources {

@@ -3,6 +3,7 @@
 
 use kogge_api::{condition, fleet::Taint, rollout::API_VERSION};
 use kogge_client::Error;
+use kogge_engine::{cache::Changed, runner::Controller as _};
 use kogge_model::{
     ObjectKey,
     object::{items, text},
@@ -10,20 +11,15 @@ use kogge_model::{
 use kogge_plan::{Action, Approval, Change, Plan, Remark};
 use serde_json::{Value, json};
 
-use super::{
-    PlanError,
-    place::Placer,
-    reader::Reader,
-    sandbox::{HubState, Sandbox},
-};
+use super::{PlanError, place::Placer, reader::Reader, sandbox::Sandbox};
 use crate::{
+    context::Context,
     controllers::{
         failover::FailoverController, quota::QuotaController, rollout::RolloutController,
     },
-    engine::{context::Context, runner::Controller as _},
+    fleet::HubState,
     pull::adopt,
     state::{
-        cache::Changed,
         kinds::{LEAVING, cluster_key, is_cluster},
         rollouts::is_rollout,
     },
@@ -144,7 +140,7 @@ pub(super) async fn recover(
 
 /// Makes the copy render the revision of each stage. A revision may have deleted templates.
 fn follow_stages(sandbox: &mut Sandbox) {
-    let Context { rollouts, cache, .. } = &*sandbox.state.hub;
+    let (rollouts, cache) = (&sandbox.state.hub.rollouts, &sandbox.state.hub.cache);
     rollouts.read(cache);
     for rollout in rollouts.all() {
         let deleted = rollout.objects().filter(|it| cache.get(it).is_none());

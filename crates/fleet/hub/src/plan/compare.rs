@@ -4,6 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::{flux::has_secrets, work::TargetCluster};
+use kogge_engine::{
+    bindings,
+    cache::{Object, without_status},
+};
 use kogge_model::{
     ObjectKey,
     well_known::{LAST_APPLIED, ROOT_CA},
@@ -19,14 +23,7 @@ use super::{
     render::Rendered,
     sandbox::Sandbox,
 };
-use crate::{
-    reports::notices::removal,
-    state::{
-        bindings,
-        cache::{Object, without_status},
-    },
-    works::snapshot::ClusterSnapshot,
-};
+use crate::{reports::notices::removal, state::templates, works::snapshot::ClusterSnapshot};
 
 pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, plan: &mut Plan) {
     for (key, old) in &sandbox.originals {
@@ -190,7 +187,7 @@ impl<'a> Comparison<'a> {
 fn between(key: &ObjectKey, old: Option<&Work>, new: Option<&Work>) -> Option<Change> {
     let content = |it: &Work| serde_json::from_slice::<Value>(&it.manifest).unwrap_or_default();
     let whole = |action, work| Change {
-        replicas: bindings::replicas(&content(work)).map(u64::from),
+        replicas: templates::replicas(&content(work)).map(u64::from),
         ..Change::new(action, key.clone())
     };
     match (old, new) {

@@ -35,7 +35,7 @@ pub(super) async fn apply(
     let manifests = std::mem::take(&mut files.manifests).into_iter();
     let mut staged: Vec<_> = manifests.map(|it| (stage(&parse(&it)), it)).collect();
     staged.sort_by_key(|it| it.0);
-    let server = sandbox.state.hub.written.server().clone();
+    let server = sandbox.state.hub.server.clone();
     let caller = Caller { server, user: Arc::new(user.clone()), files: &files };
     let mut results = Vec::new();
     for manifests in staged.chunk_by(|a, b| a.0 == b.0) {

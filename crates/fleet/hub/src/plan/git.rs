@@ -6,22 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_engine::cache::Changed;
+use kogge_flux::{
+    Git, KUSTOMIZATION_GROUP, KustomizationController, Obstacle, SOURCE_API_VERSION,
+    SourceController,
+};
 use kogge_model::{ObjectKey, object};
 use kogge_plan::{Plan, Remark, Revision};
 
-use super::{
-    PlanError,
-    reader::Reader,
-    sandbox::{HubState, Sandbox},
-};
-use crate::{
-    controllers::{
-        kustomization::{self, KustomizationController, Obstacle},
-        source::{self, SourceController},
-    },
-    engine::git::Git,
-    state::cache::Changed,
-};
+use super::{PlanError, reader::Reader, sandbox::Sandbox};
 
 /// Limits the depth of nested Kustomizations, and ends a fight between two of them.
 const ROUNDS: usize = 12;
@@ -38,12 +31,9 @@ pub(super) struct GitSync<'a> {
 impl<'a> GitSync<'a> {
     /// Takes the repositories of the hub, and those of the copy.
     pub fn new(reader: &'a Reader, [live_git, git]: [Git; 2]) -> Self {
-        let controller = |state: &HubState, git| {
-            let HubState { hub, policies, reports } = state.clone();
-            KustomizationController::new(hub, git, policies, reports)
-        };
-        let live = controller(&reader.live, live_git);
-        let controller = controller(&reader.copy, git.clone()).without_secrets(live);
+        let live = KustomizationController::new(reader.live.flux(), live_git);
+        let controller =
+            KustomizationController::new(reader.copy.flux(), git.clone()).without_secrets(live);
         Self { reader, git, controller, queue: BTreeSet::new(), seen: 0 }
     }
 
@@ -55,7 +45,7 @@ impl<'a> GitSync<'a> {
         plan: &mut Plan,
     ) -> Result<(), PlanError> {
         let hub = &self.reader.copy.hub;
-        let sources = SourceController::new(hub.clone(), self.git.clone());
+        let sources = SourceController::new(self.reader.copy.flux(), self.git.clone());
         for (key, kustomizations) in self.sources(revision, plan)? {
             let shared = self.git.detach(&key);
             // With `patch`, the caller could make the hub itself build this revision.
@@ -65,7 +55,7 @@ impl<'a> GitSync<'a> {
                     if !is_trusted {
                         self.controller.restrict_builds();
                     }
-                    sandbox.run(hub.patch_status(source::API_VERSION, &key, &status)).await?;
+                    sandbox.run(hub.patch_status(SOURCE_API_VERSION, &key, &status)).await?;
                     plan.revisions.push(Remark::new(&key, label));
                     self.queue.extend(kustomizations);
                     continue;
@@ -150,11 +140,11 @@ impl<'a> GitSync<'a> {
         let deletes =
             |it: &Changed| it.object.as_ref().is_none_or(|it| object::is_deleting(&it.value()));
         if sandbox.log[self.seen..].iter().any(deletes) {
-            sandbox.run(Box::pin(hub.written.server().finish_deletions())).await;
+            sandbox.run(Box::pin(hub.server.finish_deletions())).await;
         }
         let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
         for change in changes {
-            if change.key.group == kustomization::GROUP && change.changes_more_than_status() {
+            if change.key.group == KUSTOMIZATION_GROUP && change.changes_more_than_status() {
                 self.queue.insert(change.key.clone());
             } else if change.key.is_definition() {
                 let definition = hub.cache.value(&change.key).unwrap_or_default();

@@ -24,7 +24,7 @@ use serde_json::Value;
 use tokio::{runtime::Handle, time::timeout};
 
 use super::{compare::fields, reader::Reader};
-use crate::{engine::context::Shared, reports::notices::removal, state::kinds::cluster_key};
+use crate::{context::Shared, reports::notices::removal, state::kinds::cluster_key};
 
 const CONCURRENCY: usize = 16;
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -22,14 +22,14 @@ mod scope;
 use std::{io, time::Duration};
 
 use kogge_apiserver::User;
+use kogge_flux::Git;
 use kogge_model::well_known::APPROVE_DELETIONS;
 use kogge_plan::{Action, Plan, Request};
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 
-pub(crate) use self::sandbox::HubState;
 use self::{git::GitSync, place::Placer, reader::Reader, sandbox::Sandbox};
-use crate::{engine::git::Git, state::kinds::is_cluster};
+use crate::{fleet::HubState, state::kinds::is_cluster};
 
 /// An object of a request as JSON text, which is far smaller than its parsed form.
 pub(crate) type RawObject = Box<RawValue>;

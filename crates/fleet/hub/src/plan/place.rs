@@ -4,20 +4,17 @@ use std::collections::BTreeSet;
 
 use kogge_api::fleet::{ApiEnablement, ApiResource};
 use kogge_client::Error;
+use kogge_engine::{bindings, cache::Changed, runner::Controller};
 use kogge_model::{ObjectKey, object};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::sandbox::Sandbox;
 use crate::{
+    context::Context,
     controllers::{placement::PlacementController, rebalancer::RebalancerController},
-    engine::{context::Context, runner::Controller},
     reports::placement_status::PlacementStatuses,
-    state::{
-        bindings,
-        cache::Changed,
-        kinds::{CLUSTER_API_VERSION, cluster_key},
-    },
+    state::kinds::{CLUSTER_API_VERSION, cluster_key},
 };
 
 pub(super) struct Placer {

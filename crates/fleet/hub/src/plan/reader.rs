@@ -3,12 +3,14 @@
 
 use kogge_api::flux::NOTIFICATION_GROUP;
 use kogge_apiserver::{RequestInfo, User};
+use kogge_engine::bindings;
+use kogge_flux::{KUSTOMIZATION_GROUP, SOURCE_GROUP};
 use kogge_model::ObjectKey;
 
-use super::{sandbox::HubState, scope::namespace};
+use super::scope::namespace;
 use crate::{
-    controllers::{kustomization, source},
-    state::{bindings, overrides, policies},
+    fleet::HubState,
+    state::{overrides, policies},
 };
 
 pub(super) struct Reader {
@@ -20,7 +22,7 @@ pub(super) struct Reader {
 impl Reader {
     pub fn may(&self, verb: &str, key: &ObjectKey) -> bool {
         let plural = |state: &HubState| {
-            let registry = state.hub.written.server().registry();
+            let registry = state.hub.server.registry();
             let found = registry.stored().find(|it| it.group == key.group && it.kind == key.kind);
             found.map(|it| it.plural.clone())
         };
@@ -33,7 +35,7 @@ impl Reader {
             name: Some(key.name.clone()),
             ..RequestInfo::default()
         };
-        self.live.hub.written.server().allows(&self.user, &request)
+        self.live.hub.server.allows(&self.user, &request)
     }
 
     /// Whether the caller may see an object with its clusters. A Namespace goes to the clusters of
@@ -60,8 +62,8 @@ pub(super) fn is_secret(key: &ObjectKey, path: &str) -> bool {
     match (key.group.as_str(), key.kind.as_str()) {
         ("", "Secret") => true,
         (policies::GROUP, kind) => overrides::KINDS.contains(&kind),
-        (source::GROUP, _) => path == "spec.url",
-        (kustomization::GROUP, _) => {
+        (SOURCE_GROUP, _) => path == "spec.url",
+        (KUSTOMIZATION_GROUP, _) => {
             path.starts_with("spec.patches") || path.starts_with("spec.postBuild")
         }
         (kogge_release::GROUP, _) => {

@@ -3,19 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_engine::{bindings, cache::Object};
 use kogge_model::ObjectKey;
 use kogge_plan::{Action, Change, Plan, Remark, list};
 use kogge_sync::prune::too_many;
 use serde_json::Value;
 
-use super::{
-    reader::Reader,
-    render::Rendered,
-    sandbox::{HubState, Sandbox},
-};
+use super::{reader::Reader, render::Rendered, sandbox::Sandbox};
 use crate::{
     controllers::placement::{Observed, observe, preview},
-    state::{bindings, cache::Object, kinds::is_cluster, services::is_export_or_import},
+    fleet::HubState,
+    state::{kinds::is_cluster, services::is_export_or_import},
 };
 
 /// The kinds of the hub whose controllers run in the copy. Clusters count in part.

@@ -4,16 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_client::Error;
+use kogge_engine::{bindings, cache::Changed, runner::Controller as _};
 use kogge_model::ObjectKey;
 
-use super::{
-    place::affected,
-    sandbox::{HubState, Sandbox},
-};
+use super::{place::affected, sandbox::Sandbox};
 use crate::{
     controllers::works::WorksController,
-    engine::runner::Controller as _,
-    state::{bindings, cache::Changed},
+    fleet::HubState,
     works::{TemplateClaims, snapshot::Snapshot},
 };
 

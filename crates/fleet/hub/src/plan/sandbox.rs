@@ -9,43 +9,23 @@ use std::{
 };
 
 use futures::{FutureExt as _, StreamExt as _};
-use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange, User};
+use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange};
+use kogge_engine::{
+    Engine, bindings,
+    cache::{Cache, Changed, NOT_CACHED, Object},
+};
 use kogge_model::ObjectKey;
 use kogge_store::{HistoryError, Revision};
 
 use super::scope::Scope;
 use crate::{
     access::ClusterApis,
-    admission::{HUB_USER, HubAdmission, Started},
-    connectors::ClusterConnectors,
-    engine::{
-        context::{Context, Shared},
-        events::Recorder,
-    },
-    reports::Reports,
-    state::{
-        bindings,
-        cache::{Cache, Changed, NOT_CACHED, Object},
-        creations::Creations,
-        departures::Departures,
-        health::StoredRules,
-        moves::Moves,
-        node_history::NodeHistories,
-        policies::Policies,
-        rendered::Rendered,
-        revisions::Revisions,
-        rollouts::Rollouts,
-    },
-    works::{Works, written::Written},
+    admission::{HubAdmission, Started},
+    context::{Context, Shared},
+    fleet::HubState,
+    state::{departures::Departures, templates},
+    works::Works,
 };
-
-/// The state from which controllers decide, of the hub or of its copy. Cheap to clone.
-#[derive(Clone)]
-pub(crate) struct HubState {
-    pub hub: Shared,
-    pub policies: Policies,
-    pub reports: Reports,
-}
 
 pub(super) struct Sandbox {
     pub state: HubState,
@@ -68,7 +48,7 @@ impl Sandbox {
         let (cache, policies, started) =
             (Cache::default(), live.policies.fork(), Started::default());
         let admission = HubAdmission::new(policies.clone(), cache.clone(), started.clone());
-        let server = live.hub.written.server().fork(vec![Arc::new(admission)]).await?;
+        let server = live.hub.server.fork(vec![Arc::new(admission)]).await?;
         let (copied_at, mut changes) = (server.store().revision(), server.changes(None)?);
         while let Some(Change::Object(change)) = changes.next().await {
             if let Some((key, object)) = cached(change) {
@@ -79,7 +59,7 @@ impl Sandbox {
         let rollouts = live.hub.rollouts.all();
         let staged = rollouts.iter().flat_map(|it| it.objects());
         let staged_deletions = staged.filter(|it| cache.get(it).is_none()).cloned().collect();
-        let hub = Arc::new(context(&live.hub, server, cache));
+        let hub = context(&live.hub, server, cache);
         hub.revisions.advance(copied_at);
         started.set(&hub);
         Ok(Self {
@@ -116,7 +96,7 @@ impl Sandbox {
 
     /// The templates in the scope, without the deleted ones.
     pub fn templates(&self) -> Vec<ObjectKey> {
-        self.state.hub.cache.templates().into_iter().filter(|it| self.scope.has(it)).collect()
+        templates::all(&self.state.hub.cache).into_iter().filter(|it| self.scope.has(it)).collect()
     }
 
     /// Returns each staged deletion in the scope once. The next revision would carry it out.
@@ -130,7 +110,7 @@ impl Sandbox {
 
     /// Whether a binding or a template in the scope has changed on the hub since the copy was made.
     pub fn is_outdated(&self, live: &HubState) -> bool {
-        let Ok(mut changes) = live.hub.written.server().changes(Some(self.copied_at)) else {
+        let Ok(mut changes) = live.hub.server.changes(Some(self.copied_at)) else {
             return true;
         };
         while let Some(Some(Change::Object(change))) = changes.next().now_or_never() {
@@ -177,30 +157,16 @@ fn cached(change: ObjectChange) -> Option<(ObjectKey, Option<Object>)> {
     is_cached.then(|| (key, object.map(|bytes| Object { bytes, revision })))
 }
 
-/// No field may refer to state that the copy's controllers could change in the hub. They only read
-/// `recovery`.
-fn context(live: &Context, server: ApiServer, cache: Cache) -> Context {
-    let client = kogge_client::from_service(server.local(User::system(HUB_USER)));
-    Context {
-        archive: Arc::default(),
-        tenants: live.tenants.fork(&server, &cache, &client),
-        cache,
-        client,
-        works: Works::new(String::new(), false),
-        events: Recorder::new().0,
-        now: live.now,
-        recovery: live.recovery.clone(),
-        creations: Creations::default(),
-        departures: Departures::default(),
-        health_rules: StoredRules::default(),
-        rendered: Rendered::default(),
-        moves: Moves::default(),
-        node_histories: NodeHistories::default(),
-        revisions: Revisions::default(),
-        // Without rollouts, each cluster gets the final state at once.
-        rollouts: Rollouts::default(),
-        connectors: ClusterConnectors::default(),
-        apis: ClusterApis::new(Arc::new(|_| true)),
-        written: Written::new(server),
-    }
+/// The copy shares no state that its controllers could change. They only read the recovery. It has
+/// no rollouts, so each cluster gets the final state at once.
+fn context(live: &Context, server: ApiServer, cache: Cache) -> Shared {
+    let (engine, _) = Engine::new(server, cache, live.recovery.clone(), live.now);
+    let (tenants, works) = (live.tenants.fork(&engine), Works::new(String::new(), false));
+    Context::new(
+        engine,
+        tenants,
+        works,
+        Departures::default(),
+        ClusterApis::new(Arc::new(|_| true)),
+    )
 }

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use kogge_engine::bindings;
 use kogge_model::ObjectKey;
-
-use crate::state::bindings;
 
 /// Templates share works only within a namespace, so a scope consists of whole namespaces. The
 /// empty name stands for objects without one.

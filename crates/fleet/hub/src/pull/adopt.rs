@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use kogge_agent::remote_link::{Dismissal, Facts};
 use kogge_api::fleet::{Cluster, ClusterSpec, SyncMode};
 use kogge_client::Error;
+use kogge_engine::events::Event;
 use kogge_model::{
     command, object,
     well_known::{LAST_APPLIED, NOT_READY_TAINT, UNREACHABLE_TAINT},
@@ -14,10 +15,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use crate::{
-    engine::{
-        context::{Context, Shared},
-        events::Event,
-    },
+    context::{Context, Shared},
     state::{
         departures::Departure,
         kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key},

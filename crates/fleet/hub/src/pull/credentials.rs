@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::user_of;
-use crate::{engine::context::Context, state::kinds::CLUSTER_GROUP};
+use crate::{context::Context, state::kinds::CLUSTER_GROUP};
 
 /// The path at which an administrator revokes certificates, by a POST with [`Revoked::query`].
 pub const REVOCATIONS_PATH: &str = "/kogge/v1/revocations";

@@ -10,17 +10,14 @@ use kogge_agent::{
     remote_link::{Dismissal, HUB_HEARTBEAT, HubMessage, REQUEST_TIMEOUT},
 };
 use kogge_apiserver::serve::Draining;
+use kogge_engine::recovery::Position;
 use tokio::time::{Interval, MissedTickBehavior};
 
 use super::{
     adopt::{self, AgentStatus, FactUpdates},
     position::Positions,
 };
-use crate::{
-    engine::context::Shared,
-    reports::Reports,
-    state::{kinds::cluster_key, recovery::Position},
-};
+use crate::{context::Shared, reports::Reports, state::kinds::cluster_key};
 
 /// The hub closes the stream of an agent that has sent no report for this time.
 const REPORT_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_mul(3);

@@ -26,7 +26,7 @@ use serde_json::value::RawValue;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::{
-    engine::context::Context,
+    context::Context,
     reports::Reports,
     state::kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND},
 };

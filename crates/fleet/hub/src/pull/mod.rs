@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 
 use self::adopt::AgentStatus;
 pub(crate) use self::token::Bootstrap;
-use crate::engine::context::Context;
+use crate::context::Context;
 
 /// The signer name in certificate requests of agents.
 pub const SIGNER: &str = "kogge.dev/agent";

@@ -3,8 +3,9 @@
 //! recovery.
 
 use kogge_apiserver::{ApiServer, pki::CurrentAuthority};
+use kogge_engine::recovery::Position;
 
-use crate::{engine::context::Shared, state::recovery::Position};
+use crate::context::Shared;
 
 #[derive(Clone)]
 pub(crate) struct Positions {

@@ -7,11 +7,15 @@ use kogge_apiserver::{
     User,
     authn::{TokenAuthenticator, constant_time_eq},
 };
-use kogge_model::{ObjectKey, object, well_known::SYSTEM_NAMESPACE};
+use kogge_engine::cache::Cache;
+use kogge_model::{
+    ObjectKey,
+    object::{self, secret_data},
+    well_known::SYSTEM_NAMESPACE,
+};
 use serde_json::Value;
 
 use super::{BOOTSTRAPPERS, Introduction, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
-use crate::state::{cache::Cache, kinds::secret_data};
 
 const USER: &str = "system:bootstrap:";
 
@@ -97,10 +101,10 @@ impl TokenAuthenticator for BootstrapTokens {
 #[cfg(test)]
 mod tests {
     use base64::{Engine as _, engine::general_purpose::STANDARD};
+    use kogge_engine::cache::Object;
     use serde_json::json;
 
     use super::*;
-    use crate::state::cache::Object;
 
     const TOKEN: &str = "abcdef.0123456789abcdef";
 

@@ -3,6 +3,7 @@
 //! [`peer_health`] holds what other clusters observe, [`placement_status`] and [`failover_status`]
 //! the controllers' reasons. All of it is in memory only.
 
+pub(crate) mod copy;
 mod events;
 pub(crate) mod failover_status;
 mod faults;

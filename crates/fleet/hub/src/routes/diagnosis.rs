@@ -5,6 +5,7 @@ use std::time::Duration;
 use http::Response;
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::Body;
+use kogge_model::object::secret_data;
 use tokio::time::timeout;
 
 use super::{
@@ -14,7 +15,7 @@ use super::{
 use crate::{
     controllers::cluster::secret_key,
     diagnosis::{self, Diagnosis, Measured, Validity},
-    state::kinds::{cluster_key, secret_data},
+    state::kinds::cluster_key,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(8);

@@ -27,13 +27,14 @@ use kogge_apiserver::{
     Body, User,
     serve::{Extensions, ExtraRoutes, Incoming, Limited},
 };
+use kogge_flux::Git;
 
 use self::{
     response::{Refusal, answer, error},
     table::Route,
 };
 use crate::{
-    engine::{context::Shared, git::Git},
+    context::Shared,
     gossip::{FleetGossip, GossipCell},
     pull::{
         AgentCertificates, intake::Intake, origin::ForeignAgents, position::Positions,
@@ -77,7 +78,7 @@ pub(crate) fn extensions(
         gossip: gossip.clone(),
         positions: Positions {
             hub: hub.clone(),
-            server: hub.written.server().clone(),
+            server: hub.server.clone(),
             authority: certificates.authority.clone(),
         },
         foreign: ForeignAgents::default(),

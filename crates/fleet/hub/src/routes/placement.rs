@@ -22,6 +22,7 @@ use kogge_apiserver::{
     serve::Incoming,
     status::Cause,
 };
+use kogge_engine::bindings;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::Policy;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -35,7 +36,7 @@ use super::{
 use crate::{
     admission::policy::checked_spec,
     controllers::placement::{observe_with, preview},
-    state::{bindings, policies},
+    state::{policies, templates},
 };
 
 pub(super) const PATH: &str = "/kogge/v1/placement";
@@ -99,7 +100,7 @@ impl Routes {
             let why = if key.namespace.is_empty() { "Required value" } else { "must be empty" };
             return Err(invalid("template.metadata.namespace", why));
         }
-        if !self.hub.cache.may_be_template(&key) {
+        if !templates::is_template(&self.hub.cache, &key) {
             return Err(invalid("template", &format!("{key} always stays on the hub")));
         }
         Ok((key, resource.clone()))

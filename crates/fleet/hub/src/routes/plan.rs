@@ -15,6 +15,7 @@ use kogge_apiserver::{
     decode::{MAX_VALUES, check_values},
     serve::Incoming,
 };
+use kogge_flux::KUSTOMIZATION_GROUP;
 use kogge_model::{chain, locks, rbac::share_of};
 use kogge_plan::Request;
 use tokio::{
@@ -29,8 +30,8 @@ use super::{
     response::{Refusal, error, json_answer},
 };
 use crate::{
-    controllers::kustomization,
-    plan::{HubState, PlanError, RawObject, compute},
+    fleet::HubState,
+    plan::{PlanError, RawObject, compute},
     pull::RECOVERY_PATH,
     state::kinds::CLUSTER_GROUP,
 };
@@ -45,7 +46,7 @@ const MOST_OBJECTS: usize = 50_000;
 
 /// A user who may get one of these kinds may plan its revisions or its approvals.
 const PLANNED: [(&str, &str); 5] = [
-    (kustomization::GROUP, "kustomizations"),
+    (KUSTOMIZATION_GROUP, "kustomizations"),
     (CLUSTER_GROUP, "clusters"),
     ("federation.k8s.io", "federations"),
     (rollout::GROUP, "stagedrollouts"),

@@ -13,13 +13,13 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::{ObjectKey, locks};
-
-use super::{
+use kogge_engine::{
     cache::{Cache, Object},
-    kinds::is_cluster,
     recovery::read,
 };
+use kogge_model::{ObjectKey, locks};
+
+use super::kinds::is_cluster;
 
 const FILE: &str = "departures.json";
 

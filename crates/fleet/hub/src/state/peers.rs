@@ -6,12 +6,11 @@ use std::{
 };
 
 use kogge_api::{condition, find_condition, work::ResourceBinding};
+use kogge_engine::{bindings::template_of, cache::Object};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::{Reason, workload_affinity::Peer};
 use serde::Deserialize as _;
 use serde_json::Value;
-
-use crate::state::{bindings::template_of, cache::Object};
 
 /// The grouped workloads of one namespace, by the names of their bindings, with their templates.
 pub(crate) type Peers = Arc<BTreeMap<String, (ObjectKey, Peer)>>;

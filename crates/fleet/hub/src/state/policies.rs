@@ -6,21 +6,23 @@ use std::{
 };
 
 use kogge_api::{ConditionStatus, condition, find_condition, fleet, policy::PolicySpec};
+use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::{
-    Claim, Cluster, Policy, PolicyIndex, Template, changes::is_affected_by_labels, cluster::Taint,
+    Claim, Cluster, Policy, PolicyIndex, Template,
+    changes::is_affected_by_labels,
+    cluster::Taint,
+    reserved::{self, PolicyRights, Reserved},
 };
 use serde_json::Value;
 
 use crate::state::{
-    bindings,
-    cache::Cache,
     followers::Followers,
     kinds::LEAVING,
     overrides::{self, Overrides},
     peers::PeerIndex,
     quotas::Quotas,
-    reserved::{self, PolicyRights, Reserved},
+    templates,
 };
 
 pub(crate) const GROUP: &str = "policy.karmada.io";
@@ -266,7 +268,7 @@ pub(crate) fn template<'a>(
         name: name(object),
         uid: uid(object),
         labels,
-        replicas: bindings::replicas(object),
+        replicas: templates::replicas(object),
     }
 }
 
@@ -321,10 +323,10 @@ pub(crate) fn cluster(object: Value) -> Option<Cluster> {
 
 #[cfg(test)]
 mod tests {
+    use kogge_engine::cache::Object;
     use serde_json::json;
 
     use super::*;
-    use crate::state::cache::Object;
 
     #[test]
     fn one_changed_cluster_gives_the_same_list_as_reading_all() {

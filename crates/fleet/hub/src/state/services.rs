@@ -1,11 +1,10 @@
 //! ServiceExports, ServiceImports, and the Service that an import places on its clusters. Pure.
 
 use kogge_api::services::{EXPORT, GROUP, IMPORT};
+use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::Cluster;
 use serde_json::{Value, json};
-
-use super::cache::Cache;
 
 /// Karmada's prefix of the Service of an import.
 pub(crate) const DERIVED: &str = "derived-";

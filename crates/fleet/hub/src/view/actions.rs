@@ -10,6 +10,7 @@ use kogge_apiserver::{
     Body, Delegate, RequestInfo, User, decode, resource_metrics, response,
     status::{Cause, Failure},
 };
+use kogge_engine::bindings;
 use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
@@ -17,7 +18,7 @@ use super::{
     FleetView, Located, changes, is_viewed, names,
     responses::{self, MAX_OBJECT},
 };
-use crate::{access::proxy, state::bindings};
+use crate::access::proxy;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 

@@ -24,6 +24,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use kogge_agent::remote_link::VIEWED;
 use kogge_apiserver::{ApiServer, Registry, RequestInfo, Resource};
+use kogge_engine::cache::Cache;
 use kogge_store::Store;
 
 use self::mirrors::Mirrors;
@@ -31,10 +32,7 @@ pub(crate) use self::{
     budget::Budget,
     feed::{Feed, Progress, Sink},
 };
-use crate::{
-    access::{ClusterApi, ClusterApis},
-    state::cache::Cache,
-};
+use crate::access::{ClusterApi, ClusterApis};
 
 /// The bytes of all mirrors: about 1,600,000 pods.
 const MIRRORED_BYTES: usize = 8 << 30;

@@ -13,7 +13,7 @@ use kogge_placement::webster::{Party, Tie, divide};
 use serde_json::Value;
 
 use super::render::{self, Labels, Variant};
-use crate::state::bindings;
+use crate::state::templates;
 
 /// Works by cluster name.
 pub(crate) type Claims = BTreeMap<String, Vec<Arc<Work>>>;
@@ -80,9 +80,9 @@ pub(crate) struct Placed<'a> {
 impl Placed<'_> {
     /// The replicas of the template. A binding changes them together with its shares.
     pub fn total(&self) -> Option<u32> {
-        let divided = self.binding.replicas.filter(|_| bindings::is_divided(self.binding));
+        let divided = self.binding.replicas.filter(|_| templates::is_divided(self.binding));
         (self.template["kind"] == "StatefulSet")
-            .then(|| divided.or_else(|| bindings::replicas(self.template)))?
+            .then(|| divided.or_else(|| templates::replicas(self.template)))?
     }
 }
 
@@ -204,7 +204,7 @@ impl<'a> Copies<'a> {
         // A Job that was moved away already has its share there, so any value will do.
         let share = |all: &BTreeMap<String, u32>| all.get(cluster).copied().or(replicas);
         Variant {
-            replicas: replicas.filter(|_| bindings::is_divided(binding)),
+            replicas: replicas.filter(|_| templates::is_divided(binding)),
             total: self.placed.total(),
             completions: self.completions.as_ref().map(|it| share(it).unwrap_or(0)),
             labels,
@@ -251,7 +251,7 @@ fn companions_of(placed: &Placed<'_>, own: &Variant) -> Vec<Arc<Work>> {
 fn completions(placed: &Placed<'_>) -> Option<BTreeMap<String, u32>> {
     let Placed { template, binding, .. } = placed;
     let key = ObjectKey::of(template);
-    let is_divided = key.group == "batch" && key.kind == "Job" && bindings::is_divided(binding);
+    let is_divided = key.group == "batch" && key.kind == "Job" && templates::is_divided(binding);
     let all = template.pointer("/spec/completions").and_then(Value::as_u64)?;
     if !is_divided {
         return None;

@@ -7,11 +7,12 @@ use std::{
 };
 
 use kogge_agent::link::{Data, Desired, Handling, Mode, Propagation, Work};
+use kogge_engine::causes;
 use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use super::{deletions::Deletion, endpoints::ImportedSlices, listeners::Listeners};
-use crate::state::{causes, quotas::is_quota};
+use crate::state::quotas::is_quota;
 
 #[derive(Default)]
 pub(super) struct ClusterWorks {

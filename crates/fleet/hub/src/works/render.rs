@@ -8,9 +8,8 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{CONFLICT_RESOLUTION, NAMESPACE_NAME_LABEL, RETAIN_REPLICAS},
 };
+use kogge_placement::reserved::{ALLOW_OVERWRITE, RESERVED};
 use serde_json::{Value, json};
-
-use crate::state::reserved::{ALLOW_OVERWRITE, RESERVED};
 
 pub(crate) type Labels = BTreeMap<String, String>;
 

@@ -16,9 +16,9 @@ use super::{
     overridden::{OverriddenWorks, held},
 };
 use crate::state::{
-    bindings,
     overrides::Overrides,
     rollouts::{Rollout, revision::Revision},
+    templates,
 };
 
 pub(crate) type Rendered = (TemplateClaims, OverriddenWorks);
@@ -169,7 +169,7 @@ impl StagingInput<'_> {
             let is_pruned = found.has_binding && !(self.has_binding)(key);
             (self.binding.propagate_deps || is_pruned).then(|| found.object())
         };
-        let keys = bindings::dependencies(&template);
+        let keys = templates::dependencies(&template);
         let dependencies = keys.iter().filter_map(dependency).collect();
         let uid = |key: &ObjectKey| Some((key.clone(), revision.objects.get(key)?.uid.clone()));
         let uids = keys.iter().chain([self.key]).filter_map(uid).collect();

@@ -9,6 +9,7 @@ use kogge_api::{
     work::{ManifestIdentifier, ManifestStatus, WorkSpec, WorkStatus, Workload},
 };
 use kogge_apiserver::{Reading, Source, View, ViewRequest, status::Failure};
+use kogge_engine::{bindings, cache::Cache};
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
@@ -16,10 +17,7 @@ use super::{
     Works,
     overridden::{OVERRIDE_FAILED, Overridden},
 };
-use crate::{
-    reports::{ObjectReport, Reports},
-    state::{bindings, cache::Cache},
-};
+use crate::reports::{ObjectReport, Reports};
 
 /// The prefix of Karmada's namespace for a cluster's works.
 const NAMESPACE: &str = "karmada-es-";

@@ -19,11 +19,6 @@ impl Written {
         Self(server)
     }
 
-    /// The hub's own API server.
-    pub fn server(&self) -> &ApiServer {
-        &self.0
-    }
-
     /// Returns the part of a stored template that is meant for clusters, without the hub's defaults
     /// and without fields that belong to one cluster. A kind that is no longer served is returned
     /// unchanged.

@@ -215,6 +215,7 @@ fn fields(arguments: &str) -> Vec<String> {
         }
         argument.push(it);
     }
+    names.retain(|it| !it.starts_with("target:"));
     names
 }
 

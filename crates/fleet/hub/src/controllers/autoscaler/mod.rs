@@ -10,18 +10,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::nodes::{ClusterAutoscaler, ClusterNodeCounts};
 use kogge_client::Error;
+use kogge_engine::{
+    cache::Changed,
+    runner::{Controller, Requeue},
+};
 use kogge_model::ObjectKey;
 use serde_json::json;
 
 use self::decide::{Coverage, Observed, decide};
 use crate::{
-    engine::{
-        context::Shared,
-        runner::{Controller, Requeue},
-    },
+    context::Shared,
     reports::Reports,
     state::{
-        cache::Changed,
         kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, is_cluster},
         policies::Policies,
     },

@@ -6,20 +6,20 @@
 
 use std::fmt;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{LocalReference, fleet::Cluster, reason};
 use kogge_client::{
     Client, ConnectError, Credentials, Dial, Proxy,
-    kubeconfig::{CLUSTERS, CONTEXTS, USERS, single},
+    kubeconfig::{CLUSTERS, CONTEXTS, USERS, file_or_data, single},
 };
 use kogge_model::{
-    ObjectKey, Resource, command, object, well_known,
+    ObjectKey, Resource, command,
+    object::{self, secret_data},
+    well_known,
     yaml::{Reading, documents},
 };
 use serde_json::Value;
 
 use super::endpoint::{self, Record};
-use crate::state::kinds::secret_data;
 
 /// Fields of a kubeconfig's user that refer to files or programs outside the Secret.
 const EXTERNAL_FIELDS: [&str; 5] =
@@ -73,10 +73,9 @@ impl Access {
             Self::Token(it) => (it.proxy_url.clone().unwrap_or_default(), it.ca.clone()),
             Self::Kubeconfig { text, .. } => {
                 let config: Value = serde_json::from_str(text).unwrap_or_default();
-                let field = |name| object::text(&config["clusters"][0]["cluster"], name);
-                let data = field("/certificate-authority-data").split_ascii_whitespace();
-                let authority = STANDARD.decode(data.collect::<String>()).ok();
-                (field("/proxy-url").to_owned(), authority)
+                let cluster = &config["clusters"][0]["cluster"];
+                let authority = file_or_data(cluster, "certificate-authority").ok().flatten();
+                (object::text(cluster, "/proxy-url").to_owned(), authority)
             }
         };
         let proxy = Proxy::find(self.server(), &url).ok()??;

@@ -6,13 +6,16 @@
 //! there.
 
 use kogge_api::fleet::Cluster;
-use kogge_model::{ObjectKey, command, object, well_known::SYSTEM_NAMESPACE};
+use kogge_model::{
+    ObjectKey, command,
+    object::{self, secret_data},
+    well_known::SYSTEM_NAMESPACE,
+};
 use kogge_sync::canonical;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::credentials::{Missing, comparable_url, join_command};
-use crate::state::kinds::secret_data;
 
 /// The annotation of a Secret that holds its [`Record`].
 pub const ENDPOINT: &str = "kogge.dev/endpoint";

@@ -24,6 +24,11 @@ use std::{
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_client::{Client, DeleteOptions, Error};
+use kogge_engine::{
+    cache::{Changed, Object},
+    events::Event,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{
     ObjectKey, Resource, locks, object,
     well_known::{APPROVE_DELETIONS, KUBE_SYSTEM},
@@ -46,16 +51,11 @@ use self::{
 use crate::{
     access::Connection,
     connectors::{self, ClusterConnector},
+    context::Shared,
     controllers::cluster::link::ClusterLink,
-    engine::{
-        context::Shared,
-        events::Event,
-        runner::{Controller, Requeue},
-    },
     pull::adopt::{self, ADOPTED},
     reports::Reports,
     state::{
-        cache::{Changed, Object},
         departures::Departure,
         kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key, is_cluster},
     },

@@ -11,7 +11,7 @@ use super::{
     endpoint::{ENDPOINT, Record},
     token::Renewal,
 };
-use crate::engine::context::Shared;
+use crate::context::Shared;
 
 /// The Secret that holds a cluster's token, and the renewal that is due.
 struct Due {

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use kogge_api::{Condition, condition, fleet};
 use kogge_client::Error;
+use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_FAILOVER};
 use kogge_placement::failover::{Fleet, Millis, ObservedCluster, assess};
 use serde_json::{Value, json};
@@ -12,12 +13,9 @@ use super::{
     decide::{Effect, observed_cluster, reflect},
     taint_policy::{self, POLICY_TAINTS, TaintPolicies},
 };
-use crate::{
-    engine::events::Event,
-    state::{
-        kinds::{CLUSTER_API_VERSION, cluster_key},
-        policies,
-    },
+use crate::state::{
+    kinds::{CLUSTER_API_VERSION, cluster_key},
+    policies,
 };
 
 impl FailoverController {

@@ -3,18 +3,19 @@
 use jiff::Timestamp;
 use kogge_api::{Condition, condition, find_condition, work::ResourceBinding};
 use kogge_client::Error;
+use kogge_engine::{bindings, cache::Changed, runner::Controller as _};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::failover::{Millis, MoveStatus, Placed};
 
 use super::{FailoverController, memory::Subject};
 use crate::{
-    engine::{context::Shared, runner::Controller as _},
+    context::Shared,
     reports::{
         Reports,
         failover_status::FailoverStatuses,
         peer_health::{FleetHealth, PeerHealth},
     },
-    state::{bindings, cache::Changed, kinds::is_cluster, policies::Policies},
+    state::{kinds::is_cluster, policies::Policies},
 };
 
 /// After this time every toleration with a limit has ended.

@@ -28,6 +28,11 @@ use kogge_api::{
     work::{EvictionTask, ResourceBinding},
 };
 use kogge_client::Error;
+use kogge_engine::{
+    bindings,
+    cache::{Changed, Object},
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::failover::{Change, Fleet, Millis, Moves as Planned, Placed, Settings, plan};
 use serde_json::{Value, json};
@@ -38,19 +43,14 @@ use self::{
     moves::{BindingState, describe, eviction_task, placed},
 };
 use crate::{
+    context::Shared,
     controllers::placement,
-    engine::{
-        context::Shared,
-        runner::{Controller, Requeue},
-    },
     reports::{
         Reports,
         failover_status::{FailoverStatus, FailoverStatuses},
         peer_health::FleetHealth,
     },
     state::{
-        bindings,
-        cache::{Changed, Object},
         kinds::{CLUSTER_GROUP, is_cluster},
         policies::Policies,
     },

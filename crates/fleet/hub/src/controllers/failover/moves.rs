@@ -12,7 +12,7 @@ use kogge_model::object;
 use kogge_placement::failover::{Cause, Failed, Millis, MoveStatus, Placed, Task, preserve_state};
 use serde_json::Value;
 
-use crate::{reports::failover_status::FailoverStatus, state::bindings};
+use crate::{reports::failover_status::FailoverStatus, state::templates};
 
 /// Reason and producer of a task, as in Karmada.
 const CLUSTER: (&str, &str) = ("TaintUntolerated", "TaintManager");
@@ -63,7 +63,7 @@ fn task(it: &EvictionTask) -> Task {
 /// Whether the template may have data that stays on its cluster, or its pods mount some.
 fn keeps_data(template: &Value) -> bool {
     kogge_sync::ownership::may_hold_data(template)
-        || bindings::dependencies(template).iter().any(|it| it.kind == "PersistentVolumeClaim")
+        || templates::dependencies(template).iter().any(|it| it.kind == "PersistentVolumeClaim")
 }
 
 /// Whether every cluster reports the template healthy, as it is placed now.

@@ -26,6 +26,12 @@ use kogge_api::{
     reason,
 };
 use kogge_client::{Client, DeleteOptions, Error, Fault};
+use kogge_engine::{
+    bindings,
+    cache::{Changed, Object},
+    events::Event,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
@@ -35,17 +41,9 @@ use self::{
 };
 use super::cluster;
 use crate::{
-    engine::{
-        context::Shared,
-        events::Event,
-        runner::{Controller, Requeue},
-    },
+    context::Shared,
     reports::{Reports, is_silent, peer_health::FleetHealth},
-    state::{
-        bindings,
-        cache::{Changed, Object},
-        kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key, is_cluster},
-    },
+    state::kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key, is_cluster},
 };
 
 const GROUP: &str = "federation.k8s.io";

@@ -11,22 +11,19 @@ mod revision;
 mod tests;
 
 use kogge_client::{DeleteOptions, Error};
+use kogge_engine::{
+    bindings,
+    cache::{Cache, Changed, Object},
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, object, well_known::DEPLOYMENT_REVISION};
 use kogge_sync::strip::INTERNAL_MANAGER;
 use serde_json::{Value, json};
 
 use self::decide::{Effect, Observed, decide};
 use crate::{
-    engine::{
-        context::Shared,
-        runner::{Controller, Requeue},
-    },
-    state::{
-        bindings,
-        cache::{Cache, Changed, Object},
-        policies::Policies,
-        quotas::usage,
-    },
+    context::Shared,
+    state::{policies::Policies, quotas::usage},
 };
 
 pub(crate) struct HistoryController {

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::suspended;
 use crate::{
     controllers::placement::available_replicas,
-    state::{bindings, overrides, policies, quotas},
+    state::{overrides, policies, quotas, templates},
 };
 
 /// The annotation with the hash of the template that a lazy policy placed last.
@@ -33,7 +33,7 @@ pub(super) const PLACEMENT_RULES: &str = "kogge.dev/placement-rules";
 
 /// Every annotation that a decision writes or removes.
 const OWN_ANNOTATIONS: [&str; 10] = [
-    bindings::YIELDS,
+    templates::YIELDS,
     overrides::FROZEN,
     quotas::HELD,
     POLICY_NAME,
@@ -110,7 +110,7 @@ pub(super) fn spec(
             uid: object::uid(template).to_owned(),
             resource_version: String::new(),
         },
-        replicas: bindings::replicas(template),
+        replicas: templates::replicas(template),
         replica_requirements: (requirements != Resources::default()).then(|| ReplicaRequirements {
             resource_request: available_replicas::as_quantities(&requirements),
             node_claim: None,

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{bindings, peers::Peers, policies::names_kind_of, quotas::usage::Room, unplaced},
+    state::{peers::Peers, policies::names_kind_of, quotas::usage::Room, templates, unplaced},
 };
 
 /// One template with its policy, its binding and the clusters, at one instant.
@@ -171,7 +171,7 @@ fn write(
         && let Some(last) = binding.and_then(last_policy)
     {
         if !last.spec.placement.is_divided() {
-            let replicas = bindings::replicas(template);
+            let replicas = templates::replicas(template);
             for target in &mut targets {
                 target.replicas = replicas;
             }
@@ -182,7 +182,7 @@ fn write(
     let mut annotations = annotations(policy, in_use, placed_template);
     annotations.extend(rebalance::annotations(binding, &applied.spec.placement, is_placed));
     if !names_kind_of(policy, template) && seen.kept_from(template, policy).is_none() {
-        annotations.insert(bindings::YIELDS, "true".to_owned());
+        annotations.insert(templates::YIELDS, "true".to_owned());
     }
     match binding {
         None => Some(Effect::CreateBinding { annotations, spec }),

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_backup::names::{EARLIER_CLUSTERS, HANDED_OVER};
+use kogge_engine::bindings;
 use kogge_model::{
     object::{annotation, text},
     well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
@@ -20,7 +21,6 @@ use super::{
     binding::previous,
     replay::{self, InvalidCase},
 };
-use crate::state::bindings;
 
 /// The time that a binding waits for its template: twice the time limit of a request.
 const PATIENCE: SignedDuration = SignedDuration::from_mins(2);

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use kogge_apiserver::request_id;
+use kogge_engine::causes::{self, Causes};
 use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use super::decide::Effect;
-use crate::state::causes::{self, Causes};
 
 pub(super) struct PlacementLog {
     /// The id of the request that caused the decision. A decision without one, such as a failover,

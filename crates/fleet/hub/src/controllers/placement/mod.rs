@@ -27,6 +27,12 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use kogge_client::Error;
+use kogge_engine::{
+    bindings,
+    cache::{Changed, Object},
+    events::Event,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, changes};
 use kogge_sync::{fields::entries, ownership::may_hold_data};
@@ -41,18 +47,13 @@ pub(crate) use self::{
     preview::preview,
 };
 use crate::{
-    engine::{
-        context::Shared,
-        events::Event,
-        runner::{Controller, Requeue},
-    },
+    context::Shared,
     reports::{Reports, placement_status::PlacementStatuses},
     state::{
-        bindings::{self, claim},
-        cache::{Changed, Object},
         kinds::cluster_key,
         policies::{self, Policies},
         quotas::{QUOTA_EXCEEDED, Reservation, usage},
+        templates::{self, claim},
     },
 };
 
@@ -287,7 +288,7 @@ impl Controller for PlacementController {
         // An earlier release placed more kinds. Their bindings are deleted with them.
         let key = &change.key;
         let is_placed = || self.hub.cache.get(&bindings::key_for(key)).is_some();
-        if self.hub.cache.may_be_template(key) || is_placed() {
+        if templates::is_template(&self.hub.cache, key) || is_placed() {
             vec![key.clone()]
         } else {
             Vec::new()

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::policy::{ActivationPreference, Placement};
+use kogge_engine::{bindings, cache::without_status};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{
     Cluster, Decision, Mode, Policy, Reason, Request, Target,
@@ -21,10 +22,9 @@ use super::{
     handover, labels, rebalance,
 };
 use crate::state::{
-    bindings::{self, claim},
-    cache::without_status,
     kinds::LEAVING,
     policies,
+    templates::{self, claim},
 };
 
 /// Returns the older state of a lazy policy that still applies: a change of the policy waits until
@@ -151,7 +151,7 @@ pub(crate) fn could_leave(seen: &Observed, clusters: &BTreeSet<String>) -> Resul
         return Err(decided.message);
     }
     let previous = previous(seen.binding.as_ref());
-    let divided = policy.spec.placement.is_divided() && bindings::replicas(template).is_some();
+    let divided = policy.spec.placement.is_divided() && templates::replicas(template).is_some();
     let is_new = |it: &Target| !previous.contains_key(&it.name);
     if decided.targets.is_empty() || (!divided && !decided.targets.iter().any(is_new)) {
         return Err(RUNS_EVERYWHERE.to_owned());

@@ -28,7 +28,7 @@ use super::{
     preview::preview,
     rebalance::CURRENT_RULES,
 };
-use crate::state::{bindings::claim, peers::peer, policies};
+use crate::state::{peers::peer, policies, templates::claim};
 
 /// Karmada's annotation with the placement of the last decision.
 const APPLIED_PLACEMENT: &str = "policy.karmada.io/applied-placement";

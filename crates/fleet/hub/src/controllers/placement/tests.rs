@@ -14,7 +14,7 @@ use super::{
     decide::{Effect, Observed, decide},
     preview,
 };
-use crate::state::{bindings::claim, policies, quotas::usage::Room};
+use crate::state::{policies, quotas::usage::Room, templates::claim};
 
 struct Life {
     policies: Vec<Policy>,

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{bindings, kinds::LEAVING, overrides::FROZEN},
+    state::{kinds::LEAVING, overrides::FROZEN, templates},
 };
 
 pub(super) fn decide(seen: &Observed, template: &Value, binding: &Value) -> Plan {
@@ -105,7 +105,7 @@ fn rescale(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
     let policy = last_policy(binding)?;
     let clusters = seen.clusters.iter().filter(|it| previous.contains_key(&it.name)).cloned();
     let clusters: Vec<Cluster> = clusters.collect();
-    let has_its_replicas = bindings::replicas(template).is_none_or(|wanted| {
+    let has_its_replicas = templates::replicas(template).is_none_or(|wanted| {
         if policy.spec.placement.is_divided() {
             previous.values().sum::<u32>() == wanted
         } else {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use kogge_client::{Client, Error};
+use kogge_engine::upgrades::{is_done, list, mark_done};
 use kogge_model::{
     ObjectKey,
     object::{name, namespace, text},
@@ -14,10 +15,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use super::{BINDING_VERSION, suspended::policy_key};
-use crate::state::{
-    policies,
-    upgrades::{is_done, list, mark_done},
-};
+use crate::state::policies;
 
 const DONE: &str = "kogge.dev/spread-recorded";
 

@@ -9,6 +9,11 @@ use std::time::Duration;
 
 use kogge_agent::link::Propagation;
 use kogge_client::Error;
+use kogge_engine::{
+    bindings,
+    cache::{Changed, Object},
+    runner::{Controller, Requeue},
+};
 use kogge_model::{
     ObjectKey,
     object::{items, text},
@@ -18,18 +23,14 @@ use serde_json::Value;
 
 use self::decide::{Observed, Plan, decide};
 use crate::{
+    context::Shared,
     controllers::placement::requirements,
-    engine::{
-        context::Shared,
-        runner::{Controller, Requeue},
-    },
     reports::Reports,
     state::{
-        bindings,
-        cache::{Changed, Object},
         kinds::is_cluster,
         policies::Policies,
         quotas::{is_quota, usage},
+        templates,
     },
     works::TemplateClaims,
 };
@@ -75,7 +76,8 @@ impl QuotaController {
             let overridden = self.hub.works.overridden(cluster, &template);
             let own = overridden.iter().find(|it| it.work.key == template)?;
             let copy: Value = serde_json::from_slice(&own.work.manifest).ok()?;
-            let sent = requirements(&copy).times(bindings::replicas(&copy).map_or(pods, i64::from));
+            let sent =
+                requirements(&copy).times(templates::replicas(&copy).map_or(pods, i64::from));
             let uncounted = usage::of_pod(spec).times(pods).lacking(&sent);
             (!uncounted.is_empty()).then(|| format!("{template} on {cluster}"))
         })

@@ -10,17 +10,16 @@ use kogge_api::{
     work::ObjectReference,
 };
 use kogge_client::{DeleteOptions, Error};
+use kogge_engine::{
+    bindings,
+    cache::Changed,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, object::text};
 use serde_json::json;
 
 use self::decide::{Effect, Observed, decide};
-use crate::{
-    engine::{
-        context::Shared,
-        runner::{Controller, Requeue},
-    },
-    state::{bindings, cache::Changed},
-};
+use crate::context::Shared;
 
 pub(crate) struct RebalancerController {
     hub: Shared,

@@ -3,6 +3,8 @@
 use jiff::Timestamp;
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::work::APPLICATION_FAILURE;
+use kogge_engine::bindings;
+use kogge_health::{FleetRules, UNJUDGED};
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
 use kogge_sync::{
@@ -13,13 +15,8 @@ use serde_json::Value;
 
 use super::RolloutController;
 use crate::{
-    controllers::rules::on_cluster,
-    reports::ObjectReport,
-    state::{
-        bindings,
-        health::{FleetRules, UNJUDGED},
-        rollouts::Rollout,
-    },
+    reports::{ObjectReport, copy::on_cluster},
+    state::rollouts::Rollout,
 };
 
 /// The longest reason, in characters. A cluster's refusal may list every field.

@@ -15,20 +15,20 @@ use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_api::rollout::{API_VERSION, Phase, RolloutStatus};
 use kogge_client::{DeleteOptions, Error};
+use kogge_engine::{
+    bindings,
+    cache::Changed,
+    events::Event,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, locks, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::json;
 
 use self::decide::{Change, Observed, awaits_cause, decide};
 use crate::{
-    engine::{
-        context::Shared,
-        events::Event,
-        runner::{Controller, Requeue},
-    },
+    context::Shared,
     reports::Reports,
     state::{
-        bindings,
-        cache::Changed,
         kinds::is_cluster,
         policies::{self, Policies},
         rollouts::{self, Rollout, is_rollout, revision::Revision, storage},

@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_engine::bindings;
 use kogge_model::{ObjectKey, object::items};
 use kogge_placement::overrides::OverridePolicy;
 use serde_json::{Value, json};
 
 use super::RolloutController;
 use crate::state::{
-    bindings, overrides, policies,
+    overrides, policies,
     rollouts::{
         Rollout,
         revision::{Revision, Version},
     },
+    templates,
 };
 
 impl RolloutController {
@@ -53,14 +55,14 @@ impl RolloutController {
         let cache = &self.hub.cache;
         let binding = |key: &ObjectKey| cache.get(&bindings::key_for(key));
         let (mut templates, mut dependencies) = (BTreeSet::new(), BTreeSet::new());
-        for key in cache.templates().into_iter().filter(|it| rollout.covers(it)) {
+        for key in templates::all(cache).into_iter().filter(|it| rollout.covers(it)) {
             let Some((own_binding, template)) = binding(&key).zip(cache.value(&key)) else {
                 continue;
             };
             let owner = || self.hub.rollouts.of(&key, Some(&template));
             if rollout.selects(&template) && owner().is_some_and(|it| it.key == rollout.key) {
                 let places_all = own_binding.value()["spec"]["propagateDeps"] == true;
-                let needed = bindings::dependencies(&template).into_iter();
+                let needed = templates::dependencies(&template).into_iter();
                 dependencies.extend(needed.filter(|it| places_all || binding(it).is_some()));
                 templates.insert(key);
             }

@@ -10,6 +10,7 @@ use kogge_api::{
         RolloutStatus,
     },
 };
+use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
 use kogge_sync::fault::Fault;
 use proptest::prelude::*;
@@ -25,7 +26,7 @@ use super::{
 };
 use crate::{
     reports::ObjectReport,
-    state::{health::FleetRules, rollouts::Rollout},
+    state::rollouts::Rollout,
     works::render::{Variant, render},
 };
 

@@ -7,15 +7,13 @@ mod target;
 
 use kogge_api::scaling::{API_VERSION, GROUP};
 use kogge_client::Error;
+use kogge_engine::{cache::Changed, events::Event};
 use kogge_model::{ObjectKey, object};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 pub(crate) use self::{cron::CronController, hpa::HpaController};
-use crate::{
-    engine::{context::Context, events::Event},
-    state::{cache::Changed, overrides::INACTIVE},
-};
+use crate::{context::Context, state::overrides::INACTIVE};
 
 /// The key of a changed autoscaler of this kind, unless only its status has changed.
 fn changed_key(change: &Changed, kind: &str) -> Vec<ObjectKey> {

@@ -2,10 +2,11 @@
 
 use kogge_api::scaling::ScaleTarget;
 use kogge_client::{Error, Fault};
+use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, Resource};
 use serde_json::Value;
 
-use crate::engine::{context::Context, events::Event};
+use crate::context::Context;
 
 pub(super) struct Target<'a> {
     hub: &'a Context,
@@ -69,7 +70,7 @@ impl<'a> Target<'a> {
 
 pub(super) fn resource(hub: &Context, api_version: &str, kind: &str) -> Result<Resource, String> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let registry = hub.written.server().registry();
+    let registry = hub.server.registry();
     let found = registry.find_kind(group, version, kind);
     let found = found.ok_or_else(|| format!("the hub serves no kind {kind} of {api_version:?}"))?;
     Ok(Resource::new(group, version, kind, &found.plural, found.is_namespaced()))

@@ -5,16 +5,14 @@
 
 use kogge_api::services::{GROUP, definition};
 use kogge_client::{Apply, Error};
+use kogge_engine::{
+    cache::Changed,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, object, well_known::DEFINITION_GROUP};
 use serde_json::Value;
 
-use crate::{
-    engine::{
-        context::Shared,
-        runner::{Controller, Requeue},
-    },
-    state::{cache::Changed, policies},
-};
+use crate::{context::Shared, state::policies};
 
 const DEFINITION: &str = "CustomResourceDefinition";
 const POLICY: &str = "ClusterPropagationPolicy";

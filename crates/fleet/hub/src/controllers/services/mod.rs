@@ -21,6 +21,11 @@ use std::{
 
 use kogge_api::{condition, reason, services::EXPORT, work::ResourceBinding};
 use kogge_client::Error;
+use kogge_engine::{
+    bindings,
+    cache::Changed,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, locks, object};
 use serde_json::{Value, json};
 
@@ -30,14 +35,9 @@ use self::{
     watches::Watches,
 };
 use crate::{
-    engine::{
-        context::Shared,
-        runner::{Controller, Requeue},
-    },
+    context::Shared,
     reports::Reports,
     state::{
-        bindings,
-        cache::Changed,
         kinds::{cluster_key, is_cluster},
         services::{exports_and_imports, import_key, is_export_or_import},
     },

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use super::index::SliceIndex;
 use crate::{
     access::ClusterApis,
-    engine::context::Context,
+    context::Context,
     reports::Reports,
     view::{Budget, Feed},
 };
@@ -35,7 +35,7 @@ struct Running {
 
 impl Watches {
     pub fn new(hub: &Context, reports: Reports) -> Self {
-        let registry = hub.written.server().registry();
+        let registry = hub.server.registry();
         let resource = registry.find("discovery.k8s.io", "v1", "endpointslices");
         let resource = resource.expect("EndpointSlice is a built-in kind").clone();
         let budget = Budget::new("EndpointSlices", MAX_BYTES);

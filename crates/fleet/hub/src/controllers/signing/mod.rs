@@ -17,6 +17,11 @@ use std::{sync::Mutex, time::Duration};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_apiserver::{User, authn::revocation::issue_time, pki::CertificateSubject};
 use kogge_client::{Client, DeleteOptions, Error};
+use kogge_engine::{
+    cache::{Changed, Object},
+    events::Event,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{
     ObjectKey, Resource, locks, object,
     well_known::{self, CERTIFICATES_GROUP},
@@ -29,19 +34,12 @@ use self::{
     observe::{Answered, observe},
 };
 use crate::{
-    engine::{
-        context::Shared,
-        events::Event,
-        runner::{Controller, Requeue},
-    },
+    context::Shared,
     pull::{
         ADMITTER, APPROVED_WITH_WARNING, AgentCertificates, Bootstrap, SIGNER, TOKEN_TYPE, USED_BY,
         credentials::revoke,
     },
-    state::{
-        cache::{Changed, Object},
-        kinds::{CLUSTER_API_VERSION, cluster_key},
-    },
+    state::kinds::{CLUSTER_API_VERSION, cluster_key},
 };
 
 pub(crate) const KIND: &str = "CertificateSigningRequest";
@@ -89,7 +87,7 @@ impl SigningController {
     }
 
     fn admitter(&self) -> Client {
-        kogge_client::from_service(self.hub.written.server().local(User::system(ADMITTER)))
+        kogge_client::from_service(self.hub.server.local(User::system(ADMITTER)))
     }
 
     /// Returns after the hub's cache has received the write, since the next decision reads it.
@@ -118,11 +116,8 @@ impl SigningController {
     ) -> Result<(), Error> {
         let encoded = STANDARD.decode(object::text(request, "/spec/request")).unwrap_or_default();
         let pem = String::from_utf8_lossy(&encoded);
-        let now = issue_time(
-            &**self.hub.written.server().store(),
-            (&subject.user, &subject.uid),
-            (self.hub.now)(),
-        );
+        let now =
+            issue_time(&**self.hub.server.store(), (&subject.user, &subject.uid), (self.hub.now)());
         let (AgentCertificates { authority, life }, name) = (&self.agents, &subject.dns_name);
         match authority.get().certify(&pem, subject, now, *life) {
             Ok(certificate) => {
@@ -218,7 +213,7 @@ impl Controller for SigningController {
             return Ok(None);
         };
         if object::text(&object, "/spec/signerName") != SIGNER {
-            let (now, store) = ((self.hub.now)(), self.hub.written.server().store());
+            let (now, store) = ((self.hub.now)(), self.hub.server.store());
             let issued = |user: &str| issue_time(&**store, (user, ""), now);
             if is_outdated(&object, now) {
                 self.remove(&key.name).await?;

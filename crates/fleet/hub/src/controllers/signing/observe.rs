@@ -7,16 +7,14 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use kogge_api::fleet::Cluster;
+use kogge_engine::cache::Cache;
 use kogge_model::ObjectKey;
 use serde_json::Value;
 
 use super::decide::{Observed, Request};
 use crate::{
     pull::{BOOTSTRAPPERS, Bootstrap},
-    state::{
-        cache::Cache,
-        kinds::{CLUSTER_GROUP, cluster_key},
-    },
+    state::kinds::{CLUSTER_GROUP, cluster_key},
 };
 
 /// The objects of the hub.
@@ -123,6 +121,7 @@ mod tests {
     use std::cell::Cell;
 
     use kogge_apiserver::user::CERTIFICATE_URIS;
+    use kogge_engine::cache::Object;
     use kogge_model::well_known::CERTIFICATES_GROUP;
     use serde_json::json;
 
@@ -133,10 +132,7 @@ mod tests {
         },
         *,
     };
-    use crate::{
-        pull::{CLUSTERS, INTRODUCTION, origin, user_of},
-        state::cache::Object,
-    };
+    use crate::pull::{CLUSTERS, INTRODUCTION, origin, user_of};
 
     const FLEET: usize = 1_000;
 

@@ -10,11 +10,11 @@ use kogge_apiserver::{
     pki::{Authority, KeyUsage, UserRequest},
     status::{Cause, Failure},
 };
+use kogge_backup_controllers::admission::check_name;
 use kogge_model::{object, well_known::CERTIFICATES_GROUP};
 use serde_json::{Value, json};
 
 use super::KIND;
-use crate::controllers::backups::check_name;
 
 const SIGNER: &str = "kubernetes.io/kube-apiserver-client";
 

@@ -8,6 +8,7 @@ use kogge_api::{
     Condition, condition, find_condition, reason, set_condition,
     work::{BindingStatus, KeptObject, ResourceBinding},
 };
+use kogge_health::{FleetRules, is_custom};
 use kogge_model::{ObjectKey, object, well_known};
 use kogge_sync::{
     fault::Fault,
@@ -25,11 +26,7 @@ use super::{
 };
 use crate::{
     reports::{failover_status::FailoverStatus, placement_status::PlacementStatus},
-    state::{
-        bindings,
-        health::{FleetRules, is_custom},
-        quotas::QUOTA_EXCEEDED,
-    },
+    state::{quotas::QUOTA_EXCEEDED, templates},
 };
 
 /// The lines of a decision that a binding shows. There is one for each cluster that is left out.
@@ -67,7 +64,7 @@ pub(super) struct Plan {
 }
 
 pub(super) fn decide(seen: &Observed) -> Plan {
-    let divided = seen.binding.as_ref().is_some_and(|it| bindings::is_divided(&it.spec));
+    let divided = seen.binding.as_ref().is_some_and(|it| templates::is_divided(&it.spec));
     let judge = |it: &Target| {
         let live = it.live(&seen.written, divided);
         Judged { health: seen.rules.judge(&live, seen.now), live }
@@ -91,8 +88,8 @@ fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {
         group: &key.group,
         kind: &key.kind,
         generation: object::number(&seen.template, "/metadata/generation").unwrap_or(0),
-        replicas: spec.map_or_else(|| bindings::replicas(&seen.template), |it| it.replicas),
-        divided: spec.is_some_and(bindings::is_divided),
+        replicas: spec.map_or_else(|| templates::replicas(&seen.template), |it| it.replicas),
+        divided: spec.is_some_and(templates::is_divided),
         spec: &seen.template["spec"],
         status: seen.template.get("status").unwrap_or(&Value::Null),
     };
@@ -109,7 +106,7 @@ fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {
     let reports = seen.targets.iter().zip(judged).zip(&dead).map(|((it, judged), dead)| Report {
         cluster: &it.cluster,
         replicas: it.replicas,
-        actual_replicas: bindings::replicas(&judged.live)
+        actual_replicas: templates::replicas(&judged.live)
             .filter(|_| key.group == "apps" && it.report.status.is_some()),
         status: dead.as_ref().or(it.report.status.as_ref()),
         generation: it.report.generation.max(it.report.applied_generation),

@@ -19,6 +19,12 @@ use std::{sync::Mutex, time::Duration};
 
 use kogge_api::condition;
 use kogge_client::{Error, Fault};
+use kogge_engine::{
+    bindings,
+    cache::{Changed, Object},
+    events::Event,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, locks, object};
 use kogge_sync::status::is_aggregated;
 use serde_json::{Value, json};
@@ -31,19 +37,9 @@ use self::{
     target::UNRENDERED,
 };
 use crate::{
-    engine::{
-        context::Shared,
-        events::Event,
-        runner::{Controller, Requeue},
-    },
+    context::Shared,
     reports::{Reports, failover_status::FailoverStatuses, placement_status::PlacementStatuses},
-    state::{
-        bindings,
-        cache::{Changed, Object},
-        health,
-        kinds::is_cluster,
-        policies::Policies,
-    },
+    state::{kinds::is_cluster, policies::Policies, templates},
 };
 
 /// A hub that has just started waits this long for the first reports of its clusters.
@@ -92,7 +88,8 @@ impl StatusController {
             self.hub.events.record(event);
         }
         // An older release may have placed a kind that now has a controller on the hub.
-        if let Some(status) = plan.template.filter(|_| self.hub.cache.may_be_template(key)) {
+        if let Some(status) = plan.template.filter(|_| templates::is_template(&self.hub.cache, key))
+        {
             let api_version = object::text(template, "/apiVersion");
             match self.hub.replace_status(api_version, key, &status).await.map(drop) {
                 // The hub may have another schema of a custom resource than the cluster.
@@ -100,7 +97,7 @@ impl StatusController {
                     tracing::warn!(object = %key, %key, error = error.chain(), "could not write the status of a \
                                                                  template");
                     // The status from before may be greener.
-                    if health::is_custom(key) {
+                    if kogge_health::is_custom(key) {
                         self.hub.patch_status(api_version, key, &Value::Null).await.ok();
                     }
                 }
@@ -139,7 +136,7 @@ impl Controller for StatusController {
     /// Records when a template changed, since clusters need some time to report that.
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        let is_template = self.hub.cache.may_be_template(key) && change.object.is_some();
+        let is_template = templates::is_template(&self.hub.cache, key) && change.object.is_some();
         if is_template && !change.is_status_only() {
             locks::lock(&self.arrivals).begin(key, Instant::now());
         }
@@ -151,8 +148,11 @@ impl Controller for StatusController {
         if bindings::is_binding(key) {
             return change.templates().to_vec();
         }
-        if *key == health::config_map() {
-            return self.hub.cache.templates().into_iter().filter(health::is_custom).collect();
+        if *key == kogge_health::config_map() {
+            return templates::all(&self.hub.cache)
+                .into_iter()
+                .filter(kogge_health::is_custom)
+                .collect();
         }
         if is_cluster(key) {
             return if affects_statuses(change) {
@@ -161,7 +161,7 @@ impl Controller for StatusController {
                 Vec::new()
             };
         }
-        if change.object.is_none() || !self.hub.cache.may_be_template(key) {
+        if change.object.is_none() || !templates::is_template(&self.hub.cache, key) {
             return Vec::new();
         }
         // A status that another client wrote is corrected.

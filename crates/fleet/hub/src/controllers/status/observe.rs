@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_agent::link::Outcome;
 use kogge_api::work::{ResourceBinding, TargetCluster};
+use kogge_engine::{bindings, cache::Object};
 use kogge_model::ObjectKey;
 use kogge_sync::status::has_ended;
 use serde::Deserialize;
@@ -17,10 +18,8 @@ use super::{
 use crate::{
     reports::ObjectReport,
     state::{
-        bindings,
-        cache::Object,
         quotas::{HELD, usage::with_placed_replicas},
-        services,
+        services, templates,
     },
 };
 
@@ -82,7 +81,7 @@ impl StatusController {
         if !binding.is_some_and(|it| it.spec.propagate_deps) {
             return refused;
         }
-        for key in bindings::dependencies(template) {
+        for key in templates::dependencies(template) {
             for (cluster, report) in self.reports.object(&key) {
                 let outcome = report.outcome.filter(|it| *it != Outcome::Applied);
                 refused.entry(cluster).or_default().extend(outcome);

@@ -7,6 +7,7 @@ use kogge_api::{
     condition, reason,
     work::{AggregatedStatusItem, BindingStatus},
 };
+use kogge_health::{UNJUDGED, is_custom};
 use kogge_model::ObjectKey;
 use kogge_sync::{
     health::{self, Health, State},
@@ -15,10 +16,7 @@ use kogge_sync::{
 use serde_json::{Value, json};
 
 use super::target::{Contact, Judged, Target};
-use crate::{
-    state::health::{UNJUDGED, is_custom},
-    works::overridden::OVERRIDE_FAILED,
-};
+use crate::works::overridden::OVERRIDE_FAILED;
 
 /// The longest status of one cluster in a binding, in bytes.
 const MAX_STATUS_BYTES: usize = 4_096;

@@ -4,7 +4,7 @@ use kogge_agent::link::Outcome;
 use kogge_sync::health::Health;
 use serde_json::{Value, json};
 
-use crate::{controllers::rules::on_cluster, reports::ObjectReport};
+use crate::reports::{ObjectReport, copy::on_cluster};
 
 /// The wanted hash while the works are those of an earlier generation. No report has it.
 pub(super) const UNRENDERED: &str = "unrendered";

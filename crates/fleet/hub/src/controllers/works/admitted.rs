@@ -4,22 +4,22 @@
 //! clusters get no more replicas and no larger requests than the binding has.
 
 use kogge_api::work::BindingSpec;
+use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
 use crate::{
     controllers::{history, placement::requirements},
     state::{
-        bindings,
-        cache::Cache,
         quotas::{HELD, HELD_REQUESTS, usage},
+        templates,
     },
 };
 
 /// Reduces a template to the size of its binding. If the hub has no pod template of that size, it
 /// suspends the binding, so that clusters keep their version.
 pub(super) fn reduce(cache: &Cache, template: &mut Value, binding: &mut BindingSpec) {
-    if bindings::replicas(template).is_none() && !kogge_sync::pod::is_pod(template) {
+    if templates::replicas(template).is_none() && !kogge_sync::pod::is_pod(template) {
         return;
     }
     let spec = json!(binding);

@@ -7,15 +7,15 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use kogge_api::work::BindingSpec;
 use kogge_client::Error;
+use kogge_engine::{bindings, runner::Requeue};
 use kogge_model::{ObjectKey, locks, object};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::{
+    context::Context,
     controllers::placement::fingerprint,
-    engine::{context::Context, runner::Requeue},
     state::{
-        bindings,
         overrides::{self, FROZEN},
         policies::{self, Policies},
     },

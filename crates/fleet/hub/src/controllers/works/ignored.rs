@@ -2,17 +2,14 @@
 //! others. They travel beside the manifest, so a new rule changes no object on a cluster.
 
 use kogge_api::flux::IgnoreRule;
+use kogge_engine::cache::{Cache, Changed, Object};
+use kogge_flux::IgnoreRules;
 use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use serde::Deserialize as _;
 use serde_json::Value;
-
-use crate::{
-    controllers::rules::IgnoreRules,
-    state::cache::{Cache, Changed, Object},
-};
 
 /// Group, kind, and the place of the rules.
 type Owner = (&'static str, &'static str, &'static str);

@@ -9,19 +9,20 @@ use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_agent::link::Propagation;
 use kogge_api::work::{BindingSpec, ResourceBinding};
+use kogge_engine::{
+    bindings,
+    cache::Changed,
+    links::Links,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, locks, object};
 use serde_json::Value;
 
 use self::frozen::Freezer;
 use crate::{
-    engine::{
-        context::Shared,
-        runner::{Controller, Requeue},
-    },
+    context::Shared,
     reports::{Reports, is_silent},
-    state::{
-        bindings, cache::Changed, kinds::cluster_key, links::Links, policies::Policies, services,
-    },
+    state::{kinds::cluster_key, policies::Policies, services, templates},
     works::{
         TemplateClaims,
         claims::{claims_of_deleted, is_data},
@@ -195,7 +196,7 @@ impl Controller for WorksController {
             return templates.iter().chain(scaled_workloads).cloned().collect();
         }
         if ignored::have_changed(change) {
-            return self.hub.cache.templates();
+            return templates::all(&self.hub.cache);
         }
         if !bindings::may_be_template(&change.key) {
             return Vec::new();
@@ -205,7 +206,7 @@ impl Controller for WorksController {
         if is_default(&change.key) {
             // It exists on every cluster, so templates are not linked to it.
             keys.extend(
-                self.hub.cache.templates().into_iter().filter(|it| it.namespace == "default"),
+                templates::all(&self.hub.cache).into_iter().filter(|it| it.namespace == "default"),
             );
         }
         keys.push(change.key.clone());
@@ -232,7 +233,7 @@ impl Controller for WorksController {
         }
         let places_dependencies = binding.as_ref().is_some_and(|it| it.propagate_deps);
         let dependencies =
-            template.as_ref().filter(|_| places_dependencies).map(bindings::dependencies);
+            template.as_ref().filter(|_| places_dependencies).map(templates::dependencies);
         let dependencies = dependencies.unwrap_or_default();
         let leaves_pods = self.hub.works.leaves_pods(key, template.as_ref());
         let kept = self.record_dependencies(key, &dependencies, leaves_pods);

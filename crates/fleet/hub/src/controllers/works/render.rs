@@ -4,20 +4,17 @@
 use std::collections::BTreeMap;
 
 use kogge_api::work::BindingSpec;
+use kogge_engine::bindings;
 use kogge_model::{
     ObjectKey,
     object::{self, items},
 };
+use kogge_placement::reserved::allows_overwrite;
 use serde_json::Value;
 
 use super::{WorksController, admitted, ignored, namespace_of};
 use crate::{
-    state::{
-        bindings::{self, claim},
-        overrides,
-        reserved::allows_overwrite,
-        services,
-    },
+    state::{overrides, services, templates::claim},
     works::{
         claims::{Placed, claims},
         overridden::{self, OverrideInput},

@@ -4,17 +4,13 @@ use std::{collections::BTreeMap, io};
 
 use futures::future::join_all;
 use kogge_api::condition;
+use kogge_engine::runner::Controller as _;
+use kogge_flux::{Git, KustomizationController, Obstacle, SOURCE_GROUP, SourceController};
 use kogge_model::{ObjectKey, object};
 use kogge_store::Store as _;
 
 use super::Rehearsal;
-use crate::{
-    controllers::{
-        kustomization::{KustomizationController, Obstacle},
-        source::{self, SourceController},
-    },
-    engine::{git::Git, runner::Controller as _},
-};
+use crate::fleet::HubState;
 
 /// Limits the depth of nested Kustomizations, and ends a fight between two of them.
 const ROUNDS: usize = 12;
@@ -28,9 +24,10 @@ impl Rehearsal {
     pub async fn apply_sources(&self) -> io::Result<BTreeMap<ObjectKey, String>> {
         let (hub, directory) = (&self.hub.context, tempfile::tempdir()?);
         let git = Git::new(directory.path().to_owned());
-        let sources = SourceController::new(hub.clone(), git.clone());
         let (policies, reports) = (self.hub.dispatch.policies.clone(), self.hub.reports.clone());
-        let controller = KustomizationController::new(hub.clone(), git, policies, reports);
+        let flux = HubState { hub: hub.clone(), policies, reports }.flux();
+        let sources = SourceController::new(flux.clone(), git.clone());
+        let controller = KustomizationController::new(flux, git);
         let is_active =
             |key: &ObjectKey| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true);
         let mut failed = BTreeMap::new();
@@ -62,7 +59,7 @@ impl Rehearsal {
     /// Returns the sources without an artifact, each with the reason.
     fn unfetched(&self) -> BTreeMap<ObjectKey, String> {
         let kinds = ["GitRepository", "OCIRepository"];
-        let all = kinds.into_iter().flat_map(|it| self.hub.context.cache.all(source::GROUP, it));
+        let all = kinds.into_iter().flat_map(|it| self.hub.context.cache.all(SOURCE_GROUP, it));
         let all = all.map(|(key, it)| (key, it.value()));
         let unfetched = all.filter(|it| it.1["status"]["artifact"].is_null()).map(|(key, it)| {
             let why =

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use kogge_engine::bindings;
 use kogge_model::{ObjectKey, object, well_known};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -12,7 +13,7 @@ use super::{
     pass,
     rig::{CLUSTERS, Rig},
 };
-use crate::state::{bindings, kinds::cluster_key};
+use crate::state::kinds::cluster_key;
 
 const FOREIGN: &str = "an object that kogge did not apply stays";
 const DATA: &str = "data stays without a request";

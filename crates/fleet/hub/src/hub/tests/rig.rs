@@ -15,6 +15,7 @@ use jiff::Timestamp;
 use kogge_agent::link::{Desired, HubLink, Report};
 use kogge_apiserver::{ApiServer, Authorization, Config, User};
 use kogge_client::{Apply, Client, DeleteOptions};
+use kogge_engine::recovery;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_store::{
     Change, Embedded, Entry, Expect, HistoryError, Op, Page, RangeQuery, Revision, Store, TxnError,
@@ -25,12 +26,7 @@ use tempfile::TempDir;
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 
 use super::objects;
-use crate::{
-    Hub, Options,
-    reports::Reports,
-    state::{kinds::cluster_key, recovery},
-    works::Works,
-};
+use crate::{Hub, Options, reports::Reports, state::kinds::cluster_key, works::Works};
 
 pub const CLUSTERS: [&str; 3] = ["asia", "eu", "us"];
 

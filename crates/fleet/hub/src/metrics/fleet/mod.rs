@@ -19,6 +19,11 @@ mod workloads;
 use std::{collections::BTreeMap, fmt, sync::Mutex};
 
 use kogge_api::{velero, work::TargetCluster};
+use kogge_engine::{
+    bindings,
+    cache::{Cache, Object},
+};
+use kogge_flux::kinds;
 use kogge_metrics::{DescriptorEncoder, Encode as _};
 use kogge_model::{ObjectKey, locks, well_known};
 use serde_json::Value;
@@ -31,11 +36,7 @@ use self::{
     series::{Family, Series},
 };
 use super::Sources;
-use crate::state::{
-    bindings,
-    cache::{Cache, Object},
-    kinds::CLUSTER_GROUP,
-};
+use crate::state::kinds::CLUSTER_GROUP;
 
 /// The default for the number of series about single objects, in each of four groups.
 pub const SERIES_LIMIT: usize = 10_000;
@@ -136,7 +137,7 @@ impl Kinds {
         let kinds = objects::KINDS.iter().flat_map(|(group, kinds)| {
             kinds.iter().map(move |kind| ObjectKey::new(group, kind, "", ""))
         });
-        let run_here = kinds.filter(|it| !cache.is_left_to_clusters(it));
+        let run_here = kinds.filter(|it| !kinds::is_left_to_clusters(cache, it));
         let all = run_here.flat_map(|it| cache.all(&it.group, &it.kind));
         self.objects.refresh(all, |key, it| Some(ObjectSummary::of(key, &it.value())));
         let all = backups::KINDS.into_iter().flat_map(|kind| cache.all(velero::GROUP, kind));

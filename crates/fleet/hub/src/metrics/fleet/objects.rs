@@ -4,6 +4,7 @@
 use kogge_api::{
     Condition, ConditionStatus, condition, find_condition, flux::NOTIFICATION_GROUP, rollout,
 };
+use kogge_flux::kinds::is_flux;
 use kogge_model::{ObjectKey, object};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -13,7 +14,6 @@ use super::{
     series::{Family, Limited, Series, amount, status},
 };
 use crate::state::{
-    flux::is_flux,
     kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND},
     policies,
     quotas::is_quota,

@@ -1,10 +1,10 @@
 use std::cell::Cell;
 
+use kogge_engine::cache::{Cache, Object};
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use super::{Summaries, series::Series};
-use crate::state::cache::{Cache, Object};
 
 struct Fleet {
     cache: Cache,

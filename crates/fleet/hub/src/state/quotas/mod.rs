@@ -11,15 +11,15 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use kogge_engine::{
+    bindings,
+    cache::{Cache, Object},
+};
 use kogge_model::{ObjectKey, Resources, locks, object};
 use serde_json::Value;
 
 use self::usage::{Amounts, Room};
-use super::{
-    bindings,
-    cache::{Cache, Object},
-    policies::GROUP,
-};
+use super::policies::GROUP;
 
 const KIND: &str = "FederatedResourceQuota";
 

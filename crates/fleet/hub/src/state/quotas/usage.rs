@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kogge_model::{Quantity, ResourceName, Resources, object::items};
 use serde_json::Value;
 
-use crate::state::bindings;
+use crate::state::templates;
 
 /// A resource list of a quota.
 pub(crate) type Amounts = BTreeMap<String, Quantity>;
@@ -109,9 +109,10 @@ pub(crate) fn of(spec: &Value) -> Resources {
 
 /// Lowers a template's replicas to the number that its binding's spec has placed.
 pub(crate) fn with_placed_replicas(mut template: Value, spec: &Value) -> Value {
-    let is_divided = serde_json::from_value(spec.clone()).is_ok_and(|it| bindings::is_divided(&it));
+    let is_divided =
+        serde_json::from_value(spec.clone()).is_ok_and(|it| templates::is_divided(&it));
     let placed = if is_divided { pods(spec).sum() } else { pods(spec).max().unwrap_or(0) };
-    if bindings::replicas(&template).is_some_and(|it| placed < i64::from(it)) {
+    if templates::replicas(&template).is_some_and(|it| placed < i64::from(it)) {
         let field = if template["kind"] == "Job" { "parallelism" } else { "replicas" };
         template["spec"][field] = placed.into();
     }

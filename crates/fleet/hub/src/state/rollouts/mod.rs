@@ -12,12 +12,13 @@ use kogge_api::{
     Object, ObjectMeta,
     rollout::{CLUSTER_KIND, GROUP, KIND, Phase, RolloutStatus},
 };
+use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::stages::RolloutSpec;
 use serde_json::Value;
 
 use self::revision::Revision;
-use crate::state::{bindings, cache::Cache, policies};
+use crate::state::{policies, templates};
 
 #[derive(Clone)]
 pub(crate) struct Rollout {
@@ -122,7 +123,8 @@ impl Rollouts {
             return BTreeSet::new();
         }
         let both = || before.iter().chain(&now);
-        let covered = cache.templates().into_iter().filter(|key| both().any(|it| it.covers(key)));
+        let covered =
+            templates::all(cache).into_iter().filter(|key| both().any(|it| it.covers(key)));
         covered.chain(both().flat_map(|it| it.objects().cloned())).collect()
     }
 

@@ -5,11 +5,15 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::rollout::{CLUSTER_KIND, GROUP, KIND};
-use kogge_model::{ObjectKey, object, well_known::SYSTEM_NAMESPACE};
+use kogge_engine::cache::Cache;
+use kogge_model::{
+    ObjectKey,
+    object::{self, secret_data},
+    well_known::SYSTEM_NAMESPACE,
+};
 use serde_json::{Value, json};
 
 use super::revision::{Revision, Version};
-use crate::state::{cache::Cache, kinds::secret_data};
 
 /// The annotation with `NAMESPACE/NAME` of a Secret's rollout.
 const ROLLOUT: &str = "kogge.dev/rollout";
@@ -66,8 +70,9 @@ pub(crate) fn rollout_of(secret: &Value) -> Option<ObjectKey> {
 
 #[cfg(test)]
 mod tests {
+    use kogge_engine::cache::Object;
+
     use super::*;
-    use crate::state::cache::Object;
 
     #[test]
     fn large_revision_is_read_from_all_its_parts_or_not_at_all() {

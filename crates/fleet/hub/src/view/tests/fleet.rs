@@ -9,13 +9,13 @@ use http_body_util::{BodyExt as _, Full};
 use jiff::Timestamp;
 use kogge_apiserver::{ApiServer, Authorization, Body, Config, User, resource_metrics};
 use kogge_client::{Client, forward::ResponseBody};
+use kogge_engine::cache::Cache;
 use kogge_model::{Resource, object};
 use kogge_store::Embedded;
 use serde_json::{Value, json};
 
 use crate::{
     access::{ClusterApis, Connection},
-    state::cache::Cache,
     view::{Budget, FleetView, mirrors::Mirrors},
 };
 

@@ -8,19 +8,17 @@ mod tests;
 
 use kogge_api::scaling::{CRON_KIND, CronFederatedHpa};
 use kogge_client::Error;
+use kogge_engine::{
+    cache::Changed,
+    events::Event,
+    runner::{Controller, Requeue},
+};
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use self::decide::{Plan, decide};
 use super::{active, changed_key, target::Target, write_status};
-use crate::{
-    engine::{
-        context::Shared,
-        events::Event,
-        runner::{Controller, Requeue},
-    },
-    state::cache::Changed,
-};
+use crate::context::Shared;
 
 pub(crate) struct CronController {
     hub: Shared,

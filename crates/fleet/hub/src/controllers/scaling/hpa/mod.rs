@@ -21,6 +21,11 @@ use kogge_api::{
 };
 use kogge_apiserver::schema::builtin_defaults;
 use kogge_client::Error;
+use kogge_engine::{
+    cache::Changed,
+    events::Event,
+    runner::{Controller, Requeue},
+};
 use kogge_model::{ObjectKey, Selector, locks, object};
 use serde_json::{Value, json};
 
@@ -32,14 +37,7 @@ use self::{
     proposal::Workload,
 };
 use super::{active, changed_key, target::Target, write_status};
-use crate::{
-    engine::{
-        context::Shared,
-        events::Event,
-        runner::{Controller, Requeue},
-    },
-    state::cache::Changed,
-};
+use crate::context::Shared;
 
 /// The time between two decisions, as in Karmada.
 const PERIOD: Duration = Duration::from_secs(15);

@@ -6,6 +6,7 @@ use kogge_api::{
     scaling::FederatedHpa,
     work::{BindingSpec, ResourceBinding},
 };
+use kogge_engine::bindings;
 use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
@@ -14,9 +15,9 @@ use super::{
     read::Query,
 };
 use crate::{
+    context::Context,
     controllers::scaling::target,
-    engine::context::Context,
-    state::{bindings, quotas::HELD},
+    state::{quotas::HELD, templates},
 };
 
 /// The condition that prevents any scaling.
@@ -48,7 +49,7 @@ pub(super) async fn workload(
     let resource = &|version: &str, kind: &str| target::resource(hub, version, kind);
     let query =
         Query { namespace: &template.namespace, selector, metrics: &hpa.spec.metrics, resource };
-    let is_divided = bindings::is_divided(&binding);
+    let is_divided = templates::is_divided(&binding);
     let (mut shares, mut placed) = (Vec::new(), 0_u32);
     for cluster in &binding.clusters {
         let assigned = if is_divided || is_held { cluster.replicas.unwrap_or(0) } else { current };

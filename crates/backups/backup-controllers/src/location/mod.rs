@@ -1,0 +1,147 @@
+//! Checks each BackupStorageLocation, and keeps a Backup for each backup in it.
+
+mod decide;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures::{StreamExt as _, stream};
+use kogge_api::velero::LOCATION;
+use kogge_backup::Location;
+use kogge_bucket::{Error as BucketError, Keys};
+use kogge_client::Error;
+use kogge_engine::{
+    cache::Changed,
+    runner::{Controller, Requeue},
+};
+use kogge_model::{ObjectKey, locks, well_known::SYSTEM_NAMESPACE};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use self::decide::{Listing, needs_test_write, periods, sync, validated};
+use super::{
+    Backups,
+    effects::Target,
+    objects,
+    storage::{Failure, secrets_of},
+};
+
+/// The number of files that a listing reads at a time.
+const CONCURRENT_READS: usize = 8;
+
+pub(crate) struct LocationController {
+    backups: Arc<Backups>,
+    timers: Mutex<BTreeMap<ObjectKey, Timers>>,
+}
+
+/// The times at which the check and the listing are due. `None` is never.
+#[derive(Clone)]
+struct Timers {
+    /// The uid, the spec and the revisions of the Secrets. A change makes both steps due.
+    inputs: Value,
+    check: Option<Instant>,
+    listing: Option<Instant>,
+}
+
+impl Controller for LocationController {
+    const NAME: &'static str = "backup-location";
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        if objects::is_own(key, LOCATION) {
+            return vec![key.clone()];
+        }
+        if key.kind != "Secret" || key.namespace != SYSTEM_NAMESPACE {
+            return Vec::new();
+        }
+        let locations = objects::values(&self.backups.hub.cache, LOCATION, "");
+        locations.filter(|it| secrets_of(it).contains(key)).map(|it| ObjectKey::of(&it)).collect()
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let Some(object) = self.backups.hub.cache.value(key) else {
+            locks::lock(&self.timers).remove(key);
+            return Ok(None);
+        };
+        let (target, mut timers) = (Target::of(LOCATION, &object), self.timers(key, &object));
+        let periods = periods(Location::from_value(&object).ok().as_ref());
+        let is_due = |time: Option<Instant>| time.is_some_and(|it| it <= Instant::now());
+        let after = |period: Option<Duration>| Instant::now().checked_add(period?);
+        let is_listing = is_due(timers.listing) && periods.listing.is_some();
+        if is_due(timers.check) || is_listing {
+            let result = self.visit(&target, needs_test_write(&object), is_listing).await;
+            timers.check = after(if result.is_ok() { periods.check } else { Some(periods.retry) });
+            if is_due(timers.listing) {
+                timers.listing = if result.is_ok() { after(periods.listing) } else { timers.check };
+            }
+            let failure = result.err();
+            self.backups.apply(validated(&object, failure, is_listing, self.backups.now())).await?;
+        }
+        let next = [timers.check, timers.listing].into_iter().flatten().min();
+        locks::lock(&self.timers).insert(key.clone(), timers);
+        Ok(next.map(|it| it.saturating_duration_since(Instant::now())))
+    }
+}
+
+impl LocationController {
+    pub fn new(backups: Arc<Backups>) -> Self {
+        Self { backups, timers: Mutex::default() }
+    }
+
+    fn timers(&self, key: &ObjectKey, location: &Value) -> Timers {
+        let secrets =
+            secrets_of(location).map(|it| Some(self.backups.hub.cache.get(&it)?.revision));
+        let inputs = json!([location["metadata"]["uid"], location["spec"], secrets]);
+        let known = locks::lock(&self.timers).get(key).filter(|it| it.inputs == inputs).cloned();
+        let now = Some(Instant::now());
+        known.unwrap_or(Timers { inputs, check: now, listing: now })
+    }
+
+    /// Checks a location. With `is_listing`, also creates and deletes its Backups.
+    async fn visit(&self, target: &Target, writes: bool, is_listing: bool) -> Result<(), Failure> {
+        let (hub, location) = (&self.backups.hub, self.backups.open(&target.name).await?);
+        location.validate().await?;
+        if writes {
+            location.test_write().await?;
+        }
+        if !is_listing {
+            return Ok(());
+        }
+        // A Backup that completes during the listing must not look like one without files.
+        let known = objects::backups(&hub.cache, "");
+        let folders: BTreeSet<String> = location.backups().await?.into_iter().collect();
+        let names: BTreeSet<String> = known.iter().map(|it| it.name().to_owned()).collect();
+        let unknown: Vec<String> = folders.difference(&names).cloned().collect();
+        let reads = stream::iter(unknown).map(|name| read_marker(location.clone(), name));
+        let markers: Vec<_> = reads.buffered(CONCURRENT_READS).collect().await;
+        let mut listing = Listing { known, folders, markers: Vec::new() };
+        for (name, marker) in markers {
+            match marker {
+                Ok(marker) => listing.markers.push((name, Ok(marker))),
+                // The backup is not complete.
+                Err(BucketError::NotFound(_)) => {}
+                Err(error) => listing.markers.push((name, Err(error.to_string()))),
+            }
+        }
+        for effect in sync(target, &listing, &hub.server.store().id().to_string()) {
+            // One backup with invalid metadata must not hide the others.
+            if let Err(error) = self.backups.apply(vec![effect]).await {
+                self.backups.record(target, true, "UnreadableBackup", error.chain());
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn read_marker(
+    location: kogge_bucket::Location,
+    name: String,
+) -> (String, Result<Value, BucketError>) {
+    let marker = location.open(&name, Keys::default()).await.map(|it| it.marker().clone());
+    (name, marker)
+}

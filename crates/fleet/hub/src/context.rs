@@ -1,0 +1,70 @@
+//! The context that the hub's own controllers share.
+
+use std::{ops::Deref, sync::Arc};
+
+use kogge_engine::Engine;
+use kogge_flux::Tenants;
+
+use crate::{
+    access::ClusterApis,
+    archive::EventArchive,
+    connectors::ClusterConnectors,
+    state::{
+        departures::Departures, health::StoredRules, moves::Moves, node_history::NodeHistories,
+        rendered::Rendered, rollouts::Rollouts,
+    },
+    works::{Works, written::Written},
+};
+
+/// The [`Engine`], with the state of the fleet.
+pub(crate) struct Context {
+    pub engine: Engine,
+    pub works: Works,
+    pub departures: Departures,
+    pub health_rules: StoredRules,
+    pub rendered: Rendered,
+    pub moves: Moves,
+    pub node_histories: NodeHistories,
+    pub rollouts: Rollouts,
+    pub connectors: ClusterConnectors,
+    pub apis: ClusterApis,
+    pub archive: Arc<EventArchive>,
+    pub written: Written,
+    pub tenants: Tenants,
+}
+
+pub(crate) type Shared = Arc<Context>;
+
+impl Context {
+    pub fn new(
+        engine: Engine,
+        tenants: Tenants,
+        works: Works,
+        departures: Departures,
+        apis: ClusterApis,
+    ) -> Shared {
+        Arc::new(Self {
+            written: Written::new(engine.server.clone()),
+            engine,
+            works,
+            departures,
+            health_rules: StoredRules::default(),
+            rendered: Rendered::default(),
+            moves: Moves::default(),
+            node_histories: NodeHistories::default(),
+            rollouts: Rollouts::default(),
+            connectors: ClusterConnectors::default(),
+            apis,
+            archive: Arc::default(),
+            tenants,
+        })
+    }
+}
+
+impl Deref for Context {
+    type Target = Engine;
+
+    fn deref(&self) -> &Engine {
+        &self.engine
+    }
+}

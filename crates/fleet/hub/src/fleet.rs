@@ -1,0 +1,136 @@
+//! Answers the questions that the controllers of Flux and of backups have about the fleet.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use kogge_agent::link::Outcome;
+use kogge_api::{policy::Placement, work::ResourceBinding};
+use kogge_backup_controllers::Clusters;
+use kogge_client::Client;
+use kogge_engine::bindings;
+use kogge_flux::{Copies, Fleet};
+use kogge_health::FleetRules;
+use kogge_model::{ObjectKey, object};
+use kogge_placement::Cluster;
+use kogge_sync::{health::State, status::is_aggregated};
+use serde_json::Value;
+
+use crate::{
+    access::ClusterApi,
+    context::{Context, Shared},
+    reports::{ObjectReport, Reports, copy::on_cluster},
+    state::{
+        kinds::CLUSTER_GROUP,
+        policies::{self, Policies},
+    },
+};
+
+/// The state from which controllers decide, of the hub or of its copy. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct HubState {
+    pub hub: Shared,
+    pub policies: Policies,
+    pub reports: Reports,
+}
+
+impl HubState {
+    /// A new context for Flux's controllers.
+    pub fn flux(&self) -> Arc<kogge_flux::Context> {
+        let (engine, tenants) = (self.hub.engine.clone(), self.hub.tenants.clone());
+        kogge_flux::Context::new(engine, tenants, Box::new(self.clone()))
+    }
+}
+
+impl Fleet for HubState {
+    fn clusters(&self) -> Arc<Vec<Cluster>> {
+        self.policies.clusters()
+    }
+
+    fn placement(&self, object: &Value) -> Option<Placement> {
+        self.policies.select(object).map(|it| it.spec.placement)
+    }
+
+    fn with_policies(&self, objects: &[&Value]) -> Box<dyn Fleet> {
+        let is_policy = |it: &&Value| {
+            object::group(it) == policies::GROUP
+                && object::text(it, "kind").ends_with("PropagationPolicy")
+        };
+        let new = objects.iter().copied().filter(is_policy).filter_map(policies::policy);
+        let policies = new.fold(self.policies.clone(), |all, it| all.with(&it));
+        Box::new(Self { policies, ..self.clone() })
+    }
+
+    fn health_rules(&self) -> FleetRules {
+        self.hub.health_rules.get(&self.hub.cache)
+    }
+
+    fn copies(&self, key: &ObjectKey, template: &Value) -> Copies {
+        let Self { hub, reports, .. } = self;
+        let is_outdated = hub.rendered.is_outdated(key, template);
+        let staging = hub.works.staging(key);
+        // The status of a built-in kind, such as a Deployment, covers all its clusters.
+        let binding = hub.cache.value(&bindings::key_for(key));
+        let binding = binding.filter(|_| !is_aggregated(&key.group, &key.kind));
+        let binding: Option<ResourceBinding> =
+            binding.and_then(|it| serde_json::from_value(it).ok());
+        let copy = |cluster: &str| {
+            let mut items = binding.iter().flat_map(|it| &it.status.aggregated_status);
+            let item = items.find(|it| it.cluster_name == cluster).ok_or("no report yet")?;
+            if !item.applied || item.state == State::Unknown.as_str() {
+                return Err(item.applied_message.clone());
+            }
+            let report = reports.object_on(key, cluster).ok_or("no report yet")?;
+            // The binding may be older than the template.
+            if is_outdated || hub.works.hash(cluster, key).is_some_and(|it| it != report.hash) {
+                return Err("an older version runs there".to_owned());
+            }
+            if let Some(why) = staging.as_ref().and_then(|it| it.copies.get(cluster)?.waits.clone())
+            {
+                return Err(why);
+            }
+            let mut sent = template.clone();
+            if let Some(spec) = overridden_spec(hub, key, cluster) {
+                sent["spec"] = spec;
+            }
+            Ok(on_cluster(sent, &report, false))
+        };
+        let clusters = binding.iter().flat_map(|it| &it.spec.clusters);
+        clusters.map(|it| (it.name.clone(), copy(&it.name))).collect()
+    }
+
+    fn running_on(&self, key: &ObjectKey) -> Vec<String> {
+        let runs = |it: &ObjectReport| it.status.is_some() || it.outcome == Some(Outcome::Applied);
+        let clusters = self.reports.object(key).into_iter().filter(|it| runs(&it.1)).map(|it| it.0);
+        clusters.filter(|it| self.reports.ready(it).is_some_and(|ready| ready.is_ok())).collect()
+    }
+}
+
+fn overridden_spec(hub: &Context, key: &ObjectKey, cluster: &str) -> Option<Value> {
+    let overridden = hub.works.overridden(cluster, key);
+    let own = overridden.iter().find(|it| it.work.key == *key)?;
+    serde_json::from_slice::<Value>(&own.work.manifest).ok()?.get_mut("spec").map(Value::take)
+}
+
+impl Clusters for Context {
+    fn names(&self) -> Vec<String> {
+        let keys = self.cache.keys(|it| it.0 == CLUSTER_GROUP && it.1 == "Cluster");
+        keys.into_iter().map(|it| it.name).collect()
+    }
+
+    fn client(&self, cluster: &str, user: &'static str) -> Result<Client, String> {
+        Ok(api(self, cluster)?.client_as(user))
+    }
+
+    fn outage<'a>(&'a self, cluster: &'a str) -> BoxFuture<'a, Option<String>> {
+        Box::pin(async move {
+            match api(self, cluster) {
+                Ok(api) => api.connected().await.err().map(|it| it.message),
+                Err(why) => Some(why),
+            }
+        })
+    }
+}
+
+fn api(hub: &Context, cluster: &str) -> Result<Arc<ClusterApi>, String> {
+    hub.apis.get(cluster).ok_or_else(|| format!("cluster {cluster} is not connected"))
+}

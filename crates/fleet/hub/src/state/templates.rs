@@ -1,0 +1,102 @@
+//! The templates of this hub: their replicas, and the policy that a binding records for them.
+
+use kogge_api::{policy::Placement, work::BindingSpec};
+use kogge_engine::{bindings, cache::Cache};
+use kogge_flux::kinds;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
+};
+use kogge_placement::Claim;
+use serde_json::Value;
+
+/// [`bindings::may_be_template`], without the objects of Flux that this hub runs itself.
+pub(crate) fn is_template(cache: &Cache, key: &ObjectKey) -> bool {
+    let is_optional = kinds::definition_of(&key.group, &key.kind).is_some();
+    bindings::may_be_template(key) && (!is_optional || kinds::is_left_to_clusters(cache, key))
+}
+
+/// The keys of all templates.
+pub(crate) fn all(cache: &Cache) -> Vec<ObjectKey> {
+    let mut kinds = cache.kinds();
+    kinds.retain(|id| is_template(cache, &ObjectKey::new(&id.0, &id.1, "any", "any")));
+    cache.keys(|id| kinds.contains(id)).into_iter().filter(bindings::may_be_template).collect()
+}
+
+/// The annotation of a binding whose policy selects by `*`, and yields to a policy that names the
+/// template's kind. Earlier releases did not write it, so an upgrade moves nothing.
+pub(crate) const YIELDS: &str = "kogge.dev/policy-yields";
+
+/// The policy that the binding records for the template. `None` if the binding belongs to a deleted
+/// template of the same name.
+pub(crate) fn claim<'a>(binding: &'a Value, template: &Value) -> Option<Claim<'a>> {
+    let uid = object::text(binding, "/spec/resource/uid");
+    if !uid.is_empty() && uid != object::uid(template) {
+        return None;
+    }
+    let recorded = |name: &str| object::annotation(binding, name);
+    let (namespace, name) = match recorded(POLICY_NAME) {
+        Some(name) => (recorded(POLICY_NAMESPACE), name),
+        None => (None, recorded(CLUSTER_POLICY_NAME)?),
+    };
+    let runs = !object::items(binding, "/spec/clusters").is_empty();
+    Some(Claim { namespace, name, is_of_earlier_release: runs && recorded(YIELDS).is_none() })
+}
+
+/// Whether the replicas are divided among the clusters.
+pub(crate) fn is_divided(binding: &BindingSpec) -> bool {
+    let placement = binding.placement.clone().map(serde_json::from_value::<Placement>);
+    binding.replicas.is_some()
+        && placement.is_some_and(|it| it.is_ok_and(|placement| placement.is_divided()))
+}
+
+/// The number of replicas of a template. `None` for kinds that cannot be divided: the
+/// `spec.replicas` of a custom resource may be the members of one quorum.
+///
+/// A workload without a number has one replica, as in Kubernetes. A Job never runs more pods at a
+/// time than it needs to complete.
+pub(crate) fn replicas(template: &Value) -> Option<u32> {
+    let key = ObjectKey::of(template);
+    let number = |field: &str| {
+        let number = template.pointer(field).and_then(Value::as_u64);
+        number.map(|it| u32::try_from(it).unwrap_or(u32::MAX))
+    };
+    match (key.group.as_str(), key.kind.as_str()) {
+        ("batch", "Job") => {
+            let parallelism = number("/spec/parallelism").unwrap_or(1);
+            Some(number("/spec/completions").map_or(parallelism, |it| it.min(parallelism)))
+        }
+        ("apps", "Deployment" | "StatefulSet") => Some(number("/spec/replicas").unwrap_or(1)),
+        _ => None,
+    }
+}
+
+/// The objects that a template's pods name: ConfigMaps, Secrets, its ServiceAccount and the like.
+pub(crate) fn dependencies(template: &Value) -> Vec<ObjectKey> {
+    kogge_placement::dependencies::of(template)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[track_caller]
+    fn check_replicas(api_version: &str, kind: &str, spec: &Value, want: Option<u32>) {
+        let template = json!({"apiVersion": api_version, "kind": kind,
+            "metadata": {"name": "a", "namespace": "shop"}, "spec": spec});
+        assert_eq!(replicas(&template), want, "{template}");
+    }
+
+    #[test]
+    fn only_known_workloads_have_replicas_to_divide() {
+        check_replicas("apps/v1", "Deployment", &json!({"replicas": 3}), Some(3));
+        check_replicas("apps/v1", "StatefulSet", &json!({}), Some(1));
+        check_replicas("example.com/v1", "Queue", &json!({"replicas": 3}), None);
+        check_replicas("batch/v1", "Job", &json!({"parallelism": 3}), Some(3));
+        check_replicas("batch/v1", "Job", &json!({"parallelism": 3, "completions": 2}), Some(2));
+        check_replicas("batch/v1", "Job", &json!({"parallelism": 3, "completions": 9}), Some(3));
+        check_replicas("batch/v1", "Job", &json!({}), Some(1));
+    }
+}

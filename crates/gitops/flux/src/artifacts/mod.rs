@@ -1,0 +1,6 @@
+//! The fetched content of sources. `git` has the local copies, `disk` limits their space, and
+//! `sources` finds the files of a source's artifact.
+
+pub(crate) mod disk;
+pub(crate) mod git;
+pub(crate) mod sources;

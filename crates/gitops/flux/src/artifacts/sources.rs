@@ -1,0 +1,151 @@
+//! The files of a source. Kustomizations, charts and includes read every kind of source this way.
+//!
+//! The artifact of a GitRepository or an OCIRepository is a Git tree in the source's local copy.
+//! `status.artifact.digest` is its id. The controller of the sources fetches and writes the trees.
+
+use kogge_api::flux::{Artifact, Verification, VerificationMode};
+use kogge_engine::cache::{Cache, Changed, Object};
+use kogge_git::{Commit, Tree};
+use kogge_model::{ObjectKey, chain};
+use serde_json::Value;
+
+use super::git::Git;
+use crate::kinds;
+
+/// The annotation of an OCI artifact that names the commit that it was built from.
+const ORIGIN_REVISION: &str = "org.opencontainers.image.revision";
+
+/// The files of a source at its current artifact. Nothing is read until a method needs it.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct SourceFiles {
+    pub key: ObjectKey,
+    url: String,
+    pub artifact: Artifact,
+    /// The patterns of files that are not part of the source.
+    pub ignore: Option<String>,
+    /// If true, the files may change while the revision stays the same.
+    pub has_includes: bool,
+}
+
+/// The reason why the files of a source cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Unavailable {
+    #[error("{0}")]
+    NoSource(String),
+    /// A fetch has to succeed first.
+    #[error("{0}")]
+    NoArtifact(String),
+    #[error("{0}")]
+    Unreadable(String),
+}
+
+impl SourceFiles {
+    pub fn of(cache: &Cache, key: &ObjectKey) -> Result<Self, Unavailable> {
+        let missing = || format!("{} {}/{} does not exist", key.kind, key.namespace, key.name);
+        let source = cache.value(key).filter(|_| !kinds::is_left_to_clusters(cache, key));
+        Self::read(key, &source.ok_or_else(|| Unavailable::NoSource(missing()))?)
+    }
+
+    pub fn read(key: &ObjectKey, source: &Value) -> Result<Self, Unavailable> {
+        let (spec, status) = (&source["spec"], &source["status"]);
+        let waits = |message: &str| Unavailable::NoArtifact(message.to_owned());
+        let artifact = serde_json::from_value(status["artifact"].clone());
+        let artifact = artifact.map_err(|_| waits("the source has no artifact yet"))?;
+        if !is_verified(spec, status) {
+            return Err(waits("the source has no artifact with a verified signature"));
+        }
+        let is_copy = spec["layerSelector"]["operation"] == "copy";
+        Ok(Self {
+            key: key.clone(),
+            url: spec["url"].as_str().unwrap_or_default().to_owned(),
+            artifact,
+            ignore: spec["ignore"].as_str().filter(|_| !is_copy).map(str::to_owned),
+            has_includes: !spec["include"][0].is_null(),
+        })
+    }
+
+    /// The revision of the commit that an OCI artifact was built from, or `""`.
+    pub fn origin_revision(&self) -> &str {
+        self.artifact.metadata.get(ORIGIN_REVISION).map_or("", String::as_str)
+    }
+
+    /// The directory `path` of the artifact. Blocks.
+    pub fn tree(&self, git: &Git, path: &str) -> Result<Tree, Unavailable> {
+        let repository = git.stored(&self.key, &self.url);
+        let repository = repository.map_err(|it| Unavailable::NoArtifact(chain(&it)))?;
+        let Artifact { revision, digest, .. } = &self.artifact;
+        let root = repository.and_then(|repository| match self.commit_id() {
+            // An earlier release stored no digest.
+            Some(commit) if digest.is_empty() => repository.tree(commit, "").ok(),
+            Some(commit) => repository.root(digest, &format!("commit {commit}")),
+            None => repository.root(digest, &format!("revision {revision}")),
+        });
+        let lost =
+            || format!("the hub has no copy of {revision} until the source is fetched again");
+        let root = root.ok_or_else(|| Unavailable::NoArtifact(lost()))?;
+        root.at(path).map_err(|it| Unavailable::Unreadable(chain(&it)))
+    }
+
+    /// All files of the artifact as a `.tar.gz`. Equal files give equal bytes. Blocks.
+    pub fn archive(&self, git: &Git) -> Result<Vec<u8>, Unavailable> {
+        let files = self.tree(git, "")?.list(self.ignore.as_deref());
+        Ok(kogge_fetch::archive::write(&files.map_err(|it| Unavailable::Unreadable(chain(&it)))?))
+    }
+
+    /// Describes the commit of a GitRepository's artifact. Blocks.
+    pub fn commit(&self, git: &Git) -> Option<Commit> {
+        let id = self.commit_id()?;
+        git.stored(&self.key, &self.url).ok()??.commit(id)
+    }
+
+    fn commit_id(&self) -> Option<&str> {
+        self.artifact.revision.rsplit_once("sha1:").map(|it| it.1)
+    }
+}
+
+/// Whether the artifact has passed the checks of `spec.verify`. It may be older than that field.
+fn is_verified(spec: &Value, status: &Value) -> bool {
+    if spec["verify"].is_null() {
+        return true;
+    }
+    let wanted = serde_json::from_value::<Verification>(spec["verify"].clone());
+    let done = serde_json::from_value::<VerificationMode>(status["sourceVerificationMode"].clone());
+    wanted.ok().zip(done.ok()).is_some_and(|(wanted, done)| done.covers(wanted.mode))
+}
+
+/// Whether the change of a source may change its files. The result of its last fetch does not
+/// matter.
+pub(crate) fn artifact_changed(change: &Changed) -> bool {
+    let artifact = |it: &Option<Object>| {
+        let mut status = it.as_ref().map(Object::value)?.get_mut("status")?.take();
+        let mut take = |field: &str| status.get_mut(field).map(Value::take);
+        Some((take("artifact")?, take("sourceVerificationMode")))
+    };
+    artifact(&change.object) != artifact(&change.previous) || change.changes_more_than_status()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[track_caller]
+    fn check(verify: &Value, done: &Value, is_usable: bool) {
+        let status = json!({"artifact": {"revision": "v1"}, "sourceVerificationMode": done});
+        let source = json!({"spec": {"verify": verify}, "status": status});
+        let found = SourceFiles::read(&ObjectKey::new("", "GitRepository", "a", "b"), &source);
+        assert_eq!(found.is_ok(), is_usable, "{found:?}");
+    }
+
+    #[test]
+    fn artifact_is_usable_only_after_the_checks_that_the_spec_requests() {
+        check(&Value::Null, &Value::Null, true);
+        check(&json!({"mode": "HEAD"}), &Value::Null, false);
+        check(&json!({"mode": "head"}), &json!("HEAD"), true);
+        check(&json!({"mode": "Tag"}), &json!("HEAD"), false);
+        check(&json!({"mode": "Tag"}), &json!("TagAndHEAD"), true);
+        check(&json!({"mode": "TagAndHEAD"}), &json!("Tag"), false);
+        check(&json!({"provider": "cosign"}), &Value::Null, false);
+    }
+}

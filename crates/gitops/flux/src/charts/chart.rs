@@ -1,0 +1,207 @@
+//! Builds the archive of each HelmChart, at its interval and when its source changes.
+
+use std::{fs, io::Write as _};
+
+use kogge_api::flux::{Artifact, HelmChartSpec};
+use kogge_charts::{Built, Request, Source};
+use kogge_client::Error;
+use kogge_engine::{
+    cache::Changed,
+    runner::{Controller, Requeue},
+};
+use kogge_fetch::digest;
+use kogge_model::{ObjectKey, object};
+
+use super::{
+    CHART, Charts, GROUP, REPOSITORY, Stored,
+    decide::{NewArtifact, Outcome, current},
+    failure::{Failure, NO_ARTIFACT, NO_SOURCE},
+    repository::StoredRepository,
+};
+use crate::{
+    artifacts::sources::{SourceFiles, Unavailable, artifact_changed},
+    kinds,
+};
+
+type StoredChart = Stored<HelmChartSpec>;
+
+/// The chart, unless it is the known one, and the revision of its source.
+type Found = (Option<Built>, String);
+
+pub(crate) struct ChartController(pub Charts);
+
+impl Controller for ChartController {
+    const NAME: &'static str = "helmchart";
+    const TAKES_TURNS: bool = true;
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        let sources = match key.kind.as_str() {
+            _ if key.group != GROUP => self.0.repositories_that_use(key),
+            CHART if change.changes_more_than_status() => return vec![key.clone()],
+            REPOSITORY | "GitRepository" if artifact_changed(change) => vec![key.clone()],
+            _ => Vec::new(),
+        };
+        sources.iter().flat_map(|it| self.0.charts_of(it)).collect()
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let Some(it) = self.0.stored::<HelmChartSpec>(key) else {
+            self.0.forget(key);
+            return Ok(None);
+        };
+        if it.typed.spec.suspend || it.typed.metadata.deletion_timestamp.is_some() {
+            self.0.measure(key);
+            return Ok(None);
+        }
+        let copy = it.clone();
+        let outcome = self.0.blocking(move |charts| charts.update_archive(&copy)).await;
+        self.0.apply(&it, outcome).await
+    }
+}
+
+impl Charts {
+    /// Reads the `.tgz` of a HelmChart's artifact. If the file is lost, builds it again. That fails
+    /// if the source now gives another archive.
+    pub async fn archive(&self, key: &ObjectKey, artifact: &Artifact) -> Result<Vec<u8>, String> {
+        let (key, artifact) = (key.clone(), artifact.clone());
+        let read = self.blocking(move |charts| {
+            if let Some(archive) = charts.read_archive(&key, &artifact) {
+                return Ok(archive);
+            }
+            let built = charts.stored(&key).map(|it| charts.build(&it, None)).transpose()?;
+            let archive = built.and_then(|it| it.0).map(|it| it.archive);
+            let lost =
+                format!("the hub has no copy of version {} of {}", artifact.revision, named(&key));
+            archive
+                .filter(|it| digest(it) == artifact.digest)
+                .ok_or(Failure::new(NO_ARTIFACT, lost))
+        });
+        read.await.map_err(|it| it.message)
+    }
+
+    fn read_archive(&self, key: &ObjectKey, artifact: &Artifact) -> Option<Vec<u8>> {
+        let archive = fs::read(self.storage.path(key, &artifact.digest)).ok();
+        archive.filter(|it| digest(it) == artifact.digest)
+    }
+
+    fn charts_of(&self, source: &ObjectKey) -> Vec<ObjectKey> {
+        let mut all = self.all(CHART, &source.namespace);
+        all.retain(|it| {
+            object::text(it, "/spec/sourceRef/kind") == source.kind
+                && object::text(it, "/spec/sourceRef/name") == source.name
+        });
+        all.iter().map(ObjectKey::of).collect()
+    }
+
+    /// Blocks.
+    fn update_archive(&self, it: &StoredChart) -> Result<Outcome, Failure> {
+        let Stored { key, typed, .. } = it;
+        let known = current(&typed.status, &typed.metadata);
+        let known = known.filter(|it| self.read_archive(key, it).is_some());
+        let known = known.map(|it| (typed.status.observed_chart_name.clone(), it.revision.clone()));
+        let (built, source_revision) = self.build(it, known)?;
+        let Some(built) = built else { return Ok(Outcome::Stored { new: None, source_revision }) };
+        let new = describe(&built, &typed.spec);
+        let file =
+            self.storage.create(key).and_then(|mut it| it.write_all(&built.archive).map(|()| it));
+        self.keep(key, &new.digest, file.map_err(|it| Failure::of_storage(&it))?)?;
+        Ok(Outcome::Stored { new: Some(new), source_revision })
+    }
+
+    /// Blocks.
+    fn build(&self, it: &StoredChart, known: Option<(String, String)>) -> Result<Found, Failure> {
+        it.check_support()?;
+        let spec = &it.typed.spec;
+        let request = Request {
+            chart: spec.chart.clone(),
+            version: spec.version.clone(),
+            values_files: spec.values_files.clone(),
+            ignores_missing_values_files: spec.ignore_missing_values_files,
+            generation: it.typed.metadata.generation,
+            commit: None,
+            known,
+        };
+        let source =
+            ObjectKey::new(GROUP, &spec.source_ref.kind, &it.key.namespace, &spec.source_ref.name);
+        if source.kind == REPOSITORY {
+            self.pull(&source, &request)
+        } else {
+            self.package(&source, request, spec.reconcile_strategy == "Revision")
+        }
+    }
+
+    fn pull(&self, source: &ObjectKey, request: &Request) -> Result<Found, Failure> {
+        if self.hub.is_left_to_clusters(source)
+            && let Some(definition) = kinds::definition_of(GROUP, REPOSITORY)
+        {
+            let message =
+                format!("the hub fetches no {REPOSITORY}; {}", kinds::how_to_run(definition));
+            return Err(Failure::new(NO_SOURCE, message));
+        }
+        let missing = || Failure::new(NO_SOURCE, format!("{} does not exist", named(source)));
+        let it: StoredRepository = self.stored(source).ok_or_else(missing)?;
+        it.check_usable()
+            .map_err(|it| Failure::new(it.reason, format!("{}: {}", named(source), it.message)))?;
+        let revision = match &it.typed.status.artifact {
+            _ if it.typed.spec.is_oci() => String::new(),
+            Some(artifact) => artifact.revision.clone(),
+            None => {
+                return Err(Failure::new(
+                    NO_ARTIFACT,
+                    format!("{} has no index yet", named(source)),
+                ));
+            }
+        };
+        let built = self.repository(&it).and_then(|it| request.pull(&it));
+        Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
+    }
+
+    fn package(
+        &self,
+        source: &ObjectKey,
+        request: Request,
+        follows_commits: bool,
+    ) -> Result<Found, Failure> {
+        let unavailable = |it| match it {
+            Unavailable::NoSource(message) => Failure::new(NO_SOURCE, message),
+            other => Failure::new(NO_ARTIFACT, format!("{}: {other}", named(source))),
+        };
+        let snapshot = SourceFiles::of(&self.hub.cache, source).map_err(unavailable)?;
+        let root = snapshot.tree(&self.git, "").map_err(unavailable)?;
+        let revision = snapshot.artifact.revision;
+        let commit = revision.rsplit(':').next().filter(|_| follows_commits).map(str::to_owned);
+        let built = Request { commit, ..request }.package(&Source {
+            root: &root,
+            ignore: snapshot.ignore.as_deref(),
+            repository: &|url| self.repository_at(&source.namespace, url),
+        });
+        Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
+    }
+}
+
+fn named(key: &ObjectKey) -> String {
+    format!("{} {}/{}", key.kind, key.namespace, key.name)
+}
+
+fn describe(built: &Built, spec: &HelmChartSpec) -> NewArtifact {
+    let Built { name, version, archive, values_files, .. } = built;
+    let (reason, verb) = if built.is_packaged {
+        ("ChartPackageSucceeded", "packaged")
+    } else {
+        ("ChartPullSucceeded", "pulled")
+    };
+    let mut message = format!("{verb} '{name}' chart with version '{version}'");
+    if !values_files.is_empty() {
+        message.push_str(&format!(" and merged values files [{}]", values_files.join(" ")));
+    }
+    NewArtifact {
+        revision: version.clone(),
+        digest: digest(archive),
+        size: archive.len() as u64,
+        reason,
+        message,
+        chart_name: name.clone(),
+        values_files: if spec.ignore_missing_values_files { values_files.clone() } else { vec![] },
+    }
+}

@@ -1,0 +1,162 @@
+//! Fetches the index of each HelmRepository, and builds the archive of each HelmChart.
+//!
+//! The crate `kogge_charts` downloads and packages. Reading order: [`decide`] computes the status
+//! of both kinds, [`repository`] and [`chart`] are their controllers, and [`storage`] keeps the
+//! files. A HelmRelease gets its chart from [`Charts::archive`].
+
+mod chart;
+mod decide;
+mod failure;
+mod repository;
+mod storage;
+
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
+
+use kogge_api::{Object, condition, flux::HelmChartStatus};
+use kogge_client::Error;
+use kogge_engine::{cache, events::Event, runner::Requeue};
+use kogge_git::Quota as _;
+use kogge_model::{ObjectKey, locks};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+pub(crate) use self::{chart::ChartController, repository::RepositoryController};
+use self::{
+    decide::{Observed, Outcome, decide},
+    failure::Failure,
+    storage::Storage,
+};
+use super::source::{API_VERSION, GROUP, Unsupported};
+use crate::{
+    artifacts::{disk::Account, git::Git},
+    context::Shared,
+};
+
+const REPOSITORY: &str = "HelmRepository";
+const CHART: &str = "HelmChart";
+
+/// The state that both controllers and the HelmReleases share.
+#[derive(Clone)]
+pub(crate) struct Charts {
+    hub: Shared,
+    git: Git,
+    storage: Storage,
+    /// The last index of each HelmRepository, for conditional requests.
+    indexes: Arc<Mutex<BTreeMap<ObjectKey, kogge_charts::Index>>>,
+}
+
+/// A HelmRepository or a HelmChart.
+#[derive(Clone)]
+struct Stored<Spec> {
+    key: ObjectKey,
+    value: Value,
+    typed: Object<Spec, HelmChartStatus>,
+    unsupported: Unsupported,
+}
+
+impl Charts {
+    /// Stores the files in `directory`, which may be deleted at any time.
+    pub fn new(hub: Shared, git: Git, directory: PathBuf) -> Self {
+        Self { hub, git, storage: Storage::new(directory), indexes: Arc::default() }
+    }
+
+    fn account(&self, key: &ObjectKey) -> Arc<Account> {
+        self.git.disk.account(key, self.hub.tenants.source_storage(&key.namespace))
+    }
+
+    /// Stores the file of an artifact, if its tenant has the space. Blocks.
+    fn keep(&self, key: &ObjectKey, digest: &str, file: NamedTempFile) -> Result<(), Failure> {
+        let size = file.as_file().metadata().map_err(|it| Failure::of_storage(&it))?.len();
+        let account = self.account(key);
+        account.charge(size).map_err(Failure::no_space)?;
+        self.storage.keep(key, digest, file).map_err(|it| Failure::of_storage(&it))?;
+        account.measure(&self.storage.directory(key), None);
+        Ok(())
+    }
+
+    /// Counts the files of an object again.
+    fn measure(&self, key: &ObjectKey) {
+        self.account(key).measure(&self.storage.directory(key), None);
+    }
+
+    /// Removes the files of a deleted object.
+    fn forget(&self, key: &ObjectKey) {
+        self.storage.forget(key);
+        self.git.disk.forget(key);
+        locks::lock(&self.indexes).remove(key);
+    }
+
+    /// `None` if the object does not exist, or is left to clusters.
+    fn stored<Spec>(&self, key: &ObjectKey) -> Option<Stored<Spec>>
+    where
+        Object<Spec, HelmChartStatus>: DeserializeOwned,
+    {
+        let value = self.hub.cache.value(key).filter(|_| !self.hub.is_left_to_clusters(key))?;
+        let typed = serde_json::from_value(value.clone()).ok()?;
+        let unsupported = Unsupported::of(&key.kind, &value["spec"]);
+        Some(Stored { key: key.clone(), value, typed, unsupported })
+    }
+
+    /// The objects of a kind in a namespace.
+    fn all(&self, kind: &str, namespace: &str) -> Vec<Value> {
+        let prefix = ObjectKey::new(GROUP, kind, namespace, "");
+        self.hub.cache.with_prefix(&prefix, |_| true).iter().map(cache::Object::value).collect()
+    }
+
+    /// Runs a download or a build on a thread that may block.
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let charts = self.clone();
+        let done = tokio::task::spawn_blocking(move || work(&charts)).await;
+        done.unwrap_or_else(|it| Err(Failure::new("Failed", it.to_string())))
+    }
+
+    /// Writes the status and the event, and removes the files of older artifacts.
+    async fn apply<Spec: Sync>(
+        &self,
+        it: &Stored<Spec>,
+        outcome: Result<Outcome, Failure>,
+    ) -> Result<Requeue, Error> {
+        let Stored { key, value, typed, unsupported } = it;
+        let plan = decide(&Observed {
+            metadata: &typed.metadata,
+            status: &typed.status,
+            interval: value["spec"]["interval"].as_str(),
+            unsupported,
+            outcome,
+            now: (self.hub.now)(),
+        });
+        let written = self.hub.replace_status(API_VERSION, key, &json!(plan.status)).await?;
+        if let Some(written) = written {
+            self.hub.revisions.reached(&written).await;
+        }
+        let artifact = plan.status.artifact.clone().unwrap_or_default();
+        if let Some((is_warning, reason, message)) = plan.event {
+            let event = Event::about(value, is_warning, reason, message);
+            self.hub
+                .events
+                .record(event.with_revision(&artifact.revision).with("digest", &artifact.digest));
+        }
+        // A reader may still have the previous status.
+        let previous = typed.status.artifact.as_ref().map_or("", |it| &it.digest);
+        self.storage.retain(key, &[&artifact.digest, previous]);
+        self.measure(key);
+        Ok(plan.next_check)
+    }
+}
+
+impl<Spec> Stored<Spec> {
+    /// Fails if an unsupported field would change the result.
+    fn check_support(&self) -> Result<(), Failure> {
+        self.unsupported
+            .refusal()
+            .map_or(Ok(()), |it| Err(Failure::new(condition::UNSUPPORTED, it)))
+    }
+}

@@ -1,0 +1,62 @@
+//! The state that Flux's controllers share, and their questions to the fleet.
+
+use std::{ops::Deref, sync::Arc};
+
+use kogge_api::policy::Placement;
+use kogge_engine::Engine;
+use kogge_health::FleetRules;
+use kogge_model::ObjectKey;
+use kogge_placement::Cluster;
+use serde_json::Value;
+
+use crate::{creations::Creations, kinds, tenancy::Tenants};
+
+/// By cluster: an object as it is there, or the reason why its status does not count yet.
+pub type Copies = Vec<(String, Result<Value, String>)>;
+
+/// The policies and the clusters of a hub.
+pub trait Fleet: Send + Sync {
+    fn clusters(&self) -> Arc<Vec<Cluster>>;
+
+    /// The placement that a new object would get, if a policy selects it.
+    fn placement(&self, object: &Value) -> Option<Placement>;
+
+    /// The same fleet after the policies among these objects are written.
+    fn with_policies(&self, objects: &[&Value]) -> Box<dyn Fleet>;
+
+    fn health_rules(&self) -> FleetRules;
+
+    /// The copies of a template. Empty if the template's own status covers all its clusters.
+    fn copies(&self, key: &ObjectKey, template: &Value) -> Copies;
+
+    /// The reachable clusters that still run an object.
+    fn running_on(&self, key: &ObjectKey) -> Vec<String>;
+}
+
+/// The [`Engine`], with the state that only Flux's controllers need.
+pub struct Context {
+    engine: Engine,
+    pub(crate) tenants: Tenants,
+    pub(crate) fleet: Box<dyn Fleet>,
+    pub(crate) creations: Creations,
+}
+
+pub(crate) type Shared = Arc<Context>;
+
+impl Context {
+    pub fn new(engine: Engine, tenants: Tenants, fleet: Box<dyn Fleet>) -> Arc<Self> {
+        Arc::new(Self { engine, tenants, fleet, creations: Creations::default() })
+    }
+
+    pub(crate) fn is_left_to_clusters(&self, key: &ObjectKey) -> bool {
+        kinds::is_left_to_clusters(&self.cache, key)
+    }
+}
+
+impl Deref for Context {
+    type Target = Engine;
+
+    fn deref(&self) -> &Engine {
+        &self.engine
+    }
+}

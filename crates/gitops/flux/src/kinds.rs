@@ -1,0 +1,85 @@
+//! Decides whether the hub runs the objects of one of Flux's kinds, or leaves them to clusters.
+//!
+//! Earlier releases did not have the kinds of [`OPTIONAL`]. Users stored their definitions, and
+//! placed the objects on clusters that run Flux. A definition with [`ON_CLUSTERS`] keeps that
+//! meaning: it replaces the built-in kind. Every other definition of a built-in kind has no effect
+//! on the hub, since most repositories contain Flux's own installation.
+
+use kogge_client::Client;
+use kogge_engine::cache::Cache;
+use kogge_model::{ObjectKey, command, object, well_known::DEFINITION_GROUP};
+use serde_json::Value;
+
+/// The annotation of a CustomResourceDefinition. Its value is `true`.
+pub const ON_CLUSTERS: &str = "kogge.dev/flux-on-clusters";
+
+pub const DEFINITION: &str = "CustomResourceDefinition";
+
+/// The kinds that a definition can replace, each with the name of that definition.
+const OPTIONAL: [(&str, &str); 7] = [
+    ("Alert", "alerts.notification.toolkit.fluxcd.io"),
+    ("HelmChart", "helmcharts.source.toolkit.fluxcd.io"),
+    ("HelmRelease", "helmreleases.helm.toolkit.fluxcd.io"),
+    ("HelmRepository", "helmrepositories.source.toolkit.fluxcd.io"),
+    ("OCIRepository", "ocirepositories.source.toolkit.fluxcd.io"),
+    ("Provider", "providers.notification.toolkit.fluxcd.io"),
+    ("Receiver", "receivers.notification.toolkit.fluxcd.io"),
+];
+
+pub fn is_flux(group: &str) -> bool {
+    group.ends_with(".toolkit.fluxcd.io")
+}
+
+/// The names of the definitions that can replace a built-in kind.
+pub fn definitions() -> impl Iterator<Item = &'static str> {
+    OPTIONAL.iter().map(|it| it.1)
+}
+
+/// The name of the definition that can replace this kind.
+pub fn definition_of(group: &str, kind: &str) -> Option<&'static str> {
+    let (_, name) = OPTIONAL.iter().find(|it| it.0 == kind)?;
+    (name.split_once('.')?.1 == group).then_some(name)
+}
+
+/// The group and the kind that this object can replace, if it is such a definition.
+pub fn defined_by(key: &ObjectKey) -> Option<(&'static str, &'static str)> {
+    let (kind, name) = OPTIONAL.iter().find(|it| key.is_definition() && it.1 == key.name)?;
+    Some((name.split_once('.')?.1, kind))
+}
+
+/// The advice for a kind that is left to clusters by mistake.
+pub fn how_to_run(definition: &str) -> String {
+    format!(
+        "to change that, run: {run}",
+        run = command!("kubectl annotate crd {} {}=false --overwrite", definition, ON_CLUSTERS)
+    )
+}
+
+pub fn is_on_clusters(definition: &Value) -> bool {
+    object::annotation(definition, ON_CLUSTERS) == Some("true")
+}
+
+/// Adds [`ON_CLUSTERS`] to an object if it is a definition that can replace a built-in kind.
+pub fn leave_to_clusters(object: &mut Value) {
+    if defined_by(&ObjectKey::of(object)).is_some() {
+        object["metadata"]["annotations"][ON_CLUSTERS] = "true".into();
+    }
+}
+
+/// Whether a hub runs this object itself, as one of [`OPTIONAL`]. That is the default, so it is also
+/// the answer for a user who may not read definitions.
+pub async fn is_run_by_hub(hub: &Client, key: &ObjectKey) -> bool {
+    let Some(name) = definition_of(&key.group, &key.kind) else { return false };
+    let Ok(definitions) = hub.resource_of_kind(DEFINITION_GROUP, DEFINITION).await else {
+        return true;
+    };
+    !hub.get(&definitions, "", name).await.is_ok_and(|it| is_on_clusters(&it))
+}
+
+/// Whether a definition has replaced the kind of this object. The hub must not act on it then.
+pub fn is_left_to_clusters(cache: &Cache, key: &ObjectKey) -> bool {
+    let Some(name) = definition_of(&key.group, &key.kind) else { return false };
+    let definition = cache.get(&ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", name));
+    // A definition has up to 100 kB, so most are not parsed.
+    definition.is_some_and(|it| it.mentions(ON_CLUSTERS) && is_on_clusters(&it.value()))
+}

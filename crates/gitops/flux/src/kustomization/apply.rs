@@ -1,0 +1,342 @@
+//! Applies rendered objects to the hub.
+//!
+//! Reading order: [`Applier::apply`] dry-runs a set and then applies it, [`Applier::put`] applies
+//! one object. The rules are in `marks`, `memory`, `rivals` and `takeover`.
+
+use std::{borrow::Cow, collections::BTreeSet};
+
+use kogge_agent::without_values_of;
+use kogge_api::flux::InventoryEntry;
+use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
+use kogge_engine::cache::Object;
+use kogge_git::RenderedObject;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
+};
+use kogge_sync::order;
+use serde_json::{Value, json};
+
+use super::{
+    KustomizationController,
+    changes::{Change, PendingChanges},
+    inventory::entry,
+    item::Item,
+    marks::{self, Treatment, treatment},
+    memory::{LastApply, Memory, SyncState, drift, sync_state},
+    resolve::refused,
+    rivals::Rivals,
+    takeover::{Takeover, take_over},
+};
+pub(super) use crate::rules::ownership::KUSTOMIZATION_MANAGER as MANAGER;
+use crate::rules::{IgnoreRules, Owner, ownership::named, preserving};
+use crate::{context::Shared, tenancy::Identity};
+
+const OWNER: Owner = Owner {
+    labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
+    can_remove: |manager| manager == MANAGER || super::takeover::is_by_hand(manager),
+};
+
+/// The name for the dry run of an object that may be created again.
+const TRIAL: &str = "kogge-dry-run";
+
+/// Why the set could not be applied.
+pub(super) enum Refused {
+    /// An object in Git has to change.
+    Invalid(String),
+    /// Another Kustomization or a HelmRelease has one of the objects.
+    Conflict(String),
+    /// A retry may succeed.
+    NotYet(String),
+    /// An object was deleted and is about to be created again.
+    Recreates(String),
+}
+
+/// The applied objects, and events about them.
+#[derive(Default)]
+pub(super) struct Done {
+    pub entries: Vec<InventoryEntry>,
+    /// The objects whose health counts.
+    pub keys: Vec<ObjectKey>,
+    /// The store's revision of the newest written object.
+    pub written: u64,
+    /// The message about an object that another Kustomization took, and renders in another way.
+    pub overlap: Option<String>,
+    /// Events: whether it is a warning, reason and message.
+    pub events: Vec<(bool, &'static str, String)>,
+}
+
+pub(super) struct Applier<'a> {
+    pub controller: &'a KustomizationController,
+    pub hub: &'a Shared,
+    pub memory: &'a Memory,
+    pub changes: &'a PendingChanges,
+    pub me: &'a ObjectKey,
+    /// The user that the Kustomization acts as.
+    pub identity: Identity,
+    /// Has the rights of `identity`. Every object is written with it.
+    pub client: Client,
+    /// `spec.force`
+    pub force: bool,
+    pub ignore: IgnoreRules,
+    /// The ids of objects that this Kustomization has already applied at this revision.
+    pub already_applied: BTreeSet<&'a str>,
+}
+
+impl Applier<'_> {
+    /// Gives all writes one request id.
+    pub fn for_request(self, id: &str) -> Self {
+        Self { client: self.client.for_request(Some(id)), ..self }
+    }
+
+    /// Dry-runs all objects that changed, then applies them. If one is refused, the hub stays as it
+    /// was, unless the object's kind comes with the set. Then the objects applied before it are
+    /// returned as well.
+    pub async fn apply(&self, rendered: &[RenderedObject]) -> Result<Done, (Refused, Done)> {
+        let mut done = Done::default();
+        let applied = self.apply_in_order(rendered, &mut done).await;
+        done.entries.sort();
+        match applied {
+            Ok(()) => Ok(done),
+            Err(refused) => Err((refused, done)),
+        }
+    }
+
+    async fn apply_in_order(
+        &self,
+        rendered: &[RenderedObject],
+        done: &mut Done,
+    ) -> Result<(), Refused> {
+        let (mut items, late) = self.resolve(rendered).await?;
+        self.check_rights(&items)?;
+        items.sort_by(|a, b| order::compare(&a.value, &b.value));
+        items.sort_by_key(|it| order::phase(&it.value));
+        self.check_owners(&items, done).await?;
+        for item in &items {
+            if let Need::Apply(mode) = self.need(item) {
+                self.try_out(item, mode, &items).await?;
+            }
+        }
+        for item in &items {
+            self.put(item, done).await?;
+        }
+        for item in self.served_now(late).await? {
+            self.put(&item, done).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_owners(&self, items: &[Item], done: &mut Done) -> Result<(), Refused> {
+        let (mut written, mut left) = (Vec::new(), Vec::new());
+        for item in items {
+            let is_left =
+                || self.memory.read(self.me, &item.key, |it| it.is_some_and(LastApply::has_rival));
+            match self.need(item) {
+                Need::Apply(_) => written.push(item),
+                Need::LeaveTo(_) => left.push(item),
+                Need::Nothing if is_left() => left.push(item),
+                Need::Nothing | Need::LeaveAlone => {}
+            }
+        }
+        let mut rivals = Rivals::new(self.controller, self.me, items);
+        done.overlap = rivals.check_left(&left).await;
+        rivals.check_writes(&written).await.map_err(Refused::Conflict)
+    }
+
+    fn need(&self, item: &Item) -> Need {
+        let live = self.hub.cache.get(&item.key);
+        let exists = |it: &ObjectKey| self.hub.cache.get(it).is_some();
+        let already_applied = self.already_applied.contains(entry(&item.value).id.as_str());
+        let found = self.memory.read(self.me, &item.key, |known| {
+            sync_state(item.manifest(), live.as_ref(), known, self.me, exists, already_applied)
+        });
+        // An object that did not change since it was applied has no new marks, so it is not read.
+        let marked =
+            live.map(|it| if found == SyncState::AsApplied { json!({}) } else { it.value() });
+        match (treatment(&item.value, marked.as_ref()), found) {
+            (Treatment::LeaveAlone, _) => Need::LeaveAlone,
+            (_, SyncState::AsApplied) => Need::Nothing,
+            (_, SyncState::TakenOver(other)) => Need::LeaveTo(other),
+            (Treatment::Apply { merge, force }, SyncState::HasToBeApplied) => {
+                Need::Apply(Mode { merge, force: force || self.force })
+            }
+        }
+    }
+
+    async fn try_out(&self, item: &Item, mode: Mode, all: &[Item]) -> Result<(), Refused> {
+        // Ciphertext that an earlier release has applied stays, so that an upgrade refuses nothing.
+        let has_it =
+            || self.hub.cache.value(&item.key).is_some_and(|it| it["data"] == item.value["data"]);
+        if let Some(why) = marks::ciphertext(&item.value).filter(|_| !has_it()) {
+            return Err(Refused::Invalid(format!("{}: {why}", item.place)));
+        }
+        let namespace = &item.key.namespace;
+        let comes = |it: &Item| it.value["kind"] == "Namespace" && it.key.name == *namespace;
+        let exists = self.hub.cache.get(&ObjectKey::new("", "Namespace", "", namespace)).is_some();
+        if !namespace.is_empty() && !exists && all.iter().any(comes) {
+            return Ok(());
+        }
+        let payload = self.payload(item).await;
+        let Err(error) = self.send(item, &payload, true).await else { return Ok(()) };
+        if self.may_recreate(item, mode, &error).await {
+            return Ok(());
+        }
+        Err(refused(&item.place, &item.value, &error))
+    }
+
+    /// The manifest, with the hub's values of ignored fields.
+    async fn payload<'a>(&self, item: &'a Item) -> Cow<'a, Value> {
+        if item.ignored.is_empty() {
+            return Cow::Borrowed(&item.value);
+        }
+        // A value from the cache could be older, and would revert the last change.
+        let live = self.hub.client.get(&item.resource, &item.key.namespace, &item.key.name).await;
+        match live.ok().or_else(|| self.hub.cache.value(&item.key)) {
+            Some(live) => Cow::Owned(preserving(&item.value, &live, &item.ignored, &OWNER)),
+            None => Cow::Borrowed(&item.value),
+        }
+    }
+
+    async fn send(&self, item: &Item, value: &Value, dry_run: bool) -> Result<Value, Error> {
+        let mode = Apply { manager: MANAGER, force: true, dry_run };
+        self.client.apply(&item.resource, value, mode).await
+    }
+
+    /// Whether only the change was refused, and the object could be created again. Otherwise it is
+    /// never deleted.
+    async fn may_recreate(&self, item: &Item, mode: Mode, error: &Error) -> bool {
+        let is_refused = matches!(error.fault, Fault::Invalid(_));
+        if !mode.force || !is_refused || self.hub.cache.get(&item.key).is_none() {
+            return false;
+        }
+        let mut trial = item.value.clone();
+        trial["metadata"]["name"] = TRIAL.into();
+        self.send(item, &trial, true).await.is_ok()
+    }
+
+    /// Applies one object if it needs that.
+    async fn put(&self, item: &Item, done: &mut Done) -> Result<(), Refused> {
+        let key = &item.key;
+        match self.need(item) {
+            // A Job that has expired: nothing waits for it.
+            Need::Nothing if self.hub.cache.get(key).is_none() => {
+                done.entries.push(entry(&item.value));
+                return Ok(());
+            }
+            Need::Nothing => {}
+            Need::Apply(mode) => self.write(item, mode, done).await?,
+            Need::LeaveAlone => {
+                self.memory.forget(self.me, key);
+                done.entries.push(entry(&item.value));
+                return Ok(());
+            }
+            Need::LeaveTo(other) => {
+                if let Some(live) = self.hub.cache.value(key) {
+                    let known = LastApply::new(item.manifest(), &live, Some(other.clone()));
+                    self.memory.record(self.me, key.clone(), known);
+                }
+                let message = format!("{key} stays with {}, which applied it later", named(&other));
+                done.events.push((false, "TakenOver", message));
+            }
+        }
+        done.entries.push(entry(&item.value));
+        done.keys.push(key.clone());
+        Ok(())
+    }
+
+    async fn write(&self, item: &Item, mode: Mode, done: &mut Done) -> Result<(), Refused> {
+        let key = &item.key;
+        let old = self.hub.cache.get(key);
+        if let Some(change) = self.memory.read(self.me, key, |it| drift(it, old.as_ref(), self.me))
+        {
+            done.events.push((true, "DriftHealed", format!("{key}: {change}; restored from Git")));
+        }
+        for message in marks::invalid(&item.value) {
+            done.events.push((true, "UnknownValue", format!("{key}: {message}")));
+        }
+        done.events.extend(
+            marks::ciphertext(&item.value).map(|it| (true, "Encrypted", format!("{key}: {it}"))),
+        );
+        let (payload, mut taken) = (self.payload(item).await, None);
+        if !mode.merge {
+            taken = self
+                .take_over(item)
+                .await
+                .map_err(|error| refused(&item.place, &item.value, &error))?;
+        }
+        let live = match self.send(item, &payload, false).await {
+            Ok(live) => live,
+            Err(error) => {
+                let recreates = self.may_recreate(item, mode, &error).await;
+                return Err(if recreates {
+                    self.delete_to_recreate(item, &error).await
+                } else {
+                    refused(&item.place, &item.value, &error)
+                });
+            }
+        };
+        if let Some((before, taken)) = taken {
+            let removed = taken.removed(&before, &live);
+            if !removed.is_empty() {
+                let message = format!("{key}: removed {removed}, which is not in Git");
+                done.events.push((true, "DriftHealed", message));
+            }
+        }
+        done.written = done.written.max(object::resource_version(&live).parse().unwrap_or(0));
+        self.record_change(item, old.as_ref(), &live);
+        self.memory.record(self.me, key.clone(), LastApply::new(item.manifest(), &live, None));
+        Ok(())
+    }
+
+    /// Records an apply for the history. Applying the same manifest again only heals drift.
+    fn record_change(&self, item: &Item, old: Option<&Object>, live: &Value) {
+        let heals_drift = self.memory.read(self.me, &item.key, |known| match known {
+            Some(known) => known.has_manifest(item.manifest()),
+            None => self.already_applied.contains(entry(&item.value).id.as_str()),
+        });
+        if !heals_drift && let Some(change) = Change::between(old.map(Object::value), live) {
+            self.changes.add(self.me, live, change);
+        }
+    }
+
+    /// Makes Git the owner of fields that kubectl set. Returns the object before that.
+    async fn take_over(&self, item: &Item) -> Result<Option<(Value, Takeover)>, Error> {
+        let (client, key) = (&self.client, &item.key);
+        if self.hub.cache.value(key).is_none_or(|it| take_over(&it).is_none()) {
+            return Ok(None);
+        }
+        // The cache may be slightly behind, and the API server would refuse the patch.
+        let live = client.get(&item.resource, &key.namespace, &key.name).await?;
+        let Some(taken) = take_over(&live) else { return Ok(None) };
+        client.json_patch(&item.resource, &key.namespace, &key.name, &taken.patch).await?;
+        Ok(Some((live, taken)))
+    }
+
+    async fn delete_to_recreate(&self, item: &Item, why: &Error) -> Refused {
+        let (key, place) = (&item.key, &item.place);
+        let uid = self.hub.cache.value(key).map(|it| object::uid(&it).to_owned());
+        let options = DeleteOptions { uid, ..DeleteOptions::default() };
+        let deleted = self.client.delete(&item.resource, &key.namespace, &key.name, &options).await;
+        match deleted {
+            Err(error) if !error.is_not_found() => refused(place, &item.value, &error),
+            _ => {
+                let why = without_values_of(&item.value, why.fault.to_string());
+                Refused::Recreates(format!("{place} is created again: {why}"))
+            }
+        }
+    }
+}
+
+/// The step that makes an object match Git.
+enum Need {
+    Nothing,
+    Apply(Mode),
+    LeaveAlone,
+    LeaveTo(ObjectKey),
+}
+
+#[derive(Clone, Copy)]
+struct Mode {
+    merge: bool,
+    force: bool,
+}

@@ -1,0 +1,290 @@
+//! Renders the objects of a Kustomization from its source, and finds objects that moved from one
+//! Kustomization to another.
+
+use std::sync::Arc;
+
+use jiff::{SignedDuration, Timestamp};
+use kogge_api::{
+    Condition, condition, find_condition,
+    flux::{InventoryEntry, Kustomization},
+    reason,
+};
+use kogge_fetch::Retry;
+use kogge_git::{Access, BuildError, Commit, Options, RenderedObject};
+use kogge_model::{ObjectKey, chain};
+use kogge_sync::inventory::Id;
+
+use super::{
+    GROUP, KustomizationController,
+    decide::Attempt,
+    has_applied,
+    history::needs_commit,
+    inventory::entries,
+    prune::Elsewhere,
+    source_of,
+    spec::{inputs, render_options, unsupported},
+};
+use crate::{
+    artifacts::sources::{SourceFiles, Unavailable},
+    rules::released,
+    source::time_until_fetch,
+};
+
+/// Objects wait this long for a Kustomization that can no longer be built. A permanently broken one
+/// must not keep others from pruning.
+const BROKEN_GRACE: SignedDuration = SignedDuration::from_hours(1);
+
+pub(super) type Rendered = Arc<Vec<RenderedObject>>;
+
+/// Reason and message, and the earliest retry if a server has failed.
+pub(super) type Failure = (&'static str, String, Option<Retry>);
+
+impl KustomizationController {
+    /// Returns the source's revision and the rendered objects, or the reason why there are none.
+    pub(super) async fn render(&self, it: &Kustomization) -> Result<(String, Rendered), Attempt> {
+        if let Some(message) = unsupported(&it.spec).refusal() {
+            return Err(Attempt::failed("", condition::UNSUPPORTED, message));
+        }
+        let source =
+            SourceFiles::of(&self.hub.cache, &source_of(it)).map_err(|error| match error {
+                Unavailable::NoArtifact(message) => {
+                    Attempt::blocked("", reason::ARTIFACT_FAILED, message)
+                }
+                other => Attempt::failed("", reason::ARTIFACT_FAILED, other.to_string()),
+            })?;
+        let revision = source.artifact.revision.clone();
+        self.await_dependencies(it, &revision).await?;
+        match self.build(it, source).await {
+            Ok(rendered) => Ok((revision, rendered)),
+            Err((reason::ARTIFACT_FAILED, message, _)) => {
+                Err(Attempt::blocked(&revision, reason::ARTIFACT_FAILED, message))
+            }
+            Err((reason, message, retry)) => {
+                let source = (&it.metadata, it.status.conditions.as_slice());
+                let wait =
+                    |_| time_until_fetch(Some(&it.spec.interval), retry, source, (self.hub.now)());
+                Err(Attempt {
+                    recheck: retry.map(wait),
+                    ..Attempt::failed(&revision, reason, message)
+                })
+            }
+        }
+    }
+
+    /// Reads the commit of a revision, unless the history has it already.
+    pub(super) async fn commit(&self, it: &Kustomization, revision: &str) -> Option<Commit> {
+        if !needs_commit(it, revision) {
+            return None;
+        }
+        let (git, source) =
+            (self.git.clone(), SourceFiles::of(&self.hub.cache, &source_of(it)).ok());
+        let source = source.filter(|it| it.artifact.revision == revision)?;
+        tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
+    }
+
+    /// The objects that another Kustomization has in Git now. `None` if it cannot be built.
+    pub(super) async fn rendered_by(&self, key: &ObjectKey) -> Option<Rendered> {
+        let it = self.find(&key.namespace, &key.name).filter(|it| self.may_use_source(it))?;
+        self.build(&it, SourceFiles::of(&self.hub.cache, &source_of(&it)).ok()?).await.ok()
+    }
+
+    async fn build(&self, it: &Kustomization, source: SourceFiles) -> Result<Rendered, Failure> {
+        if let Some(live) = &self.live {
+            return Box::pin(self.build_masked(live, it, source)).await;
+        }
+        let options = render_options(it, &self.hub.cache).map_err(|it| failure(&it))?;
+        self.build_with(it, source, options).await
+    }
+
+    pub(super) async fn build_with(
+        &self,
+        it: &Kustomization,
+        source: SourceFiles,
+        options: Options,
+    ) -> Result<Rendered, Failure> {
+        // The source contains the URLs of remote bases, so its namespace must have the access as
+        // well.
+        let access = self.hub.tenants.shared_access(&it.metadata.namespace, &source.key.namespace);
+        let access = if self.git.is_untrusted { Access::Network } else { access };
+        let (remote_bases, owner) =
+            (self.hub.tenants.remote_bases(), it.metadata.namespace.clone());
+        let key = ObjectKey::new(GROUP, "Kustomization", &owner, &it.metadata.name);
+        let quota = Some(self.git.disk.account(&key, self.hub.tenants.storage_for(access)) as _);
+        let ignore = source.ignore.clone();
+        let options = Options { access, remote_bases, owner, quota, ignore, ..options };
+        let (git, path) = (self.git.clone(), it.spec.path.clone());
+        let rendered = tokio::task::spawn_blocking(move || {
+            let tree = source.tree(&git, &path).map_err(|error| match error {
+                Unavailable::Unreadable(message) => (reason::BUILD_FAILED, message, None),
+                other => (reason::ARTIFACT_FAILED, other.to_string(), None),
+            })?;
+            git.renderer.render(&tree, &options).map_err(|it| failure(&it))
+        });
+        rendered.await.unwrap_or_else(|error| Err((reason::BUILD_FAILED, error.to_string(), None)))
+    }
+
+    /// Finds other Kustomizations that have the objects that left `it`. Kustomizations of the same
+    /// source are rendered, since a commit that moves a file reaches them at the same time. For
+    /// others the inventory counts.
+    pub(super) async fn elsewhere(
+        &self,
+        me: &ObjectKey,
+        it: &Kustomization,
+        departed: &[InventoryEntry],
+    ) -> Elsewhere {
+        let mut elsewhere = Elsewhere::default();
+        if departed.is_empty() {
+            return elsewhere;
+        }
+        let leaves = |key: &ObjectKey| departed.iter().any(|it| is_entry_of(it, key));
+        let ids = departed.iter().map(|it| it.id.clone()).collect();
+        let releases = released::listing_any(&self.hub, &ids).into_iter().filter(|it| !leaves(it));
+        elsewhere.released.extend(releases.flat_map(|it| released::ids(&self.hub, &it)));
+        for (key, other) in self.hub.cache.all(GROUP, "Kustomization") {
+            let Ok(other) = serde_json::from_slice::<Kustomization>(&other.bytes) else { continue };
+            // A Kustomization that also left Git takes over nothing, and no object waits until it
+            // can be built.
+            if key == *me || leaves(&key) || other.metadata.deletion_timestamp.is_some() {
+                continue;
+            }
+            let departed = self.takeable(it, &other, departed).await;
+            if departed.is_empty() {
+                continue;
+            }
+            let has: Vec<&InventoryEntry> = match self.contents(it, &other).await {
+                Contents::Rendered(rendered) => {
+                    departed.into_iter().filter(|it| renders(&rendered, it)).collect()
+                }
+                Contents::Owned => departed.into_iter().filter(|it| owns(&other, it)).collect(),
+                Contents::Unknown => {
+                    elsewhere.unknown = Some(key);
+                    continue;
+                }
+            };
+            elsewhere.found.extend(has.into_iter().map(|it| (it.id.clone(), key.clone())));
+        }
+        elsewhere
+    }
+
+    async fn contents(&self, it: &Kustomization, other: &Kustomization) -> Contents {
+        let key = source_of(other);
+        let applies = !other.spec.suspend
+            && unsupported(&other.spec).blocking.is_empty()
+            && self.may_use_source(other);
+        let source = SourceFiles::of(&self.hub.cache, &key).ok();
+        // A Kustomization that waits for an object does not have it in its inventory yet.
+        let ready = find_condition(&other.status.conditions, condition::READY);
+        let waits = ready.is_some_and(|it| it.reason == reason::OBJECT_CONFLICT);
+        let Some(source) = source.filter(|_| applies && (waits || key == source_of(it))) else {
+            return Contents::Owned;
+        };
+        if !source.has_includes && has_current_inventory(other, it, &source.artifact.revision) {
+            return Contents::Owned;
+        }
+        match self.build(other, source).await {
+            Ok(rendered) => Contents::Rendered(rendered),
+            Err(_) if broke_recently(other, (self.hub.now)()) => Contents::Unknown,
+            Err(_) => Contents::Owned,
+        }
+    }
+}
+
+/// Whether the inventory of `other` equals its render, while objects leave `it`.
+fn has_current_inventory(other: &Kustomization, it: &Kustomization, revision: &str) -> bool {
+    // Objects that leave without a commit may have moved by a change of the source's spec.
+    let is_same_revision =
+        it.status.last_applied_revision == revision && it.metadata.deletion_timestamp.is_none();
+    !is_same_revision && has_applied(other, revision) && inputs(other).is_empty()
+}
+
+fn is_entry_of(entry: &InventoryEntry, key: &ObjectKey) -> bool {
+    Id::parse(&entry.id).is_some_and(|it| {
+        (it.group, it.kind, it.namespace, it.name)
+            == (key.group.clone(), key.kind.clone(), key.namespace.clone(), key.name.clone())
+    })
+}
+
+/// The source for the list of a Kustomization's objects.
+enum Contents {
+    Rendered(Rendered),
+    Owned,
+    Unknown,
+}
+
+fn owns(it: &Kustomization, entry: &InventoryEntry) -> bool {
+    entries(it).iter().any(|it| it.id == entry.id)
+}
+
+/// Whether an object of an inventory is among those rendered, whose namespaces are as written.
+fn renders(rendered: &[RenderedObject], entry: &InventoryEntry) -> bool {
+    let Some(id) = Id::parse(&entry.id) else { return false };
+    rendered.iter().map(|it| Id::of(&it.value)).any(|it| {
+        let namespace = if it.namespace.is_empty() { "default" } else { &it.namespace };
+        (id.namespace.is_empty() || id.namespace == namespace)
+            && (&it.name, &it.group, &it.kind) == (&id.name, &id.group, &id.kind)
+    })
+}
+
+fn broke_recently(it: &Kustomization, now: Timestamp) -> bool {
+    let Some(ready) = find_condition(&it.status.conditions, condition::READY) else { return true };
+    let since =
+        ready.last_transition_time.map_or(SignedDuration::ZERO, |it| now.duration_since(it));
+    Condition::is_true(ready) || since < BROKEN_GRACE
+}
+
+pub(super) fn failure(error: &BuildError) -> Failure {
+    (reason::BUILD_FAILED, chain(error), error.retry())
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_api::set_condition;
+    use serde_json::json;
+
+    use super::*;
+
+    #[track_caller]
+    fn check(id: &str, namespace: &str, want: bool) {
+        let value = json!({"apiVersion": "v1", "kind": "Secret",
+            "metadata": {"name": "a", "namespace": namespace}});
+        let rendered = RenderedObject { value, file: String::new(), line: 0 };
+        let entry = InventoryEntry { id: id.into(), v: "v1".into() };
+        assert_eq!(renders(&[rendered], &entry), want, "{id}");
+    }
+
+    #[test]
+    fn object_is_found_with_or_without_a_namespace_in_its_file() {
+        check("shop_a__Secret", "shop", true);
+        check("shop_a__Secret", "other", false);
+        check("default_a__Secret", "", true);
+        check("_a__Secret", "ignored", true);
+        check("shop_b__Secret", "shop", false);
+        check("shop_a_example.com_Secret", "shop", false);
+    }
+
+    #[test]
+    fn objects_that_leave_without_a_commit_are_searched_in_renders() {
+        let applied = |revision: &str| {
+            let mut it = Kustomization::default();
+            let ready = Condition::new("Ready", true, "Any", "");
+            set_condition(&mut it.status.conditions, ready, Timestamp::UNIX_EPOCH);
+            it.status.last_applied_revision = revision.to_owned();
+            it
+        };
+        assert!(has_current_inventory(&applied("2"), &applied("1"), "2"));
+        assert!(!has_current_inventory(&applied("1"), &applied("1"), "2"));
+        assert!(!has_current_inventory(&applied("2"), &applied("2"), "2"));
+    }
+
+    #[test]
+    fn objects_wait_an_hour_for_a_broken_kustomization() {
+        let broken = |holds: bool, minutes: i64| {
+            let mut it = Kustomization::default();
+            let ready = Condition::new("Ready", holds, "Any", "");
+            set_condition(&mut it.status.conditions, ready, Timestamp::UNIX_EPOCH);
+            broke_recently(&it, Timestamp::UNIX_EPOCH + SignedDuration::from_mins(minutes))
+        };
+        assert!(broken(false, 59) && broken(true, 600) && !broken(false, 61));
+        assert!(broke_recently(&Kustomization::default(), Timestamp::UNIX_EPOCH));
+    }
+}

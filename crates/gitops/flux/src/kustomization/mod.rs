@@ -1,0 +1,374 @@
+//! Applies the objects that a path in Git renders to, and keeps them as they are in Git.
+//!
+//! Reading order: this file follows an attempt from source to status. `spec`, `dependencies`,
+//! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
+//! and `takeover` those of an object. `build` reads Git, `apply` writes to the hub, and `waiting`
+//! observes the result. `changes` and `history` record the effect of each revision. `triggers` and
+//! `turns` decide when an attempt starts. `rehearse` and `masking` serve plans.
+
+mod apply;
+mod build;
+mod changes;
+mod decide;
+mod dependencies;
+mod health;
+mod history;
+mod inventory;
+mod item;
+mod marks;
+mod masking;
+mod memory;
+mod prune;
+mod rehearse;
+mod removal;
+mod resolve;
+mod rights;
+mod rivals;
+mod spec;
+mod takeover;
+mod triggers;
+mod turns;
+mod waiting;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    sync::Mutex,
+    time::Duration,
+};
+
+use kogge_api::{condition, flux::Kustomization, reason};
+use kogge_apiserver::request_id;
+use kogge_client::Error;
+use kogge_engine::{
+    cache::Changed,
+    events::Event,
+    runner::{Controller, Requeue},
+};
+use kogge_model::{
+    ObjectKey, locks, object,
+    well_known::{self, FLUX_FINALIZER},
+};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+pub use self::rehearse::Obstacle;
+use self::{
+    apply::{Applier, Done, Refused},
+    changes::PendingChanges,
+    decide::{Attempt, Outcome, PRUNE_FAILED, decide, requeue_after},
+    history::Details,
+    inventory::{entries, grown},
+    memory::Memory,
+    prune::deletes_objects,
+    triggers::Triggers,
+};
+use super::rules::{
+    IgnoreRules,
+    ownership::kustomization_of as owner,
+    placeable::{self, Before},
+};
+use super::source;
+use crate::{
+    artifacts::{git::Git, sources::SourceFiles},
+    context::Shared,
+    tenancy::{self, Identity},
+};
+
+pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
+const API_VERSION: &str = "kustomize.toolkit.fluxcd.io/v1";
+
+/// The longest wait until objects are checked for health after a recovery.
+const AFTER_RECOVERY: Duration = Duration::from_secs(15);
+
+pub struct KustomizationController {
+    hub: Shared,
+    git: Git,
+    /// Set in a plan: a controller that only reads the hub itself.
+    live: Option<Box<Self>>,
+    /// In a plan: the namespaces and names of the Kustomizations whose last build has placeholders.
+    with_placeholders: Mutex<BTreeSet<(String, String)>>,
+
+    memory: Memory,
+    changes: PendingChanges,
+    triggers: Triggers,
+    /// Revisions that wait for their objects to be healthy, and since when.
+    waiting: Mutex<BTreeMap<ObjectKey, (String, Instant)>>,
+}
+
+impl KustomizationController {
+    pub fn new(hub: Shared, git: Git) -> Self {
+        Self {
+            hub,
+            git,
+            live: None,
+            with_placeholders: Mutex::default(),
+
+            memory: Memory::default(),
+            changes: PendingChanges::default(),
+            triggers: Triggers::default(),
+            waiting: Mutex::default(),
+        }
+    }
+
+    fn find(&self, namespace: &str, name: &str) -> Option<Kustomization> {
+        let key = ObjectKey::new(GROUP, "Kustomization", namespace, name);
+        serde_json::from_value(self.hub.cache.value(&key)?).ok()
+    }
+
+    async fn attempt(
+        &self,
+        me: &ObjectKey,
+        it: &Kustomization,
+        object: &Value,
+        request: &str,
+    ) -> Result<Attempt, Error> {
+        let identity = self.hub.tenants.identity(it);
+        if let Some(message) = self.denied(&identity, it).await? {
+            return Ok(Attempt::failed("", reason::ACCESS_DENIED, message));
+        }
+        let rules = match waiting::health_rules(it).await {
+            Ok(rules) => rules,
+            Err(message) => {
+                return Ok(Attempt::failed("", reason::INVALID_CEL_EXPRESSION, message));
+            }
+        };
+        let ignored = it.spec.ignore_rules().map_err(|it| it.to_string());
+        let ignore = match ignored.and_then(|it| IgnoreRules::compile(it, "spec.ignore")) {
+            Ok(ignore) => ignore,
+            Err(message) => return Ok(failure("", Refused::Invalid(message))),
+        };
+        let (revision, rendered) = match self.render(it).await {
+            Ok(found) => found,
+            Err(attempt) => return Ok(attempt),
+        };
+        let is_unchanged = prune::is_unchanged(it, &revision, !self.memory.has(me));
+        let applier =
+            Applier { ignore, ..self.applier(me, it, identity, &revision).for_request(request) };
+        let (refused, mut done) = match applier.apply(&rendered).await {
+            Ok(done) => (None, done),
+            Err((refused, done)) => (Some(refused), done),
+        };
+        self.report(object, &revision, mem::take(&mut done.events));
+        if let Some(refused) = refused {
+            return Ok(partly(it, &done, failure(&revision, refused)));
+        }
+        let pruned = self.plan_prune(&applier, it, &done.entries, is_unchanged).await?;
+        if let Err(error) = self.prune(&applier, &pruned, object, &revision).await {
+            return Ok(partly(it, &done, Attempt::failed(&revision, PRUNE_FAILED, error.chain())));
+        }
+        let attempt = match (pruned.forbidden, pruned.held) {
+            (Some(message), _) => Attempt::failed(&revision, PRUNE_FAILED, message),
+            (None, Some(message)) => Attempt::failed(&revision, condition::PRUNE_HELD, message),
+            (None, None) => self.await_health(me, it, (&revision, &done), rules).await?,
+        };
+        Ok(Attempt {
+            inventory: Some(pruned.keep),
+            overlap: done.overlap,
+            used_approval: pruned.used_approval,
+            prunes_later: pruned.waits_for.is_some(),
+            details: Details { held: pruned.held_ids, ..Details::default() },
+            ..attempt
+        })
+    }
+
+    fn applier<'a>(
+        &'a self,
+        me: &'a ObjectKey,
+        it: &'a Kustomization,
+        identity: Identity,
+        revision: &str,
+    ) -> Applier<'a> {
+        let already_applied: BTreeSet<&str> = if has_applied(it, revision) {
+            entries(it).iter().map(|it| it.id.as_str()).collect()
+        } else {
+            BTreeSet::new()
+        };
+        Applier {
+            controller: self,
+            hub: &self.hub,
+            memory: &self.memory,
+            changes: &self.changes,
+            me,
+            client: self.hub.tenants.client(&identity),
+            identity,
+            force: it.spec.force,
+            ignore: IgnoreRules::default(),
+            already_applied,
+        }
+    }
+
+    fn report(&self, object: &Value, revision: &str, events: Vec<(bool, &'static str, String)>) {
+        for (warning, reason, message) in events {
+            let event = Event::about(object, warning, reason, message);
+            self.hub.events.record(event.with_revision(revision));
+        }
+    }
+
+    /// The commit that an OCI artifact was built from, or `""`.
+    fn origin_revision(&self, it: &Kustomization, revision: &str) -> String {
+        let source = SourceFiles::of(&self.hub.cache, &source_of(it)).ok();
+        let source = source.filter(|it| it.artifact.revision == revision);
+        source.map(|it| it.origin_revision().to_owned()).unwrap_or_default()
+    }
+
+    /// Writes the status and the event of an attempt.
+    async fn report_attempt(
+        &self,
+        key: &ObjectKey,
+        it: &Kustomization,
+        object: &Value,
+        (attempt, request): (&Attempt, &str),
+    ) -> Result<(), Error> {
+        let plan = decide(it, attempt, (self.hub.now)());
+        let revision = attempt.revision.as_str();
+        if let Some((true, reason, error)) = &plan.event {
+            tracing::info!(target: "kogge_hub::controllers::kustomization", object = %key, revision, request, reason, error, "an attempt failed");
+        } else if !attempt.details.changes.is_empty() {
+            tracing::info!(target: "kogge_hub::controllers::kustomization", object = %key, revision, request, "applied a revision");
+        }
+        if let Some(status) = plan.status
+            && let Some(written) = self.hub.replace_status(API_VERSION, key, &json!(status)).await?
+        {
+            // The next attempt adds to the history that it finds in the cache.
+            self.hub.revisions.reached(&written).await;
+        }
+        self.changes.clear(key);
+        let event = |warning, reason, message| {
+            let event = Event::about(object, warning, reason, message);
+            event.with_revision(&attempt.revision).with("originRevision", &attempt.origin_revision)
+        };
+        for (reason, message) in plan.warnings {
+            self.hub.events.record(event(true, reason, message));
+        }
+        if let Some(message) = changes::summary(&attempt.details.changes) {
+            self.hub.events.record(event(false, "Progressing", message));
+        }
+        if let Some((warning, reason, message)) = plan.event {
+            self.hub.events.record(event(warning, reason, message).as_commit_status());
+        }
+        Ok(())
+    }
+
+    /// Removes the approval, which was for the present deletions and not for later ones.
+    async fn remove_approval(&self, key: &ObjectKey) -> Result<(), Error> {
+        let resource = self.hub.resource(API_VERSION, "Kustomization").await?;
+        let gone = json!({"metadata": {"annotations": {well_known::APPROVE_DELETIONS: null}}});
+        let merged = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone);
+        merged.await.map(|_| ())
+    }
+
+    async fn set_finalizers(
+        &self,
+        key: &ObjectKey,
+        owner: &Value,
+        change: impl FnOnce(&mut Vec<String>),
+    ) -> Result<(), Error> {
+        let all = owner.pointer("/metadata/finalizers").cloned().unwrap_or(json!([]));
+        let mut all: Vec<String> = serde_json::from_value(all).unwrap_or_default();
+        change(&mut all);
+        let version = object::resource_version(owner);
+        let patch = json!({"metadata": {"finalizers": all, "resourceVersion": version}});
+        let resource = self.hub.resource(API_VERSION, "Kustomization").await?;
+        let patched = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch);
+        patched.await.map(|_| ())
+    }
+}
+
+/// Adds the applied objects to the inventory of an attempt that did not prune.
+fn partly(it: &Kustomization, done: &Done, attempt: Attempt) -> Attempt {
+    Attempt { inventory: grown(it, &done.entries), ..attempt }
+}
+
+fn failure(revision: &str, refused: Refused) -> Attempt {
+    let reason = "ReconciliationFailed";
+    match refused {
+        Refused::Invalid(message) => Attempt::failed(revision, reason, message),
+        Refused::Conflict(message) => Attempt::failed(revision, reason::OBJECT_CONFLICT, message),
+        Refused::NotYet(message) => Attempt::blocked(revision, reason, message),
+        Refused::Recreates(message) => Attempt::of(revision, Outcome::Waiting(message)),
+    }
+}
+
+fn source_of(it: &Kustomization) -> ObjectKey {
+    let reference = &it.spec.source_ref;
+    let namespace = reference.namespace.as_deref().unwrap_or(&it.metadata.namespace);
+    ObjectKey::new(source::GROUP, &reference.kind, namespace, &reference.name)
+}
+
+/// Whether a Kustomization is ready with this revision and its present spec.
+fn has_applied(it: &Kustomization, revision: &str) -> bool {
+    it.status.last_applied_revision == revision && dependencies::is_ready(it)
+}
+
+fn is_kustomization(key: &ObjectKey) -> bool {
+    key.group == GROUP && key.kind == "Kustomization"
+}
+
+impl Controller for KustomizationController {
+    const NAME: &'static str = "kustomization";
+    const TAKES_TURNS: bool = true;
+
+    fn index(&self, change: &Changed) -> Vec<ObjectKey> {
+        self.triggers.record(change)
+    }
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        if !tenancy::is_trust_list(&change.key) {
+            return Vec::new();
+        }
+        self.hub.cache.keys(|(group, kind)| group == GROUP && kind == "Kustomization")
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        if let Some(wait) = self.triggers.wait(key, &self.git).await {
+            return Ok(Some(wait));
+        }
+        let Some(owner) = self.hub.cache.value(key) else {
+            locks::lock(&self.waiting).remove(key);
+            self.triggers.await_health(key, &[]);
+            self.memory.forget_all(key);
+            self.hub.creations.release(key);
+            self.changes.clear(key);
+            return Ok(None);
+        };
+        let Ok(it) = serde_json::from_value::<Kustomization>(owner.clone()) else {
+            return Ok(None);
+        };
+        if it.metadata.deletion_timestamp.is_some() {
+            return self.finish(key, &it, &owner).await;
+        }
+        if it.spec.suspend {
+            return Ok(None);
+        }
+        if deletes_objects(&it.spec)
+            && !it.metadata.finalizers.iter().any(|it| it == FLUX_FINALIZER)
+        {
+            self.set_finalizers(key, &owner, |all| all.push(FLUX_FINALIZER.to_owned())).await?;
+        }
+        let (started, request) = (Instant::now(), request_id::generate());
+        let mut attempt = self.attempt(key, &it, &owner, &request).await?;
+        attempt.details.duration = started.elapsed();
+        attempt.details.changes = self.changes.get(key);
+        attempt.details.commit = self.commit(&it, &attempt.revision).await;
+        attempt.origin_revision = self.origin_revision(&it, &attempt.revision);
+        let owned = attempt.inventory.as_deref().unwrap_or_else(|| entries(&it));
+        // The inventory of this attempt is written in any case, or objects would be forgotten.
+        let warning = self.warning(&it, owned).await.unwrap_or_else(|error| {
+            tracing::warn!(target: "kogge_hub::controllers::kustomization", object = %key, %key, error = error.chain(), "could not look up missing rights");
+            None
+        });
+        let before = Before { conditions: &it.status.conditions, inventory: entries(&it) };
+        let allow = it.metadata.annotations.get(placeable::ALLOW);
+        let unplaceable = placeable::check(key, owned, &before, allow);
+        let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
+        self.report_attempt(key, &it, &owner, (&attempt, &request)).await?;
+        self.hub.creations.release(key);
+        if attempt.used_approval {
+            self.remove_approval(key).await?;
+        }
+        let again = requeue_after(&it.spec, &attempt);
+        let is_recovering = self.hub.recovery.is_active();
+        Ok(Some(if is_recovering { again.min(AFTER_RECOVERY) } else { again }))
+    }
+}

@@ -1,0 +1,30 @@
+//! Reads a Kustomization's spec: the options for the renderer, and fields that kogge does not
+//! support.
+
+use kogge_api::flux::{Kustomization, KustomizationSpec};
+use kogge_engine::cache::Cache;
+use kogge_git::{BuildError, Options};
+use kogge_model::ObjectKey;
+use serde_json::json;
+
+use crate::source::Unsupported;
+
+pub(super) fn unsupported(spec: &KustomizationSpec) -> Unsupported {
+    Unsupported::of("Kustomization", &json!(spec))
+}
+
+/// The ConfigMaps and Secrets with the variables and the keys of a Kustomization.
+pub(super) fn inputs(it: &Kustomization) -> Vec<ObjectKey> {
+    let key = |kind: &str, name: &str| ObjectKey::new("", kind, &it.metadata.namespace, name);
+    let variables = it.spec.post_build().ok().flatten().unwrap_or_default().substitute_from;
+    let keys = it.spec.decryption().ok().flatten().and_then(|it| it.secret_ref);
+    let variables = variables.iter().map(|it| key(&it.kind, &it.name));
+    variables.chain(keys.map(|it| key("Secret", &it.name))).collect()
+}
+
+/// The options for the renderer, with the variables and keys of the Kustomization's namespace.
+pub(super) fn render_options(it: &Kustomization, cache: &Cache) -> Result<Options, BuildError> {
+    let namespace = &it.metadata.namespace;
+    let lookup = |kind: &str, name: &str| cache.value(&ObjectKey::new("", kind, namespace, name));
+    Ok(Options { marks_secrets: true, ..Options::of(it, &lookup)? })
+}

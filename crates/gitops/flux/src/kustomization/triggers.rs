@@ -1,0 +1,203 @@
+//! Finds the Kustomizations that a change affects, without reading all of them.
+//!
+//! After a commit to a large source they form a backlog, in the order of `turns`. A Kustomization
+//! leaves it early if anything but its source or its dependencies changes.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use kogge_api::flux::{Kustomization, KustomizationSpec};
+use kogge_engine::{
+    bindings,
+    cache::{Changed, Object},
+    links::Links,
+};
+use kogge_model::{ObjectKey, locks, well_known::KUSTOMIZATION_NAME};
+use serde::Deserialize;
+use tokio::{sync::OnceCell, time::Instant};
+
+use super::{
+    dependencies, is_kustomization, owner, source_of, spec,
+    turns::{Candidate, delays},
+};
+use crate::{
+    artifacts::{git::Git, sources::SourceFiles},
+    source,
+};
+
+/// Up to this many Kustomizations of a source all get a new revision at once.
+const FEW: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Triggers(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// The source, the dependencies, the ConfigMaps and the Secrets of each Kustomization.
+    references: Links,
+    /// The objects whose health a Kustomization waits for, and their bindings.
+    awaited: Links,
+    paths: BTreeMap<ObjectKey, String>,
+    backlog: BTreeMap<ObjectKey, Turn>,
+}
+
+struct Turn {
+    update: Arc<Update>,
+    since: Instant,
+    has_yielded: bool,
+}
+
+/// A change of a source's artifact.
+struct Update {
+    before: SourceFiles,
+    after: SourceFiles,
+    /// The first Kustomization that runs computes them.
+    delays: OnceCell<Delays>,
+}
+
+/// An instant, and the time from it to each turn.
+type Delays = (Instant, BTreeMap<ObjectKey, Duration>);
+
+impl Triggers {
+    /// Updates the indexes, and returns the Kustomizations to reconcile.
+    pub fn record(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        let (mut urgent, mut state) = (owners(change), locks::lock(&self.0));
+        urgent.extend(state.awaited.referrers(key).cloned());
+        let mut others: Vec<ObjectKey> = state.references.referrers(key).cloned().collect();
+        if is_kustomization(key) {
+            if changes_content(change) {
+                state.index(key, change.object.as_ref());
+                urgent.push(key.clone());
+            }
+        } else if key.group != source::GROUP {
+            urgent.append(&mut others);
+        } else if !others.is_empty() && !state.update_source(change, &others) {
+            others.clear();
+        }
+        for key in &urgent {
+            state.backlog.remove(key);
+        }
+        [urgent, others].concat()
+    }
+
+    /// Sets the objects whose every change triggers a Kustomization. Call it before they are read.
+    pub fn await_health(&self, me: &ObjectKey, objects: &[ObjectKey]) {
+        let keys = objects.iter().flat_map(|it| [it.clone(), bindings::key_for(it)]);
+        locks::lock(&self.0).awaited.set(me, keys.collect());
+    }
+
+    /// The time until the turn of a Kustomization in the backlog. `None` if it may run now.
+    pub async fn wait(&self, me: &ObjectKey, git: &Git) -> Option<Duration> {
+        let update = locks::lock(&self.0).backlog.get(me)?.update.clone();
+        let (start, delays) = update.delays.get_or_init(|| self.schedule(&update, git)).await;
+        let mut state = locks::lock(&self.0);
+        let is_first_call = !mem::replace(&mut state.backlog.get_mut(me)?.has_yielded, true);
+        let delay = delays.get(me).copied().unwrap_or_default();
+        let wait = delay.saturating_sub(start.elapsed());
+        // On a busy hub its turn may have passed, while more urgent keys are behind it in the queue.
+        if !wait.is_zero() || (is_first_call && !delay.is_zero()) {
+            return Some(wait);
+        }
+        state.backlog.remove(me);
+        None
+    }
+
+    async fn schedule(&self, update: &Arc<Update>, git: &Git) -> Delays {
+        let (git, compared) = (git.clone(), update.clone());
+        let changed = tokio::task::spawn_blocking(move || compared.changed_directories(&git));
+        let changed = changed.await.ok().flatten().unwrap_or_default();
+        let candidates = locks::lock(&self.0).candidates(update);
+        let delays = delays(&candidates, &changed);
+        (Instant::now(), delays)
+    }
+}
+
+impl State {
+    fn index(&mut self, key: &ObjectKey, object: Option<&Object>) {
+        /// Skips the status, which is most of the object.
+        #[derive(Deserialize)]
+        struct WithoutStatus {
+            spec: KustomizationSpec,
+        }
+        let read = object.and_then(|it| serde_json::from_slice(&it.bytes).ok());
+        let Some(WithoutStatus { spec }) = read else {
+            self.references.set(key, Vec::new());
+            self.awaited.set(key, Vec::new());
+            self.paths.remove(key);
+            return;
+        };
+        let mut it = Kustomization { spec, ..Kustomization::default() };
+        it.metadata.namespace.clone_from(&key.namespace);
+        let dependencies = it.spec.depends_on.iter().map(|on| dependencies::key(&it, on));
+        let references = dependencies.chain([source_of(&it)]).chain(spec::inputs(&it));
+        self.references.set(key, references.collect());
+        self.paths.insert(key.clone(), it.spec.path);
+    }
+
+    /// Returns whether the change of a source matters to its users. A request to fetch does not.
+    fn update_source(&mut self, change: &Changed, users: &[ObjectKey]) -> bool {
+        let read =
+            |it: &Option<Object>| Some(SourceFiles::read(&change.key, &it.as_ref()?.value()));
+        match (read(&change.previous), read(&change.object)) {
+            (before, after) if before == after => return false,
+            (Some(Ok(before)), Some(Ok(after))) if FEW < users.len() => {
+                self.add_to_backlog(Update { before, after, delays: OnceCell::new() }, users);
+            }
+            _ => {}
+        }
+        true
+    }
+
+    fn add_to_backlog(&mut self, update: Update, users: &[ObjectKey]) {
+        let (update, now) = (Arc::new(update), Instant::now());
+        for key in users {
+            let since = self.backlog.get(key).map_or(now, |it| it.since);
+            let turn = Turn { update: update.clone(), since, has_yielded: false };
+            self.backlog.insert(key.clone(), turn);
+        }
+    }
+
+    fn candidates(&self, update: &Arc<Update>) -> BTreeMap<ObjectKey, Candidate> {
+        let turns = self.backlog.iter().filter(|it| Arc::ptr_eq(&it.1.update, update));
+        let candidate = |(key, turn): (&ObjectKey, &Turn)| {
+            let references = self.references.targets(key).iter();
+            let dependencies = references.filter(|it| is_kustomization(it)).cloned().collect();
+            let path = self.paths.get(key).cloned().unwrap_or_default();
+            (key.clone(), Candidate { path, dependencies, since: turn.since })
+        };
+        turns.map(candidate).collect()
+    }
+}
+
+impl Update {
+    /// `None` if the hub no longer has the older revision. Blocks.
+    fn changed_directories(&self, git: &Git) -> Option<BTreeSet<String>> {
+        let (before, after) = (self.before.tree(git, "").ok()?, self.after.tree(git, "").ok()?);
+        after.changed_directories(&before).ok()
+    }
+}
+
+/// The first check parses neither object, and answers for most changes.
+fn changes_content(change: &Changed) -> bool {
+    !change.is_status_only() && change.changes_more_than_status()
+}
+
+/// The Kustomizations that an object belonged to, or belongs to.
+fn owners(change: &Changed) -> Vec<ObjectKey> {
+    // Most objects have no such label. Searching the bytes avoids parsing them.
+    let is_marked =
+        |it: &&Object| str::from_utf8(&it.bytes).is_ok_and(|it| it.contains(KUSTOMIZATION_NAME));
+    let objects = [change.object.as_ref(), change.previous.as_ref()];
+    let marked: Vec<&Object> = objects.into_iter().flatten().filter(is_marked).collect();
+    if marked.is_empty() || !changes_content(change) {
+        return Vec::new();
+    }
+    let mut keys: Vec<ObjectKey> = marked.into_iter().filter_map(|it| owner(&it.value())).collect();
+    keys.dedup();
+    keys
+}

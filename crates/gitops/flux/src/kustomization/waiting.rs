@@ -1,0 +1,156 @@
+//! Waits for dependencies and for the health of objects. A waiting Kustomization holds no worker:
+//! `triggers` starts its next attempt when one of them changes.
+
+use std::{sync::Arc, time::Duration};
+
+use kogge_api::{flux::Kustomization, reason};
+use kogge_client::{Error, Fault};
+use kogge_health::is_custom;
+use kogge_model::{ObjectKey, locks};
+use tokio::time::Instant;
+
+use super::{
+    KustomizationController,
+    apply::Done,
+    decide::{Attempt, Outcome, timeout},
+    dependencies::{self, Unmet},
+    health::{self, Health},
+};
+use crate::rules::{HealthRules, Observed};
+
+/// Health can also change with time alone, such as that of a pod that cannot be scheduled.
+const RECHECK: Duration = Duration::from_secs(10);
+/// The longest time for the CEL rules of all objects of one Kustomization.
+const RULES_TIME: Duration = Duration::from_secs(5);
+
+impl KustomizationController {
+    /// Returns the attempt that ends here, if a dependency is not ready.
+    pub(super) async fn await_dependencies(
+        &self,
+        it: &Kustomization,
+        revision: &str,
+    ) -> Result<(), Attempt> {
+        if it.spec.depends_on.is_empty() {
+            return Ok(());
+        }
+        let (cache, it, own) = (self.hub.cache.clone(), it.clone(), revision.to_owned());
+        let checked = blocking(move || dependencies::check(&it, &own, &|key| cache.value(key)));
+        let checked = checked.await.unwrap_or_else(|error| Err(Unmet::Waits(error.chain())));
+        checked.map_err(|unmet| match unmet {
+            Unmet::Waits(message) => {
+                Attempt::blocked(revision, reason::DEPENDENCY_NOT_READY, message)
+            }
+            Unmet::Invalid(message) => {
+                Attempt::failed(revision, reason::INVALID_CEL_EXPRESSION, message)
+            }
+        })
+    }
+
+    /// Checks the objects that have to be healthy.
+    pub(super) async fn await_health(
+        &self,
+        me: &ObjectKey,
+        it: &Kustomization,
+        (revision, done): (&str, &Done),
+        rules: Arc<HealthRules>,
+    ) -> Result<Attempt, Error> {
+        if self.hub.recovery.is_active() {
+            // Statuses do not change until the recovery ends, and the recovery waits for this
+            // Kustomization.
+            return Ok(Attempt::of(revision, Outcome::Applied { checked: false }));
+        }
+        let keys = if it.spec.wait { done.keys.clone() } else { self.listed(it).await? };
+        if !keys.is_empty() {
+            // The cache may still have the objects as they were before the apply, and healthy.
+            self.hub.revisions.reached_revision(done.written).await;
+        }
+        let found = self.assess(me, keys, rules).await?;
+        let mut waiting = locks::lock(&self.waiting);
+        let (has_failed, message) = match found {
+            Health::NotChecked | Health::Healthy => {
+                waiting.remove(me);
+                self.triggers.await_health(me, &[]);
+                let checked = found == Health::Healthy;
+                return Ok(Attempt::of(revision, Outcome::Applied { checked }));
+            }
+            Health::Failed(message) => (true, message),
+            Health::InProgress(message) => (false, message),
+        };
+        let begun = || (format!("{revision} {}", it.metadata.generation), Instant::now());
+        let since = waiting.entry(me.clone()).or_insert_with(begun);
+        if since.0 != begun().0 {
+            *since = begun();
+        }
+        let remaining = timeout(&it.spec).saturating_sub(since.1.elapsed());
+        if has_failed || remaining.is_zero() {
+            return Ok(Attempt::failed(revision, reason::HEALTH_CHECK_FAILED, message));
+        }
+        let recheck = Some(remaining.min(RECHECK));
+        Ok(Attempt { recheck, ..Attempt::of(revision, Outcome::Waiting(message)) })
+    }
+
+    /// The objects of `spec.healthChecks`, without a namespace if their kind has none.
+    async fn listed(&self, it: &Kustomization) -> Result<Vec<ObjectKey>, Error> {
+        let mut keys = health::listed(it);
+        for key in &mut keys {
+            match self.hub.client.resource_of_kind(&key.group, &key.kind).await {
+                Ok(resource) if !resource.namespaced => key.namespace.clear(),
+                Err(error) if !matches!(error.fault, Fault::NoSuchKind { .. }) => {
+                    return Err(error);
+                }
+                _ => {}
+            }
+        }
+        Ok(keys)
+    }
+
+    async fn assess(
+        &self,
+        me: &ObjectKey,
+        mut keys: Vec<ObjectKey>,
+        rules: Arc<HealthRules>,
+    ) -> Result<Health, Error> {
+        // A Kustomization that contains itself does not wait for itself.
+        keys.retain(|it| it != me);
+        if keys.is_empty() {
+            return Ok(Health::NotChecked);
+        }
+        self.triggers.await_health(me, &keys);
+        let (hub, started) = (self.hub.clone(), Instant::now());
+        let fleet = hub.fleet.health_rules();
+        let of = move |key: &ObjectKey| {
+            if !rules.covers(key) && is_custom(key) {
+                let seen = Observed::of(&hub, key);
+                return health::of_custom(key, seen.as_ref(), &fleet, (hub.now)());
+            }
+            if !rules.covers(key) {
+                return health::of(key, hub.cache.value(key).as_ref(), (hub.now)());
+            }
+            if RULES_TIME < started.elapsed() {
+                return Health::InProgress("spec.healthCheckExprs takes too long".to_owned());
+            }
+            health::by_rule(key, Observed::of(&hub, key).and_then(|it| rules.assess(&it)))
+        };
+        blocking(move || health::combine(keys.iter().map(of))).await
+    }
+}
+
+/// Compiles `spec.healthCheckExprs`.
+pub(super) async fn health_rules(it: &Kustomization) -> Result<Arc<HealthRules>, String> {
+    let rules = it.spec.health_check_exprs().map_err(|it| it.to_string())?;
+    if rules.is_empty() {
+        return Ok(Arc::default());
+    }
+    blocking(move || HealthRules::compile(&rules)).await.map_err(|it| it.chain())?.map(Arc::new)
+}
+
+/// A tenant's expressions may take seconds, which must not stop the hub's other tasks.
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Error> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| Error {
+        verb: "evaluate",
+        target: "the rules of a Kustomization".to_owned(),
+        fault: Fault::Server(error.to_string()),
+    })
+}

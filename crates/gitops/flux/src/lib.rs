@@ -1,0 +1,53 @@
+//! The controllers of Flux's kinds. They write to the hub's own API, and the hub places the result.
+//!
+//! Reading order: `source` and `charts` fetch into `artifacts`. `kustomization` and `release` apply
+//! them, with the rights of `tenancy` and the `rules` that both share. `notification` has webhooks
+//! and alerts. [`Fleet`] is all that they need of policies and clusters.
+//!
+//! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
+
+mod artifacts;
+mod charts;
+mod context;
+mod creations;
+pub mod kinds;
+mod kustomization;
+mod notification;
+mod release;
+mod rules;
+mod source;
+mod tenancy;
+
+use std::{path::PathBuf, sync::Arc};
+
+use kogge_engine::controllers::Starter;
+
+pub use self::{
+    artifacts::git::Git,
+    context::{Context, Copies, Fleet},
+    kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
+    notification::Webhooks,
+    rules::ignore::IgnoreRules,
+    source::{
+        API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController, Unsupported,
+    },
+    tenancy::{Tenancy, Tenants},
+};
+use self::{
+    charts::{ChartController, Charts, RepositoryController},
+    release::ReleaseController,
+};
+
+/// Starts all controllers. `charts` is the directory for indexes and archives of Helm charts.
+pub fn start(hub: Arc<Context>, git: Git, charts: PathBuf, start: &mut Starter<'_>) -> Webhooks {
+    let webhooks = notification::start(&hub, start);
+    let charts = Charts::new(hub.clone(), git.clone(), charts);
+    start.add(RepositoryController(charts.clone()));
+    start.add(ChartController(charts.clone()));
+    let queue = Arc::default();
+    let releases = ReleaseController::new(hub.clone(), git.clone(), charts, Arc::clone(&queue));
+    queue.get_or_init(|| start.add(releases));
+    start.add(SourceController::new(hub.clone(), git.clone()));
+    start.add(KustomizationController::new(hub, git));
+    webhooks
+}

@@ -1,0 +1,102 @@
+//! Flux's notification kinds: webhooks that come in, and notifications that go out. The crate
+//! `kogge_notify` holds their rules.
+//!
+//! Incoming: `receiver` gives each Receiver its path, and `webhooks` answers the requests to it.
+//! Outgoing: `router` matches events with Alerts, `outbox` queues them for each Provider, and
+//! `sender` makes the requests. `status` reports the faults of Alerts and Providers.
+
+mod outbox;
+mod receiver;
+mod router;
+mod sender;
+mod status;
+mod webhooks;
+
+use jiff::Timestamp;
+pub(crate) use kogge_api::flux::NOTIFICATION_GROUP as GROUP;
+use kogge_api::{Condition, condition, flux::ObjectSelector, reason, set_condition};
+use kogge_engine::{cache::Changed, controllers::Starter, runner::Controller as _};
+use kogge_fetch::SecretData;
+use kogge_model::{ObjectKey, object::secret_fields};
+use kogge_notify::namespace_of;
+use serde::de::DeserializeOwned;
+
+pub use self::webhooks::Webhooks;
+use self::{outbox::Outbox, receiver::ReceiverController, status::NotificationStatusController};
+use crate::{
+    context::{Context, Shared},
+    tenancy,
+};
+
+pub(crate) fn start(hub: &Shared, start: &mut Starter<'_>) -> Webhooks {
+    let (webhooks, outbox) = (Webhooks::new(hub.clone()), Outbox::default());
+    start.add(ReceiverController(webhooks.clone()));
+    let status =
+        start.add(NotificationStatusController { hub: hub.clone(), outbox: outbox.clone() });
+    if (start.runs)(NotificationStatusController::NAME) {
+        start.tasks.spawn(router::route(hub.clone(), hub.events.for_alerts(), outbox, status));
+    }
+    webhooks
+}
+
+/// Reads an object from the cache, unless its kind is left to Flux on the clusters.
+fn read<T: DeserializeOwned>(hub: &Context, key: &ObjectKey) -> Option<T> {
+    let object = hub.cache.get(key).filter(|_| !hub.is_left_to_clusters(key))?;
+    serde_json::from_slice(&object.bytes).ok()
+}
+
+fn secret(hub: &Context, namespace: &str, name: &str) -> Result<SecretData, String> {
+    let found = hub.cache.value(&ObjectKey::new("", "Secret", namespace, name));
+    found.map(|it| secret_fields(&it)).ok_or_else(|| format!("Secret {name} does not exist"))
+}
+
+/// Returns a sentence for each entry of `field` with a namespace that `own` may not refer to.
+fn denied<'a>(
+    hub: &Context,
+    own: &str,
+    field: &str,
+    selectors: impl Iterator<Item = &'a ObjectSelector>,
+) -> Vec<String> {
+    let namespaces = selectors.map(|it| namespace_of(it, own)).enumerate();
+    namespaces
+        .filter(|(_, to)| !hub.tenants.allows_reference(own, to))
+        .map(|(index, to)| {
+            format!("{field}[{index}].namespace: namespace {own} may not refer to namespace {to}")
+        })
+        .collect()
+}
+
+/// The objects of a kind that a change affects: the object itself, those beside a changed Secret or
+/// Provider, and all of them if the trust in namespaces changed.
+fn affected(hub: &Context, kind: &str, change: &Changed) -> Vec<ObjectKey> {
+    let key = &change.key;
+    let all = || hub.cache.all(GROUP, kind).into_iter().map(|it| it.0);
+    match (key.group.as_str(), key.kind.as_str(), kind) {
+        (GROUP, changed, _) if changed == kind => vec![key.clone()],
+        ("", "Secret", "Provider" | "Receiver") | (GROUP, "Provider", "Alert") => {
+            all().filter(|it| it.namespace == key.namespace).collect()
+        }
+        _ if tenancy::is_trust_list(key) => all().collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Sets the condition `Unsupported`, or removes it if there are no messages.
+fn report_unsupported(
+    all: &mut Vec<Condition>,
+    messages: &[String],
+    generation: i64,
+    now: Timestamp,
+) {
+    if messages.is_empty() {
+        all.retain(|it| it.kind != condition::UNSUPPORTED);
+        return;
+    }
+    let it = Condition::new(
+        condition::UNSUPPORTED,
+        true,
+        reason::FIELDS_NOT_SUPPORTED,
+        messages.join("; "),
+    );
+    set_condition(all, it.observed(generation), now);
+}

@@ -1,0 +1,233 @@
+//! Sends the notifications of a Provider one after the other, and retries those that fail.
+//!
+//! Errors have the service's reason without the secrets of the Provider, which a response may repeat.
+
+use std::{sync::Arc, time::Duration};
+
+use http::StatusCode;
+use kogge_api::{
+    Condition, LocalReference, condition,
+    flux::{Alert, Provider},
+};
+use kogge_engine::{events::Event, runner::Handle};
+use kogge_fetch::{Client, Options, Proxy, Retry, SecretData, Tls};
+use kogge_model::{ObjectKey, duration};
+use kogge_notify::provider::{Destination, Notification, Request, Service};
+use tokio::time::Instant;
+
+use super::{GROUP, Outbox, outbox::Delivery, read, secret};
+use crate::context::{Context, Shared};
+
+/// The default of `spec.timeout`, as in Flux.
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The limits of `spec.timeout`. A request that hangs holds a thread and its Provider's queue, also
+/// after the Provider is mended or deleted.
+const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
+const LONGEST_TIMEOUT: Duration = Duration::from_mins(5);
+
+const RETRIES: usize = 5;
+
+/// The time between two checks whether a waiting Provider has changed.
+const CHANGE_CHECK: Duration = Duration::from_secs(5);
+
+const LARGEST_RESPONSE: u64 = 1 << 20;
+
+const FAILED: &str = "NotificationDispatchFailed";
+
+#[derive(Clone)]
+pub(super) struct Sender {
+    pub hub: Shared,
+    pub outbox: Outbox,
+    /// The queue of the controller that writes the Providers' status.
+    pub status: Handle,
+}
+
+struct Failure {
+    message: String,
+    /// `None` if a retry cannot help.
+    retry: Option<Retry>,
+}
+
+impl From<String> for Failure {
+    fn from(message: String) -> Self {
+        Self { message, retry: None }
+    }
+}
+
+impl Sender {
+    /// Returns when the Provider's queue is empty.
+    pub async fn drain(self, provider: ObjectKey) {
+        while let Some((delivery, dropped)) = self.outbox.pop(&provider) {
+            if 0 < dropped {
+                self.warn(
+                    &provider,
+                    format!("dropped {dropped} notifications: too many were waiting"),
+                );
+            }
+            let delivery = Arc::new(delivery);
+            if let Err(error) = self.deliver(&provider, &delivery).await {
+                let subject = delivery.event.subject();
+                let message = format!("could not send a notification for {subject}: {error}");
+                self.warn(&alert_key(&delivery.filter.alert), message);
+            }
+        }
+    }
+
+    async fn deliver(&self, key: &ObjectKey, delivery: &Arc<Delivery>) -> Result<(), String> {
+        let (mut retries, mut lasted) = (0..RETRIES, Duration::from_secs(1));
+        // Each try reads the objects again, since a user may have mended or suspended them.
+        while let Some(provider) = read::<Provider>(&self.hub, key).filter(|it| !it.spec.suspend)
+            && read::<Alert>(&self.hub, &alert_key(&delivery.filter.alert))
+                .is_some_and(|it| !it.spec.suspend)
+        {
+            let generation = provider.metadata.generation;
+            let version = self.version(key);
+            let result = self.try_once(provider, delivery.clone()).await;
+            let condition = match &result {
+                Ok(()) => Condition::new(
+                    condition::DELIVERED,
+                    true,
+                    "Succeeded",
+                    "the last notification arrived",
+                ),
+                Err(failure) => {
+                    Condition::new(condition::DELIVERED, false, FAILED, failure.message.as_str())
+                }
+            };
+            if self.outbox.record(key, &condition.observed(generation)) {
+                self.status.enqueue(key.clone());
+            }
+            let Err(failure) = result else { break };
+            let (retry, _) = failure.retry.zip(retries.next()).ok_or(failure.message)?;
+            let wait = retry.wait(lasted, Duration::MAX, (key, (self.hub.now)()));
+            lasted += lasted;
+            self.pause(key, version, wait).await;
+        }
+        Ok(())
+    }
+
+    /// The generation of a Provider, and the revision of its Secret.
+    fn version(&self, key: &ObjectKey) -> Option<(i64, Option<u64>)> {
+        let it = read::<Provider>(&self.hub, key)?;
+        let secret =
+            it.spec.secret_ref.map(|it| ObjectKey::new("", "Secret", &key.namespace, &it.name));
+        Some((
+            it.metadata.generation,
+            secret.and_then(|it| Some(self.hub.cache.get(&it)?.revision)),
+        ))
+    }
+
+    /// A rate limit may last an hour, so a change of the Provider or of its Secret ends the wait.
+    async fn pause(&self, key: &ObjectKey, version: Option<(i64, Option<u64>)>, wait: Duration) {
+        let end = Instant::now() + wait;
+        while Instant::now() < end && self.version(key) == version {
+            tokio::time::sleep_until(end.min(Instant::now() + CHANGE_CHECK)).await;
+        }
+    }
+
+    async fn try_once(&self, provider: Provider, delivery: Arc<Delivery>) -> Result<(), Failure> {
+        let permits = self.outbox.permits(&provider.metadata.namespace);
+        let _permit = permits.acquire().await;
+        let connection = Connection::of(&self.hub, provider)?;
+        let sent = tokio::task::spawn_blocking(move || connection.send(&delivery)).await;
+        sent.map_err(|it| it.to_string())?
+    }
+
+    fn warn(&self, about: &ObjectKey, message: String) {
+        tracing::warn!(target: "kogge_hub::controllers::notification::sender", object = %about, error = message, "a notification is lost");
+        if let Some(object) = self.hub.cache.value(about) {
+            self.hub.events.record(Event::about(&object, true, FAILED, message));
+        }
+    }
+}
+
+fn alert_key(alert: &Alert) -> ObjectKey {
+    ObjectKey::new(GROUP, "Alert", &alert.metadata.namespace, &alert.metadata.name)
+}
+
+/// The type of a Provider. `None` if it is missing, suspended or unsupported.
+pub(super) fn service(hub: &Context, provider: &ObjectKey) -> Option<Service> {
+    let spec = read::<Provider>(hub, provider)?.spec;
+    Service::of(&spec.kind).filter(|_| !spec.suspend)
+}
+
+/// A Provider with the contents of its Secrets. It has not connected yet.
+pub(super) struct Connection {
+    destination: Destination,
+    client: Client,
+}
+
+impl Connection {
+    /// The error names the fault in the Provider or in a Secret.
+    pub fn of(hub: &Context, provider: Provider) -> Result<Self, String> {
+        let (namespace, spec) = (&provider.metadata.namespace, &provider.spec);
+        let read = |it: &Option<LocalReference>| {
+            it.as_ref().map(|it| secret(hub, namespace, &it.name)).transpose()
+        };
+        let fields = read(&spec.secret_ref)?.unwrap_or_default();
+        let is_git = Service::of(&spec.kind).is_some_and(Service::sets_status);
+        let certificates = read(&spec.cert_secret_ref)?;
+        let tls = certificates.as_ref().or(is_git.then_some(&fields)).map(Tls::from_secret);
+        let proxy = proxy(read(&spec.proxy_secret_ref)?.as_ref(), &fields, &spec.proxy);
+        let timeout = spec.timeout.as_deref().and_then(duration::parse_go).unwrap_or(TIMEOUT);
+        let options = Options {
+            timeout: timeout.clamp(SHORTEST_TIMEOUT, LONGEST_TIMEOUT),
+            tls: tls.transpose().map_err(|it| it.reason())?.unwrap_or_default(),
+            proxy: proxy.transpose().map_err(|it| it.reason())?,
+            ..Options::new(hub.tenants.access(namespace))
+        };
+        let client = Client::new(&options).map_err(|it| it.reason())?;
+        Ok(Self { destination: Destination::new(provider, &fields)?, client })
+    }
+
+    /// Blocks.
+    fn send(&self, delivery: &Delivery) -> Result<(), Failure> {
+        let alert = &delivery.filter.alert;
+        match self.destination.notification(&delivery.event.for_alert(&alert.spec), alert)? {
+            Notification::Message(request) => {
+                let refusal = self.destination.refusal(&self.request(&request)?);
+                refusal.map_or(Ok(()), |it| Err(it.into()))
+            }
+            Notification::CommitStatus(status) if status.is_set(&self.request(&status.list)?) => {
+                Ok(())
+            }
+            Notification::CommitStatus(status) => self.request(&status.create).map(drop),
+        }
+    }
+
+    /// Returns the body of a successful response.
+    fn request(&self, it: &Request) -> Result<Vec<u8>, Failure> {
+        let method = if it.body.is_some() { "POST" } else { "GET" };
+        let headers: Vec<(&str, &str)> = it.headers.iter().map(|it| (&*it.0, &*it.1)).collect();
+        let response = self.client.send_to_server(method, &it.url, &headers, it.body.as_deref());
+        let response = response.map_err(|error| Failure {
+            message: format!("the request failed: {}", self.destination.redact(&error.reason())),
+            retry: Some(Retry::Soon),
+        })?;
+        let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::BAD_GATEWAY);
+        if status.is_success() {
+            // The notification has arrived, also if the response ends early.
+            return Ok(response.bytes(LARGEST_RESPONSE).unwrap_or_default());
+        }
+        // GitLab answers 409 while it updates another status of the commit.
+        let may_pass = status.is_server_error() || status == StatusCode::CONFLICT;
+        let retry = Some(response.retry()).filter(|it| may_pass || matches!(it, Retry::After(_)));
+        let reason =
+            response.explanation().map(|it| format!(": {}", self.destination.redact_response(&it)));
+        let message = format!("the server responded with {status}{}", reason.unwrap_or_default());
+        Err(Failure { message, retry })
+    }
+}
+
+/// The proxy of `proxySecretRef`, else of the key `proxy` of the Provider's Secret, else of
+/// `spec.proxy`.
+fn proxy(
+    own: Option<&SecretData>,
+    fields: &SecretData,
+    given: &str,
+) -> Option<kogge_fetch::Result<Proxy>> {
+    let address = fields.get("proxy").map_or(given.into(), |it| String::from_utf8_lossy(it));
+    let older = || (!address.is_empty()).then(|| Proxy::new(address.trim(), None));
+    own.map(Proxy::from_secret).or_else(older)
+}

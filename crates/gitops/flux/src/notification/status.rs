@@ -1,0 +1,97 @@
+//! Reports the faults of Alerts in their condition `Valid`, and those of Providers in `Delivered`.
+
+use kogge_api::{
+    Condition, ConditionStatus, condition, find_condition,
+    flux::{Alert, NotificationStatus, Provider},
+    set_condition,
+};
+use kogge_client::Error;
+use kogge_engine::{
+    cache::Changed,
+    runner::{Controller, Requeue},
+};
+use kogge_model::ObjectKey;
+use kogge_notify::{Filter, unsupported};
+use serde_json::{Value, json};
+
+use super::{GROUP, Outbox, affected, denied, read, report_unsupported, sender::Connection};
+use crate::context::Shared;
+
+const API_VERSION: &str = "notification.toolkit.fluxcd.io/v1beta3";
+const INVALID: &str = "InvalidConfig";
+
+pub(crate) struct NotificationStatusController {
+    pub hub: Shared,
+    pub outbox: Outbox,
+}
+
+impl NotificationStatusController {
+    fn valid(&self, alert: Alert) -> Condition {
+        let (namespace, spec) = (&alert.metadata.namespace, &alert.spec);
+        let mut faults =
+            denied(&self.hub, namespace, "spec.eventSources", spec.event_sources.iter());
+        let name = &spec.provider_ref.name;
+        if read::<Provider>(&self.hub, &ObjectKey::new(GROUP, "Provider", namespace, name))
+            .is_none()
+        {
+            faults.push(format!("spec.providerRef: Provider {name} does not exist"));
+        }
+        faults.extend(Filter::compile(alert).faults);
+        if faults.is_empty() {
+            return Condition::new("Valid", true, "Succeeded", "the Alert has no faults");
+        }
+        Condition::new("Valid", false, INVALID, faults.join("; "))
+    }
+
+    fn delivered(&self, key: &ObjectKey, provider: Provider) -> Condition {
+        let generation = Some(provider.metadata.generation);
+        // The stored result counts after a restart.
+        let stored = find_condition(&provider.status.conditions, condition::DELIVERED).cloned();
+        if let Err(fault) = Connection::of(&self.hub, provider) {
+            self.outbox.forget_result(key);
+            return Condition::new(condition::DELIVERED, false, INVALID, fault);
+        }
+        let last = self.outbox.result(key).or(stored);
+        last.filter(|it| it.reason != INVALID && it.observed_generation == generation)
+            .unwrap_or_else(|| {
+                Condition::new(
+                    condition::DELIVERED,
+                    ConditionStatus::Unknown,
+                    "NoEvents",
+                    "nothing was sent yet",
+                )
+            })
+    }
+
+    fn status(&self, key: &ObjectKey) -> Option<NotificationStatus> {
+        let object: Value = read(&self.hub, key)?;
+        let (mut status, generation, condition) = if key.kind == "Alert" {
+            let it: Alert = read(&self.hub, key)?;
+            (it.status.clone(), it.metadata.generation, self.valid(it))
+        } else {
+            let it: Provider = read(&self.hub, key)?;
+            (it.status.clone(), it.metadata.generation, self.delivered(key, it))
+        };
+        let (conditions, now) = (&mut status.conditions, (self.hub.now)());
+        set_condition(conditions, condition.observed(generation), now);
+        report_unsupported(conditions, &unsupported(&key.kind, &object["spec"]), generation, now);
+        Some(status)
+    }
+}
+
+impl Controller for NotificationStatusController {
+    const NAME: &'static str = "notification";
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        ["Alert", "Provider"].map(|kind| affected(&self.hub, kind, change)).concat()
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let Some(status) = self.status(key) else {
+            self.outbox.forget_result(key);
+            return Ok(None);
+        };
+        self.hub.replace_status(API_VERSION, key, &json!(status)).await?;
+        Ok(None)
+    }
+}

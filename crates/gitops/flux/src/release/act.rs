@@ -1,0 +1,174 @@
+//! Applies a plan: writes its status, and performs its action or starts Helm for it.
+
+use std::sync::Arc;
+
+use kogge_engine::runner::Requeue;
+use kogge_model::{ObjectKey, Resource, object};
+use kogge_release::{
+    Action, Finished, Obstacle, Plan, Storage, Stored, crds,
+    helm::{self, Job, Judge, Program, Readiness},
+    next_check, origin_labels,
+};
+use kogge_sync::health::State;
+use serde_json::Value;
+
+use super::{ReleaseController, Stop, Subject, chart::Origin, inputs::Inputs, objects};
+use crate::{
+    context::Shared,
+    rules::{HealthRules, Observed},
+};
+
+impl ReleaseController {
+    /// `inputs` is `None` for a HelmRelease that is being deleted.
+    pub(super) async fn apply(
+        &self,
+        subject: &mut Subject,
+        plan: Plan,
+        inputs: Option<Inputs>,
+        storage: &Storage,
+    ) -> Result<Requeue, Stop> {
+        if let Some(Action::Rollback(version)) = plan.action {
+            self.check_rollback(subject, version).await?;
+        }
+        let program = match plan.action.filter(|it| it.needs_helm()) {
+            Some(_) => {
+                Some(self.runs.program().await.map_err(|it| Obstacle::new("HelmMissing", it))?)
+            }
+            None => None,
+        };
+        self.write(subject, &plan).await?;
+        subject.it.status = plan.status;
+        let Some(action) = plan.action else {
+            return Ok(Some(next_check(&subject.it, plan.wait, (self.hub.now)())));
+        };
+        let wanted = inputs.as_ref().map(|it| it.wanted.clone()).unwrap_or_default();
+        let mut done = Finished::new(action, wanted, storage);
+        if let Some(program) = program {
+            self.start_helm(subject, program, done, inputs, storage).await;
+            return Ok(None);
+        }
+        done.result = match (action, &storage.latest, &inputs) {
+            (Action::Leave, ..) => Ok(Vec::new()),
+            (Action::TakeOver, Some(stored), _) => self.create_missing(subject, stored).await,
+            (Action::CorrectDrift, Some(stored), Some(inputs)) => {
+                self.drift(subject, stored, &inputs.ignored, true).await
+            }
+            _ => self.unlock(subject).await.map(|()| Vec::new()).map_err(|it| it.chain()),
+        };
+        self.record(subject, &done).await
+    }
+
+    async fn unlock(&self, subject: &Subject) -> Result<(), kogge_client::Error> {
+        let Some(secret) = Storage::unlocked(&self.secrets(subject).await?) else { return Ok(()) };
+        let secret = objects::typed(secret, &Resource::secrets());
+        subject.client.update(&Resource::secrets(), &secret).await.map(drop)
+    }
+
+    async fn start_helm(
+        &self,
+        subject: &Subject,
+        program: Program,
+        done: Finished,
+        inputs: Option<Inputs>,
+        storage: &Storage,
+    ) {
+        let (origin, secrets, health) = match inputs {
+            Some(it) => (Some(it.origin), it.secrets, it.health),
+            None => Default::default(),
+        };
+        let request = kogge_apiserver::request_id::generate();
+        tracing::info!(target: "kogge_hub::controllers::release::act", object = %subject.key, request = &*request, "queued a run of helm");
+        let is_uninstall = matches!(done.action, Action::Uninstall | Action::UninstallFailed);
+        let (is_shared, keeps_objects) =
+            self.shared(subject, storage.latest.as_ref(), is_uninstall);
+        let mut release = subject.it.clone();
+        // Helm would wait for the end of the objects that stay.
+        release.spec.uninstall.disable_wait |= keeps_objects;
+        let job = Job {
+            release,
+            is_shared,
+            action: done.action,
+            wanted: done.wanted.clone(),
+            chart: Vec::new(),
+            was_applied_on_server: self.was_applied_on_server(subject, done.action, storage).await,
+            is_recovering: self.hub.recovery.is_active(),
+            access: self.hub.tenants.access(&subject.key.namespace),
+            client: subject.client.for_request(Some(&request)),
+            judge: self.judge(health),
+            guard: self.guard(subject),
+        };
+        let hub = self.hub.clone();
+        self.runs.start(&subject.key, &subject.it, done, move |rendering| async move {
+            let run = async {
+                let job = prepare(&hub, job, origin).await?;
+                helm::run(&program, &job, || drop(rendering)).await
+            };
+            run.await.map_err(|error| helm::shortened(secrets.hide(&error)))
+        });
+    }
+
+    /// The method of the revision that an action builds on.
+    async fn was_applied_on_server(
+        &self,
+        subject: &Subject,
+        action: Action,
+        storage: &Storage,
+    ) -> bool {
+        let Action::Rollback(version) = action else {
+            return storage.latest.as_ref().is_some_and(|it| it.is_applied_on_server);
+        };
+        self.revision(subject, version)
+            .await
+            .ok()
+            .flatten()
+            .is_some_and(|it| it.is_applied_on_server)
+    }
+
+    pub(super) async fn revision(
+        &self,
+        subject: &Subject,
+        version: i64,
+    ) -> Result<Option<Stored>, kogge_client::Error> {
+        let mut secrets = self.secrets(subject).await?;
+        secrets.retain(|it| object::label(it, "version") == Some(&version.to_string()));
+        Ok(Storage::of(&secrets).ok().and_then(|it| it.latest))
+    }
+
+    /// Applies `healthCheckExprs` to an object and its copies on the clusters.
+    fn judge(&self, rules: HealthRules) -> Judge {
+        let hub = self.hub.clone();
+        Arc::new(move |it: &Value| {
+            let key = Some(ObjectKey::of(it)).filter(|it| rules.covers(it))?;
+            // The cache may be behind the watch.
+            let copies = Observed::of(&hub, &key).map(|it| it.copies).unwrap_or_default();
+            let health = rules.assess(&Observed { template: it.clone(), copies })?;
+            Some(match health.state {
+                State::Current => Readiness::Ready,
+                State::Failed => Readiness::Failed(health.message),
+                _ => Readiness::InProgress(health.message),
+            })
+        })
+    }
+}
+
+/// Adds the chart to an install or an upgrade, and applies its CustomResourceDefinitions.
+async fn prepare(hub: &Shared, mut job: Job, origin: Option<Origin>) -> Result<Job, String> {
+    let (options, origin) = match (job.action, origin) {
+        (Action::Install, Some(origin)) => (&job.release.spec.install, origin),
+        (Action::Upgrade, Some(origin)) => (&job.release.spec.upgrade, origin),
+        _ => return Ok(job),
+    };
+    let policy = crds::Policy::of(options);
+    job.chart = origin.archive().await.map_err(|why| format!("could not load the chart: {why}"))?;
+    if policy == crds::Policy::Skip {
+        return Ok(job);
+    }
+    let search = tokio::task::spawn_blocking(|| {
+        let found = crds::of(&job.chart, &job.wanted.values, &origin_labels(&job.release));
+        (job, found)
+    });
+    let (job, found) = search.await.map_err(|it| it.to_string())?;
+    let applied = objects::apply_definitions(hub, &job.client, found?, policy).await;
+    applied.map_err(|it| format!("failed to apply CustomResourceDefinitions: {}", it.chain()))?;
+    Ok(job)
+}

@@ -1,0 +1,242 @@
+//! The chart of a HelmRelease: its own HelmChart, another one, or an OCIRepository.
+
+use std::fmt::Display;
+
+use kogge_api::{
+    condition, find_condition,
+    flux::{Artifact, HelmChart, HelmRelease},
+    reason,
+};
+use kogge_charts::Chart;
+use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_model::{ObjectKey, chain, object};
+use kogge_release::{ChartVersion, Obstacle, origin, origin_labels};
+use serde_json::{Value, json};
+
+use super::{ReleaseController, Stop, key_of};
+use crate::{
+    artifacts::{git::Git, sources::SourceFiles},
+    charts::Charts,
+    source,
+};
+
+const HELM_CHART: &str = "HelmChart";
+const API_VERSION: &str = "source.toolkit.fluxcd.io/v1";
+/// The field manager of the HelmCharts that the hub creates.
+const MANAGER: &str = "kogge-release";
+
+/// The place of a chart's files.
+pub(super) enum Origin {
+    HelmChart(Charts, ObjectKey, Artifact),
+    /// The chart gets this version.
+    Artifact(Git, SourceFiles, String),
+}
+
+impl Origin {
+    /// The packed chart.
+    pub async fn archive(self) -> Result<Vec<u8>, String> {
+        match self {
+            Self::HelmChart(charts, key, artifact) => charts.archive(&key, &artifact).await,
+            Self::Artifact(git, snapshot, version) => {
+                let packed = move |mut chart: Chart| {
+                    chart.set_version(&version);
+                    chart.to_archive()
+                };
+                with_chart(git, snapshot, packed).await
+            }
+        }
+    }
+}
+
+async fn with_chart<T: Send + 'static>(
+    git: Git,
+    snapshot: SourceFiles,
+    read: impl FnOnce(Chart) -> T + Send + 'static,
+) -> Result<T, String> {
+    let task = tokio::task::spawn_blocking(move || {
+        let archive = snapshot.archive(&git).map_err(|it| it.to_string())?;
+        Chart::from_archive(archive.as_slice()).map(read).map_err(|it| chain(&it))
+    });
+    task.await.map_err(|it| it.to_string())?
+}
+
+/// The HelmChart or OCIRepository with the chart.
+pub(super) fn source_of(it: &HelmRelease) -> Option<ObjectKey> {
+    let (home, name) = (&it.metadata.namespace, &it.metadata.name);
+    if let Some(template) = &it.spec.chart {
+        let namespace = template.spec.source_ref.namespace.as_ref().unwrap_or(home);
+        return Some(ObjectKey::new(
+            source::GROUP,
+            HELM_CHART,
+            namespace,
+            &format!("{home}-{name}"),
+        ));
+    }
+    let reference = it.spec.chart_ref.as_ref()?;
+    let namespace = reference.namespace.as_ref().unwrap_or(home);
+    Some(ObjectKey::new(source::GROUP, &reference.kind, namespace, &reference.name))
+}
+
+fn path(key: &ObjectKey) -> String {
+    format!("{}/{}", key.namespace, key.name)
+}
+
+fn failed(message: String) -> Obstacle {
+    Obstacle::new(reason::ARTIFACT_FAILED, message)
+}
+
+fn unloadable(why: impl Display) -> Obstacle {
+    failed(format!("Could not load chart: {why}"))
+}
+
+fn no_source() -> Obstacle {
+    failed("spec.chart or spec.chartRef must be set".into())
+}
+
+/// Returns why the status of a source has no chart for its present spec.
+fn not_ready(source: &Value) -> Option<String> {
+    let conditions = serde_json::from_value(source["status"]["conditions"].clone());
+    let conditions: Vec<_> = conditions.unwrap_or_default();
+    let failure =
+        find_condition(&conditions, condition::READY).filter(|it| it.status == false.into());
+    let is_current = source["metadata"]["generation"] == source["status"]["observedGeneration"];
+    let is_stalled =
+        find_condition(&conditions, condition::STALLED).is_some_and(kogge_api::Condition::is_true);
+    (!is_current || is_stalled || source["status"]["artifact"].is_null()).then(|| {
+        failure
+            .map_or("latest generation of object has not been reconciled", |it| &it.message)
+            .into()
+    })
+}
+
+impl ReleaseController {
+    /// Creates or updates the HelmChart of `spec.chart`, and deletes an earlier one.
+    pub(super) async fn apply_chart(&self, it: &mut HelmRelease) -> Result<(), Stop> {
+        let key = source_of(it).ok_or_else(no_source)?;
+        let home = &it.metadata.namespace;
+        if !self.hub.tenants.allows_reference(home, &key.namespace) {
+            let message = format!(
+                "the chart's source in namespace {} cannot be used from namespace {home}: the hub \
+                 blocks references to other namespaces; create the source in namespace {home}, or \
+                 start the hub with --no-cross-namespace-refs=false",
+                key.namespace
+            );
+            return Err(Obstacle::new(reason::ACCESS_DENIED, message).into());
+        }
+        if self.hub.is_left_to_clusters(&key) {
+            return Err(failed(format!(
+                "the hub leaves each {} to Flux on its clusters",
+                key.kind
+            ))
+            .into());
+        }
+        if it.spec.chart.is_none() || it.status.helm_chart != path(&key) {
+            self.delete_chart(it).await?;
+            it.status.helm_chart.clear();
+        }
+        let Some(chart) = helm_chart(it, &key) else { return Ok(()) };
+        self.check_owner(it, &key)?;
+        let resource = self.hub.resource(API_VERSION, HELM_CHART).await?;
+        let options = Apply { manager: MANAGER, force: true, dry_run: false };
+        let written = self.hub.client.apply(&resource, &chart, options).await;
+        let written = written.map_err(|it| failed(it.chain()))?;
+        self.hub.revisions.reached(&written).await;
+        it.status.helm_chart = path(&key);
+        Ok(())
+    }
+
+    /// Deletes the HelmChart that the hub has created. Users may be able to write the status that
+    /// names it, so its labels decide.
+    pub(super) async fn delete_chart(&self, it: &HelmRelease) -> Result<(), Error> {
+        let Some((namespace, name)) = it.status.helm_chart.split_once('/') else { return Ok(()) };
+        let live =
+            self.hub.cache.value(&ObjectKey::new(source::GROUP, HELM_CHART, namespace, name));
+        let is_own =
+            |live: &Value| origin(live) == Some((&it.metadata.namespace, &it.metadata.name));
+        let Some(live) = live.filter(is_own) else { return Ok(()) };
+        let resource = self.hub.resource(API_VERSION, HELM_CHART).await?;
+        let options = DeleteOptions { uid: Some(object::uid(&live).into()), ..Default::default() };
+        match self.hub.client.delete(&resource, namespace, name, &options).await {
+            Err(error) if error.is_not_found() => Ok(()),
+            other => other,
+        }
+    }
+
+    pub(super) async fn chart(&self, it: &HelmRelease) -> Result<(ChartVersion, Origin), Obstacle> {
+        let key = source_of(it).ok_or_else(no_source)?;
+        let name = format!("{} '{}'", key.kind, path(&key));
+        let missing = || failed(format!("could not get Source object: {name} does not exist"));
+        let source = self.hub.cache.value(&key).ok_or_else(missing)?;
+        let waits = |why: String| {
+            Obstacle::new(reason::SOURCE_NOT_READY, format!("{name} is not ready: {why}"))
+        };
+        if let Some(why) = not_ready(&source) {
+            return Err(waits(why));
+        }
+        if key.kind == HELM_CHART {
+            let status = serde_json::from_value::<HelmChart>(source).unwrap_or_default().status;
+            let artifact = status.artifact.unwrap_or_default();
+            let named = (status.observed_chart_name, artifact.revision.clone());
+            let latest = it.status.history.first();
+            // A repository's index may differ from Chart.yaml, which Helm stores. With the index's
+            // name, the hub would uninstall and install without end.
+            let (name, version) = if latest
+                .is_some_and(|it| (&it.chart_name, &it.chart_version) == (&named.0, &named.1))
+            {
+                named
+            } else {
+                self.read_name(&key, &artifact).await.map_err(unloadable)?
+            };
+            let chart = ChartVersion { name, version, oci_digest: String::new() };
+            return Ok((chart, Origin::HelmChart(self.charts.clone(), key, artifact)));
+        }
+        let snapshot = SourceFiles::read(&key, &source).map_err(|it| waits(it.to_string()))?;
+        let revision = snapshot.artifact.revision.clone();
+        let version =
+            move |it: Chart| ChartVersion::of_artifact(it.name(), it.version(), &revision);
+        let chart = with_chart(self.git.clone(), snapshot.clone(), version).await;
+        let chart = chart.map_err(unloadable)?;
+        let chart = chart.map_err(|why| Obstacle::new("ChartMutateError", why))?;
+        let origin = Origin::Artifact(self.git.clone(), snapshot, chart.version.clone());
+        Ok((chart, origin))
+    }
+
+    /// The name and the version in the Chart.yaml of a HelmChart's archive.
+    async fn read_name(
+        &self,
+        key: &ObjectKey,
+        artifact: &Artifact,
+    ) -> Result<(String, String), String> {
+        let archive = self.charts.archive(key, artifact).await?;
+        let read = tokio::task::spawn_blocking(move || Chart::from_archive(archive.as_slice()));
+        let chart = read.await.map_err(|it| it.to_string())?.map_err(|it| chain(&it))?;
+        Ok((chart.name().to_owned(), chart.version().to_owned()))
+    }
+
+    /// The names `a/b-c` and `a-b/c` give the same HelmChart. Neither may choose the other's chart.
+    fn check_owner(&self, it: &HelmRelease, key: &ObjectKey) -> Result<(), Obstacle> {
+        let live = self.hub.cache.value(key).unwrap_or_default();
+        let is_other = |owner: &(&str, &str)| {
+            *owner != (&it.metadata.namespace, &it.metadata.name)
+                && self.hub.cache.get(&key_of(owner.0, owner.1)).is_some()
+        };
+        let Some((namespace, name)) = origin(&live).filter(is_other) else { return Ok(()) };
+        Err(failed(format!(
+            "HelmChart '{}' belongs to HelmRelease {namespace}/{name}; rename this HelmRelease",
+            path(key)
+        )))
+    }
+}
+
+/// The HelmChart of `spec.chart`.
+fn helm_chart(it: &HelmRelease, key: &ObjectKey) -> Option<Value> {
+    let template = it.spec.chart.clone()?;
+    let (mut metadata, mut spec, source) =
+        (template.metadata, template.spec.rest, template.spec.source_ref);
+    metadata.labels.extend(origin_labels(it));
+    spec.insert("sourceRef".into(), json!({"kind": source.kind, "name": source.name}));
+    spec.entry("interval").or_insert_with(|| it.spec.interval.clone().into());
+    Some(json!({"apiVersion": API_VERSION, "kind": HELM_CHART, "spec": spec,
+        "metadata": {"name": key.name, "namespace": key.namespace,
+            "labels": metadata.labels, "annotations": metadata.annotations}}))
+}

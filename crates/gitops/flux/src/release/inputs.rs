@@ -1,0 +1,138 @@
+//! Checks the prerequisites of a HelmRelease, and gathers its chart, its values and its rules.
+
+use kogge_api::{
+    Condition, condition, find_condition,
+    flux::{Dependency, HelmRelease},
+    reason,
+};
+use kogge_cel::Expression;
+use kogge_model::{ObjectKey, Resource, object};
+use kogge_release::{
+    GROUP, Obstacle, Target, Wanted,
+    values::{self, Composed, Secrets},
+};
+use serde_json::Value;
+
+use super::{KIND, ReleaseController, Stop, Subject, chart::Origin, key_of};
+use crate::{
+    rules::{HealthRules, IgnoreRules},
+    source::Unsupported,
+    tenancy::{self, Action, Identity},
+};
+
+pub(super) struct Inputs {
+    pub wanted: Wanted,
+    pub origin: Origin,
+    pub secrets: Secrets,
+    pub health: HealthRules,
+    pub ignored: IgnoreRules,
+}
+
+pub(super) fn dependencies(it: &HelmRelease) -> impl Iterator<Item = (ObjectKey, &Dependency)> {
+    it.spec.depends_on.iter().map(|dependency| {
+        let reference = &dependency.reference;
+        let namespace = reference.namespace.as_deref().unwrap_or(&it.metadata.namespace);
+        (key_of(namespace, &reference.name), dependency)
+    })
+}
+
+impl ReleaseController {
+    pub(super) async fn inputs(&self, subject: &mut Subject) -> Result<Inputs, Stop> {
+        if let Some(refusal) = Unsupported::of(KIND, &subject.object["spec"]).refusal() {
+            return Err(Obstacle::new(condition::UNSUPPORTED, refusal).into());
+        }
+        let spec = &subject.it.spec;
+        let health = HealthRules::compile(&spec.health_check_exprs);
+        let health = health.map_err(|why| Obstacle::new(reason::INVALID_CEL_EXPRESSION, why))?;
+        let ignored =
+            IgnoreRules::compile(spec.drift_detection.ignore.clone(), "spec.driftDetection.ignore");
+        let ignored = ignored.map_err(|why| super::state_error(&why))?;
+        self.check_rights(&subject.it)?;
+        // The chart is fetched while the release waits for its dependencies.
+        self.apply_chart(&mut subject.it).await?;
+        for (key, dependency) in dependencies(&subject.it) {
+            self.check_dependency(subject, &key, dependency)?;
+        }
+        let it = &subject.it;
+        let (chart, origin) = self.chart(it).await?;
+        let namespace = &it.metadata.namespace;
+        let composed = values::compose(it, |it| {
+            self.hub.cache.value(&ObjectKey::new("", &it.kind, namespace, &it.name))
+        });
+        let Composed { values, secrets } =
+            composed.map_err(|it| Obstacle::new("ValuesError", it))?;
+        Ok(Inputs { wanted: Wanted::new(it, chart, values), origin, secrets, health, ignored })
+    }
+
+    pub(super) fn identity(&self, it: &HelmRelease) -> Identity {
+        let given = it.spec.service_account_name.as_deref();
+        self.hub.tenants.identity_in(&it.metadata.namespace, given)
+    }
+
+    /// Checks that the ServiceAccount can read Helm's Secrets. Helm reports other missing rights.
+    pub(super) fn check_rights(&self, it: &HelmRelease) -> Result<(), Obstacle> {
+        let (identity, tenants) = (self.identity(it), &self.hub.tenants);
+        let (resource, storage) = (Resource::secrets(), Target::present(it).storage);
+        let list = Action { verb: "list", resource: &resource, namespace: &storage, name: "" };
+        let message = if !tenants.exists(&identity) {
+            tenancy::no_account(&identity)
+        } else if let Some(missing) = tenants.missing(&identity, &[list]) {
+            format!("Helm stores its releases in Secrets, but {missing}")
+        } else {
+            return Ok(());
+        };
+        Err(Obstacle::new(reason::ACCESS_DENIED, message))
+    }
+
+    /// Whether the rights for an uninstall are gone for good. The deletion of a namespace removes
+    /// its RoleBindings, and must not wait forever for its HelmReleases.
+    pub(super) fn is_orphaned(&self, it: &HelmRelease) -> bool {
+        let is_going = |name: &str| {
+            let namespace = self.hub.cache.value(&ObjectKey::new("", "Namespace", "", name));
+            namespace.is_none_or(|it| object::is_deleting(&it))
+        };
+        let namespaces = [it.metadata.namespace.as_str(), &it.status.storage_namespace];
+        self.check_rights(it).is_err() && namespaces.into_iter().any(is_going)
+    }
+
+    fn check_dependency(
+        &self,
+        subject: &Subject,
+        key: &ObjectKey,
+        dependency: &Dependency,
+    ) -> Result<(), Obstacle> {
+        let tenants = &self.hub.tenants;
+        if !tenants.allows_reference(&subject.key.namespace, &key.namespace) {
+            let identity = self.identity(&subject.it);
+            let resource = Resource::new(GROUP, "v2", KIND, "helmreleases", true);
+            if let Some(message) = tenants.missing(&identity, &[Action::new("get", &resource, key)])
+            {
+                return Err(Obstacle::new(reason::ACCESS_DENIED, message));
+            }
+        }
+        let name = format!("dependency '{}/{}'", key.namespace, key.name);
+        let waits =
+            |why: &str| Obstacle::new(reason::DEPENDENCY_NOT_READY, format!("{name} {why}"));
+        let found = self.hub.cache.value(key).ok_or_else(|| waits("does not exist"))?;
+        let Some(source) = dependency.ready_expr.as_deref().filter(|it| !it.is_empty()) else {
+            return if is_ready(found) { Ok(()) } else { Err(waits("is not ready")) };
+        };
+        let invalid = |why| {
+            Obstacle::new(reason::INVALID_CEL_EXPRESSION, format!("readyExpr of {name}: {why}"))
+        };
+        let expression = Expression::compile(source).map_err(invalid)?;
+        match expression.holds(&[("dep", &found), ("self", &subject.object)]) {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(waits("is not ready according to readyExpr eval")),
+            Err(error) => Err(waits(&format!("is not ready: {error}"))),
+        }
+    }
+}
+
+fn is_ready(release: Value) -> bool {
+    serde_json::from_value::<HelmRelease>(release).is_ok_and(|it| {
+        it.metadata.generation == it.status.observed_generation
+            && find_condition(&it.status.conditions, condition::READY)
+                .is_some_and(Condition::is_true)
+    })
+}

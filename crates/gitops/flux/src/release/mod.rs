@@ -1,0 +1,247 @@
+//! Installs and upgrades the charts of HelmReleases, with `helm` against the hub's own API.
+//!
+//! The rules are in the crate `kogge-release`. One reconcile starts at most one action, and a later
+//! one records its result.
+//!
+//! Reading order: this file, `triggers`, `inputs` with `chart`, `act`, `runs` with `slots`,
+//! `rivals`, `unplaced`, `objects`, `hooks`, `status`.
+
+mod act;
+mod chart;
+mod hooks;
+mod inputs;
+mod objects;
+mod rivals;
+mod runs;
+mod slots;
+mod status;
+mod triggers;
+mod unplaced;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, OnceLock},
+    time::Duration,
+};
+
+use kogge_api::flux::{DriftMode, HelmRelease};
+use kogge_client::{Client, Error};
+use kogge_engine::{
+    cache::Changed,
+    runner::{Controller, Handle, Requeue},
+};
+use kogge_model::{ObjectKey, Resource, locks};
+use kogge_release::{Action, Finished, GROUP, Observed, Obstacle, Plan, Storage, Target, Wait};
+use serde_json::Value;
+
+use self::{
+    inputs::Inputs,
+    runs::{Progress, Runs},
+};
+use super::charts::Charts;
+use crate::{artifacts::git::Git, context::Shared};
+
+const API_VERSION: &str = "helm.toolkit.fluxcd.io/v2";
+const KIND: &str = "HelmRelease";
+
+/// The time between two searches for the objects that a running Helm waits for in vain.
+const WHILE_RUNNING: Duration = Duration::from_secs(3);
+/// The longest time until a missing prerequisite or the end of a recovery is noticed.
+const WHILE_BLOCKED: Duration = Duration::from_secs(10);
+
+pub(crate) struct ReleaseController {
+    hub: Shared,
+    git: Git,
+    charts: Charts,
+
+    runs: Runs,
+    waits: Mutex<BTreeMap<ObjectKey, Wait>>,
+}
+
+/// A HelmRelease during one reconcile.
+struct Subject {
+    key: ObjectKey,
+    object: Value,
+    it: HelmRelease,
+    /// Has the rights of the HelmRelease.
+    client: Client,
+}
+
+/// The reason why a reconcile ends early.
+enum Stop {
+    Blocked(Obstacle),
+    Failed(Error),
+}
+
+impl From<Obstacle> for Stop {
+    fn from(it: Obstacle) -> Self {
+        Self::Blocked(it)
+    }
+}
+
+impl From<Error> for Stop {
+    fn from(it: Error) -> Self {
+        Self::Failed(it)
+    }
+}
+
+impl ReleaseController {
+    /// The caller sets `queue` to this controller's own. The end of a Helm enqueues its key there.
+    pub fn new(hub: Shared, git: Git, charts: Charts, queue: Arc<OnceLock<Handle>>) -> Self {
+        let runs = Runs::new(queue, hub.server.metrics());
+        Self { hub, git, charts, runs, waits: Mutex::default() }
+    }
+
+    fn subject(&self, key: &ObjectKey) -> Option<Subject> {
+        let object = self.hub.cache.value(key).filter(|_| !self.hub.is_left_to_clusters(key))?;
+        let mut it: HelmRelease = serde_json::from_value(object.clone()).ok()?;
+        // Clusters get no test pods until the recovery ends, and the recovery waits for releases.
+        it.spec.test.enable &= !self.hub.recovery.is_active();
+        let client = self.hub.tenants.client(&self.identity(&it));
+        Some(Subject { key: key.clone(), object, it, client })
+    }
+
+    /// Observes, decides, and starts the next action.
+    async fn advance(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
+        self.hold(subject).await?;
+        let inputs = self.inputs(subject).await?;
+        let storage = self.storage(subject).await?;
+        let mut plan = self.decide(subject, Some(&inputs), &storage, &[]);
+        if plan.is_settled()
+            && subject.it.spec.drift_detection.mode != DriftMode::Disabled
+            && let Some(stored) = &storage.latest
+        {
+            let drift = self.drift(subject, stored, &inputs.ignored, false).await;
+            let drift = drift.map_err(|why| state_error(&why))?;
+            plan = self.decide(subject, Some(&inputs), &storage, &drift);
+        }
+        self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
+        if let Some(stored) = storage.latest.as_ref().filter(|_| plan.is_settled()) {
+            let missed = self.missed_hooks(subject, stored).await?;
+            self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
+        }
+        self.apply(subject, plan, Some(inputs), &storage).await
+    }
+
+    /// Uninstalls the release of a deleted HelmRelease, and then lets the object go.
+    async fn finish(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
+        let it = &subject.it;
+        if !it.spec.suspend {
+            // As in Flux, the objects stay if their ServiceAccount is gone.
+            let may_exist = !it.status.storage_namespace.is_empty();
+            if may_exist && self.hub.tenants.exists(&self.identity(it)) && !self.is_orphaned(it) {
+                let storage = self.storage(subject).await?;
+                let plan = self.decide(subject, None, &storage, &[]);
+                if plan.action.is_some() || plan.wait.is_some() {
+                    return self.apply(subject, plan, None, &storage).await;
+                }
+            }
+            self.delete_chart(&subject.it).await?;
+        }
+        self.let_go(subject).await?;
+        Ok(None)
+    }
+
+    fn decide(
+        &self,
+        subject: &Subject,
+        inputs: Option<&Inputs>,
+        storage: &Storage,
+        drift: &[String],
+    ) -> Plan {
+        let (release, wanted) = (&subject.it, inputs.map(|it| &it.wanted));
+        let (wait, now) = (locks::lock(&self.waits).get(&subject.key).copied(), (self.hub.now)());
+        kogge_release::decide(&Observed { release, wanted, storage, drift, wait, now })
+    }
+
+    /// Adds the result of an action to the status. `subject.it` is as at the start of that action.
+    async fn record(&self, subject: &Subject, done: &Finished) -> Result<Requeue, Stop> {
+        let storage = match self.storage(subject).await {
+            // The next reconcile reports the obstacle. The history catches up when it is gone.
+            Err(Stop::Blocked(_)) => Storage::default(),
+            other => other?,
+        };
+        let mut plan = kogge_release::record(&subject.it, done, &storage, (self.hub.now)());
+        let has_history = !plan.status.history.is_empty();
+        let latest = storage.latest.as_ref().filter(|it| has_history && it.status != "uninstalled");
+        if let Some(stored) = latest {
+            plan.status.inventory = Some(self.inventory(&subject.it, stored).await);
+            if done.result.is_ok() {
+                self.record_hooks(subject, done.action, stored).await?;
+            }
+        }
+        if done.action == Action::TakeOver {
+            // The release was installed before, so its objects are not new.
+            let inventory = status::entries(&plan.status).to_vec();
+            self.check_placeable(subject, &mut plan.status, &inventory);
+        } else {
+            self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
+        }
+        self.write(subject, &plan).await?;
+        self.hub.creations.release(&subject.key);
+        self.runs.remove(&subject.key);
+        Ok(Some(Duration::ZERO))
+    }
+
+    async fn secrets(&self, subject: &Subject) -> Result<Vec<Value>, Error> {
+        let target = Target::present(&subject.it);
+        subject.client.list(&Resource::secrets(), &target.storage, &target.selector()).await
+    }
+
+    async fn storage(&self, subject: &Subject) -> Result<Storage, Stop> {
+        self.check_rights(&subject.it)?;
+        Ok(Storage::of(&self.secrets(subject).await?).map_err(|it| state_error(&it.to_string()))?)
+    }
+}
+
+fn state_error(why: &str) -> Obstacle {
+    Obstacle::new("StateError", format!("Could not determine release state: {why}"))
+}
+
+fn key_of(namespace: &str, name: &str) -> ObjectKey {
+    ObjectKey::new(GROUP, KIND, namespace, name)
+}
+
+impl Controller for ReleaseController {
+    const NAME: &'static str = "release";
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        triggers::affected_keys(&self.hub.cache, change)
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let Some(mut subject) = self.subject(key) else {
+            self.runs.remove(key);
+            self.hub.creations.release(key);
+            locks::lock(&self.waits).remove(key);
+            return Ok(None);
+        };
+        let result = match self.runs.progress(key, &subject.it) {
+            Some(Progress::Queued) => return Ok(None),
+            Some(Progress::Running(started, begun)) => {
+                self.supervise(&subject, &started, begun.elapsed()).await?;
+                return Ok(Some(WHILE_RUNNING));
+            }
+            Some(Progress::Ended(started, done)) => {
+                let client = self.hub.tenants.client(&self.identity(&started));
+                (subject.it, subject.client) = (*started, client);
+                self.record(&subject, &done).await
+            }
+            None if subject.it.metadata.deletion_timestamp.is_some() => {
+                self.finish(&mut subject).await
+            }
+            None if subject.it.spec.suspend => return Ok(None),
+            None => self.advance(&mut subject).await,
+        };
+        match result {
+            Ok(again) if self.hub.recovery.is_active() => Ok(again.map(|it| it.min(WHILE_BLOCKED))),
+            Ok(again) => Ok(again),
+            Err(Stop::Failed(error)) => Err(error),
+            Err(Stop::Blocked(obstacle)) => {
+                let plan = kogge_release::blocked(&subject.it, &obstacle, (self.hub.now)());
+                self.write(&subject, &plan).await?;
+                Ok(Some(WHILE_BLOCKED))
+            }
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! The objects of a release on the hub: their inventory and their drift.
+
+use kogge_api::flux::{HelmRelease, Inventory, InventoryEntry};
+use kogge_client::{Apply, Client, Error};
+use kogge_engine::cache::without_status;
+use kogge_model::{ObjectKey, Resource, object, text::first_lines, well_known::DEFINITION_GROUP};
+use kogge_release::{GROUP, Stored, crds::Policy, origin};
+use kogge_sync::inventory::Id;
+use serde_json::Value;
+
+use super::{ReleaseController, Subject, triggers::mentions};
+use crate::{
+    context::Context,
+    kinds::DEFINITION,
+    rules::{IgnoreRules, Owner, preserving, without},
+};
+
+/// Helm's own field manager, so that its next upgrade can remove the fields.
+const MANAGER: &str = "helm";
+const APPLY: Apply<'_> = Apply { manager: MANAGER, force: true, dry_run: false };
+const OWNER: Owner = Owner { labels: &[], can_remove: |manager| manager == MANAGER };
+
+/// A label or an annotation. With the value `disabled`, changes of the object are no drift.
+const DRIFT_DETECTION: &str = "helm.toolkit.fluxcd.io/driftDetection";
+
+/// The number of objects that a message names.
+const MOST_NAMED: usize = 10;
+
+impl ReleaseController {
+    /// The objects of a revision with their namespaces. Kinds that the hub does not serve are
+    /// errors.
+    async fn resolve(&self, stored: &Stored) -> Vec<Result<(Resource, Value), Error>> {
+        let mut all = Vec::new();
+        for mut it in stored.objects() {
+            let kind = (object::text(&it, "/apiVersion"), object::text(&it, "/kind"));
+            all.push(self.hub.resource(kind.0, kind.1).await.map(|resource| {
+                if !resource.namespaced {
+                    it["metadata"].as_object_mut().map(|it| it.remove("namespace"));
+                } else if object::namespace(&it).is_empty() {
+                    it["metadata"]["namespace"] = stored.namespace.as_str().into();
+                }
+                (resource, it)
+            }));
+        }
+        all
+    }
+
+    pub(super) async fn inventory(&self, it: &HelmRelease, stored: &Stored) -> Inventory {
+        let objects = self.resolve(stored).await.into_iter().flatten().map(|it| it.1);
+        let definitions = self.labelled(it, &ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", ""));
+        let entry = |it: Value| {
+            let v = object::text(&it, "/apiVersion").rsplit('/').next().unwrap_or_default().into();
+            InventoryEntry { id: Id::of(&it).to_string(), v }
+        };
+        let mut entries: Vec<InventoryEntry> = objects.chain(definitions).map(entry).collect();
+        entries.sort();
+        entries.dedup();
+        Inventory { entries }
+    }
+
+    /// The objects with the origin labels of a HelmRelease, of the kind and namespace of `like`.
+    pub(super) fn labelled(&self, it: &HelmRelease, like: &ObjectKey) -> Vec<Value> {
+        let all = self.hub.cache.with_prefix(like, |_| true).into_iter();
+        let all = all.filter(|it| mentions(it, GROUP)).map(|it| it.value());
+        all.filter(|live| origin(live) == Some((&it.metadata.namespace, &it.metadata.name)))
+            .collect()
+    }
+
+    /// Creates the objects of a revision that the hub lacks. Returns their names.
+    pub(super) async fn create_missing(
+        &self,
+        subject: &Subject,
+        stored: &Stored,
+    ) -> Result<Vec<String>, String> {
+        let mut created = Vec::new();
+        for it in self.resolve(stored).await {
+            let (resource, it) = it.map_err(|it| it.chain())?;
+            let failed = |error| explain(&it, &error);
+            if live(&subject.client, &resource, &it).await.map_err(failed)?.is_none() {
+                subject.client.apply(&resource, &it, APPLY).await.map_err(failed)?;
+                created.push(name(&it));
+            }
+        }
+        Ok(created)
+    }
+
+    /// Returns a line for each object that differs from a revision. With `corrects`, applies it.
+    pub(super) async fn drift(
+        &self,
+        subject: &Subject,
+        stored: &Stored,
+        ignored: &IgnoreRules,
+        corrects: bool,
+    ) -> Result<Vec<String>, String> {
+        let mut lines = Vec::new();
+        for it in self.resolve(stored).await {
+            let (resource, it) = it.map_err(|it| it.chain())?;
+            if self.is_taken(&subject.key, &it) {
+                continue;
+            }
+            let failed = |error| explain(&it, &error);
+            let found = correction(&subject.client, &resource, &it, &ignored.paths(&it)).await;
+            let Some((manifest, exists)) = found.map_err(failed)? else { continue };
+            if corrects {
+                subject.client.apply(&resource, &manifest, APPLY).await.map_err(failed)?;
+            }
+            let words = if corrects { ["created", "configured"] } else { ["removed", "changed"] };
+            lines.push(format!("{} {}", name(&it), words[usize::from(exists)]));
+        }
+        Ok(first_few(lines))
+    }
+}
+
+/// Returns the manifest that undoes the drift of an object, and whether the object exists.
+async fn correction(
+    client: &Client,
+    resource: &Resource,
+    it: &Value,
+    ignored: &[String],
+) -> Result<Option<(Value, bool)>, Error> {
+    let is_disabled = |it: &Value| {
+        [object::label(it, DRIFT_DETECTION), object::annotation(it, DRIFT_DETECTION)]
+            .contains(&Some("disabled"))
+    };
+    if is_disabled(it) || ignored.iter().any(String::is_empty) {
+        return Ok(None);
+    }
+    let Some(live) = live(client, resource, it).await? else {
+        return Ok(Some((it.clone(), false)));
+    };
+    if is_disabled(&live) {
+        return Ok(None);
+    }
+    let manifest = preserving(it, &live, ignored, &OWNER);
+    let after = client.apply(resource, &manifest, Apply { dry_run: true, ..APPLY }).await?;
+    let content = |it| without(without_status(it), ignored);
+    Ok((content(after) != content(live)).then_some((manifest, true)))
+}
+
+async fn live(client: &Client, resource: &Resource, it: &Value) -> Result<Option<Value>, Error> {
+    match client.get(resource, object::namespace(it), object::name(it)).await {
+        Err(error) if error.is_not_found() => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// Applies the definitions of a chart's folder `crds`. A definition that exists needs no right
+/// unless it is replaced.
+pub(super) async fn apply_definitions(
+    hub: &Context,
+    client: &Client,
+    all: Vec<Value>,
+    policy: Policy,
+) -> Result<(), Error> {
+    for it in all {
+        if policy == Policy::CreateReplace || hub.cache.get(&ObjectKey::of(&it)).is_none() {
+            let resource = hub.resource(object::text(&it, "/apiVersion"), DEFINITION).await?;
+            hub.revisions.reached(&client.apply(&resource, &it, APPLY).await?).await;
+        }
+    }
+    Ok(())
+}
+
+/// Adds the type that the items of a list lack.
+pub(super) fn typed(mut it: Value, resource: &Resource) -> Value {
+    (it["apiVersion"], it["kind"]) = (resource.api_version().into(), resource.kind.clone().into());
+    it
+}
+
+/// `Kind/NAMESPACE/NAME`, as in Flux's messages.
+pub(super) fn name(it: &Value) -> String {
+    let parts = [object::text(it, "/kind"), object::namespace(it), object::name(it)];
+    parts.into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join("/")
+}
+
+/// The API server's reason for an invalid object may quote its values.
+fn explain(it: &Value, error: &Error) -> String {
+    if matches!(error.fault, kogge_client::Fault::Invalid(_)) && it["kind"] == "Secret" {
+        return format!("{} is invalid", name(it));
+    }
+    error.chain()
+}
+
+pub(super) fn first_few(lines: Vec<String>) -> Vec<String> {
+    first_lines(lines, MOST_NAMED)
+}

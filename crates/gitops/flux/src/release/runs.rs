@@ -1,0 +1,148 @@
+//! The runs of Helm. Each is a task of its own, so that it holds no worker of the controller.
+
+use std::{
+    collections::BTreeMap,
+    panic::AssertUnwindSafe,
+    sync::{Arc, Mutex, OnceLock},
+};
+
+use futures::FutureExt as _;
+use kogge_api::flux::HelmRelease;
+use kogge_engine::runner::Handle;
+use kogge_metrics::{ControllerMetrics, Outcome, Registry};
+use kogge_model::{ObjectKey, locks};
+use kogge_release::{Finished, helm::Program};
+use tokio::{
+    sync::{Notify, OnceCell},
+    task::JoinSet,
+    time::Instant,
+};
+
+use super::slots::{self, Slot, Slots};
+
+pub(super) struct Runs {
+    all: Mutex<BTreeMap<ObjectKey, Run>>,
+    slots: Arc<Slots>,
+    program: OnceCell<Program>,
+    queue: Arc<OnceLock<Handle>>,
+    metrics: Arc<ControllerMetrics>,
+}
+
+/// Dropping it ends its Helm.
+struct Run {
+    uid: String,
+    generation: i64,
+    state: Arc<Mutex<State>>,
+    interrupt: Arc<Notify>,
+    _task: JoinSet<()>,
+}
+
+struct State {
+    progress: Progress,
+    /// The last reason why Helm's wait could not end. Helm may delete a hook before it fails.
+    obstacle: Option<String>,
+}
+
+#[derive(Clone)]
+pub(super) enum Progress {
+    /// The run waits for a slot.
+    Queued,
+    /// Has the HelmRelease as it was at the start, like the next one.
+    Running(Box<HelmRelease>, Instant),
+    Ended(Box<HelmRelease>, Box<Finished>),
+}
+
+fn outcome(result: &std::thread::Result<Result<(), String>>) -> Outcome {
+    match result {
+        Ok(Ok(())) => Outcome::Success,
+        Ok(Err(_)) => Outcome::Error,
+        Err(_) => Outcome::Panic,
+    }
+}
+
+impl Runs {
+    pub fn new(queue: Arc<OnceLock<Handle>>, metrics: &Registry) -> Self {
+        let metrics = metrics.controller("helm", slots::TOTAL);
+        Self {
+            all: Mutex::default(),
+            slots: Arc::default(),
+            program: OnceCell::new(),
+            queue,
+            metrics,
+        }
+    }
+
+    /// Searches for Helm until it is found.
+    pub async fn program(&self) -> Result<Program, String> {
+        self.program.get_or_try_init(Program::find).await.cloned()
+    }
+
+    /// Runs `work` when a slot is free. It must drop its argument when it has rendered its chart. The
+    /// key is enqueued at the start and at the end.
+    pub fn start<F: Future<Output = Result<(), String>> + Send>(
+        &self,
+        key: &ObjectKey,
+        it: &HelmRelease,
+        mut done: Finished,
+        work: impl FnOnce(Slot) -> F + Send + 'static,
+    ) {
+        let state = Arc::new(Mutex::new(State { progress: Progress::Queued, obstacle: None }));
+        let (slots, queue, shared) = (self.slots.clone(), self.queue.clone(), state.clone());
+        let (own, started) = (key.clone(), Box::new(it.clone()));
+        let interrupt = Arc::new(Notify::new());
+        let interrupted = interrupt.clone().notified_owned();
+        let (mut task, queued) = (JoinSet::new(), self.metrics.enqueue());
+        task.spawn(async move {
+            let report = |progress| {
+                locks::lock(&shared).progress = progress;
+                queue.get().inspect(|it| it.enqueue(own.clone()));
+            };
+            let (_slot, rendering) =
+                slots.acquire(&own.namespace, 0 < started.status.failures).await;
+            let (begun, measured) = (Instant::now(), queued.start());
+            report(Progress::Running(started.clone(), begun));
+            let result = tokio::select! {
+                result = AssertUnwindSafe(work(rendering)).catch_unwind() => result,
+                () = interrupted => Ok(Err("the hub ended helm, since the HelmRelease has changed".into())),
+            };
+            measured.finish(outcome(&result));
+            let result = result.unwrap_or_else(|_| Err("the hub's task for Helm panicked".into()));
+            let obstacle = locks::lock(&shared).obstacle.take().map(|it| format!("; {it}"));
+            done.result =
+                result.map(|()| Vec::new()).map_err(|it| it + &obstacle.unwrap_or_default());
+            done.duration = begun.elapsed();
+            report(Progress::Ended(started, Box::new(done)));
+        });
+        let (uid, generation) = (it.metadata.uid.clone(), it.metadata.generation);
+        locks::lock(&self.all)
+            .insert(key.clone(), Run { uid, generation, state, interrupt, _task: task });
+    }
+
+    /// `None` if a HelmRelease has no run. A change drops a run that is still queued.
+    pub fn progress(&self, key: &ObjectKey, it: &HelmRelease) -> Option<Progress> {
+        let mut all = locks::lock(&self.all);
+        let run = all.get(key)?;
+        let progress = locks::lock(&run.state).progress.clone();
+        let is_outdated =
+            matches!(progress, Progress::Queued) && run.generation != it.metadata.generation;
+        if is_outdated || run.uid != it.metadata.uid {
+            all.remove(key);
+            return None;
+        }
+        Some(progress)
+    }
+
+    /// With `ends`, the run fails now.
+    pub fn set_obstacle(&self, key: &ObjectKey, obstacle: Option<String>, ends: bool) {
+        if let Some(run) = locks::lock(&self.all).get(key) {
+            locks::lock(&run.state).obstacle = obstacle;
+            if ends {
+                run.interrupt.notify_one();
+            }
+        }
+    }
+
+    pub fn remove(&self, key: &ObjectKey) {
+        locks::lock(&self.all).remove(key);
+    }
+}

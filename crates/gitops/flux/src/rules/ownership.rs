@@ -1,0 +1,196 @@
+//! The rule that no Kustomization or HelmRelease takes an object that another one still renders with
+//! other content, or for other clusters.
+//!
+//! Two owners of one kind share a field manager, so their manifests must be equal: [`fingerprint`].
+//! A Kustomization and a release may add fields to each other's objects, but change none.
+//! [`reserve`] covers objects that do not exist yet, and `sharers` all that involve a release.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_api::flux::HAS_SECRETS;
+use kogge_engine::cache::Cache;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{
+        HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+    },
+};
+use kogge_sync::{canonical, fields::entries, inventory::Id};
+use serde_json::{Value, json};
+
+use crate::context::{Context, Fleet};
+
+/// The field manager of everything that comes from Git.
+pub(crate) const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
+
+/// Labels and annotations that name the owner of an object, or that its tool adds.
+const MARKS: [&str; 9] = [
+    KUSTOMIZATION_NAME,
+    KUSTOMIZATION_NAMESPACE,
+    HAS_SECRETS,
+    HELM_RELEASE_NAME,
+    HELM_RELEASE_NAMESPACE,
+    "app.kubernetes.io/managed-by",
+    "meta.helm.sh/release-name",
+    "meta.helm.sh/release-namespace",
+    // Only the input of a post-renderer has it, and no stored release.
+    "postrenderer.helm.sh/postrender-filename",
+];
+
+/// The Kustomization that an object's labels name.
+pub(crate) fn kustomization_of(object: &Value) -> Option<ObjectKey> {
+    let name = object::label(object, KUSTOMIZATION_NAME)?;
+    let namespace = object::label(object, KUSTOMIZATION_NAMESPACE)?;
+    Some(ObjectKey::new("kustomize.toolkit.fluxcd.io", "Kustomization", namespace, name))
+}
+
+/// The HelmRelease that an object's labels name.
+pub(crate) fn release_of(object: &Value) -> Option<ObjectKey> {
+    let (namespace, name) = kogge_release::origin(object)?;
+    Some(ObjectKey::new(kogge_release::GROUP, "HelmRelease", namespace, name))
+}
+
+/// A hash of a manifest without its owner's marks, and of its placement. Policies often select by
+/// these marks, so another owner may mean other clusters. A Namespace follows its objects anyway.
+pub(crate) fn fingerprint(manifest: &Value, fleet: &dyn Fleet) -> String {
+    let placement = fleet.placement(manifest).filter(|_| manifest["kind"] != "Namespace");
+    let all = json!([content(manifest), placement]);
+    canonical::hash(&canonical::bytes(&all))
+}
+
+fn content(manifest: &Value) -> Value {
+    let mut content = manifest.clone();
+    for field in ["labels", "annotations"] {
+        let mut all = manifest["metadata"][field].as_object().cloned().unwrap_or_default();
+        all.retain(|key, _| !MARKS.contains(&key.as_str()));
+        content["metadata"][field] = all.into();
+    }
+    content
+}
+
+/// The ids of the objects of a Kustomization or a HelmRelease. None if it is being deleted.
+pub(crate) fn inventory_of(owner: &Value) -> Vec<String> {
+    let entries = object::items(owner, "/status/inventory/entries").iter();
+    let entries = entries.filter(|_| !object::is_deleting(owner));
+    entries.map(|it| object::text(it, "/id").to_owned()).collect()
+}
+
+/// Whether `owner` has a live object in its inventory, and the manifest would change its fields.
+pub(crate) fn overwrites(cache: &Cache, owner: &ObjectKey, manifest: &Value, live: &Value) -> bool {
+    let id = Id::of(live).to_string();
+    cache.value(owner).is_some_and(|it| inventory_of(&it).contains(&id))
+        && contradicts(manifest, live)
+}
+
+/// Whether a manifest has another value than `live` in a field that both have.
+pub(super) fn contradicts(manifest: &Value, live: &Value) -> bool {
+    differs(&as_stored(manifest), live)
+}
+
+/// Whether a manifest would change a field that a Kustomization has applied.
+pub(super) fn changes_applied(manifest: &Value, live: &Value) -> bool {
+    let (manifest, mut all) = (as_stored(manifest), entries(live));
+    all.any(|it| it.manager == KUSTOMIZATION_MANAGER && differs_in(it.fields, &manifest, live))
+}
+
+/// The content of a manifest, with the values of a Secret as the hub stores them.
+fn as_stored(manifest: &Value) -> Value {
+    let mut content = content(manifest);
+    (content["apiVersion"], content["status"]) = (Value::Null, Value::Null);
+    let plain = manifest["stringData"].as_object().into_iter().flatten();
+    let mut data = manifest["data"].as_object().cloned().unwrap_or_default();
+    data.extend(
+        plain.filter_map(|it| Some((it.0.clone(), STANDARD.encode(it.1.as_str()?).into()))),
+    );
+    if !data.is_empty() {
+        content["data"] = data.into();
+    }
+    content
+}
+
+/// Like [`differs`], but only in the fields of an entry of managedFields.
+fn differs_in(fields: &Value, a: &Value, b: &Value) -> bool {
+    let Some(fields) = fields.as_object().filter(|it| !it.is_empty()) else { return differs(a, b) };
+    fields.iter().any(|(name, inner)| match name.split_once(':') {
+        Some(("f", "stringData")) => differs_in(inner, &a["data"], &b["data"]),
+        Some(("f", name)) => differs_in(inner, &a[name], &b[name]),
+        Some(("k", key)) => {
+            let key = serde_json::from_str(key).unwrap_or_default();
+            let [a, b] = [a, b].map(|list| list.as_array()?.iter().find(|it| !differs(&key, it)));
+            a.zip(b).is_some_and(|(a, b)| differs_in(inner, a, b))
+        }
+        _ => false,
+    })
+}
+
+/// Whether a field that both sides have has two values.
+fn differs(a: &Value, b: &Value) -> bool {
+    match (a, b) {
+        (Value::Null, _) | (_, Value::Null) => false,
+        (Value::Object(a), Value::Object(b)) => {
+            a.iter().any(|(key, a)| b.get(key).is_some_and(|b| differs(a, b)))
+        }
+        (Value::Array(a), Value::Array(b)) => {
+            a.len() != b.len() || a.iter().zip(b).any(|(a, b)| differs(a, b))
+        }
+        _ => a != b,
+    }
+}
+
+/// The message about an object that two owners render in different ways.
+pub(crate) fn conflict(object: &ObjectKey, me: &ObjectKey, other: &ObjectKey) -> String {
+    format!(
+        "{} and {} both have {object}, with other content or for other clusters. The hub stores one \
+         object of each name. Remove it from one of them, or give it another name or namespace. \
+         For differences between clusters, use an OverridePolicy",
+        named(me),
+        named(other)
+    )
+}
+
+/// `Kustomization infra/app`
+pub(crate) fn named(key: &ObjectKey) -> String {
+    format!("{} {}/{}", key.kind, key.namespace, key.name)
+}
+
+/// Reserves those of the manifests that the hub lacks, or returns the conflict with another
+/// reservation. The caller checks the existing objects afterwards, so it misses none.
+pub(crate) fn reserve<'a>(
+    hub: &Context,
+    me: &ObjectKey,
+    manifests: impl Iterator<Item = &'a Value>,
+) -> Result<(), String> {
+    let all = manifests.map(|it| (ObjectKey::of(it), it));
+    let new = all.filter(|it| hub.cache.get(&it.0).is_none());
+    let own = new.map(|(key, it)| (key, fingerprint(it, &*hub.fleet)));
+    hub.creations.reserve(me, own).map_err(|it| conflict(&it.0, me, &it.1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn map(owner: &str, data: &Value) -> Value {
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data,
+            "metadata": {"name": "a", "namespace": "shop", "labels": {KUSTOMIZATION_NAME: owner}}})
+    }
+
+    #[test]
+    fn only_applied_fields_count_as_changed() {
+        let pod = |image: &str, port: u32| json!({"spec": {"containers": [{"name": "b"}, {"name": "a", "image": image, "port": port}]}});
+        let item = json!({r#"k:{"name":"a"}"#: {".": {}, "f:name": {}, "f:image": {}}});
+        let mut live = pod("1", 1);
+        live["metadata"] = json!({"managedFields": [
+            {"manager": KUSTOMIZATION_MANAGER, "fieldsV1": {"f:spec": {"f:containers": item}}}]});
+        assert!(changes_applied(&pod("2", 1), &live) && !changes_applied(&pod("1", 2), &live));
+    }
+
+    #[test]
+    fn a_further_field_contradicts_nothing() {
+        let live = map("one", &json!({"a": "MQ=="}));
+        assert!(!contradicts(&map("two", &json!({"a": "MQ==", "b": "2"})), &live));
+        assert!(contradicts(&map("two", &json!({"a": "2"})), &live));
+        for (text, want) in [("1", false), ("2", true)] {
+            assert_eq!(contradicts(&json!({"stringData": {"a": text}}), &live), want);
+        }
+    }
+}

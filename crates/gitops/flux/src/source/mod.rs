@@ -1,0 +1,269 @@
+//! Fetches each GitRepository and OCIRepository at its interval. Its status names the revision and
+//! the tree, which `engine/sources` reads.
+//!
+//! Reading order: [`decide`] holds the rules of the status, and this file writes around it. `git`
+//! and `oci` fetch. `inputs` reads the objects that a source refers to.
+
+mod decide;
+mod failure;
+mod git;
+mod includes;
+mod inputs;
+mod oci;
+mod revision;
+mod unsupported;
+
+use std::{
+    fs,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use kogge_api::{Object, flux::SourceStatus};
+use kogge_client::Error;
+use kogge_engine::{
+    cache::Changed,
+    events::Event,
+    runner::{Controller, Requeue},
+};
+use kogge_model::{ObjectKey, duration, object};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+
+use self::{
+    decide::{Fetched, Observed, decide, progressing},
+    failure::Failure,
+    git::GitFetch,
+    inputs::{Inputs, References},
+    oci::OciFetch,
+};
+
+pub(crate) use self::decide::time_until_fetch;
+pub use self::unsupported::Unsupported;
+use crate::{
+    artifacts::{disk::Account, git::Git},
+    context::Shared,
+    tenancy,
+};
+
+pub const GROUP: &str = "source.toolkit.fluxcd.io";
+pub const API_VERSION: &str = "source.toolkit.fluxcd.io/v1";
+
+const GIT: &str = "GitRepository";
+const OCI: &str = "OCIRepository";
+
+const URL: &str = "/spec/url";
+const DIGEST: &str = "/status/artifact/digest";
+
+/// A fetch that takes longer reports its progress. A faster one writes its status only once.
+const SLOW: Duration = Duration::from_secs(1);
+
+type Source<F> = Object<<F as Fetch>::Spec, SourceStatus<<F as Fetch>::Settings>>;
+
+/// One fetch of a kind of source.
+trait Fetch: Send + Sized + 'static {
+    type Spec: DeserializeOwned + Default + Send + Sync;
+    /// The settings with which an artifact was made.
+    type Settings: Serialize + DeserializeOwned + Clone + Default + PartialEq + Send + Sync;
+
+    /// Reads all that the fetch needs from the hub.
+    fn prepare(inputs: &Inputs<'_>, it: &Source<Self>) -> Result<Self, Failure>;
+
+    /// Blocks.
+    fn run(self, git: &Git, account: &Arc<Account>) -> Result<Fetched<Self::Settings>, Failure>;
+}
+
+pub struct SourceController {
+    hub: Shared,
+    git: Git,
+    references: References,
+    /// Whether the copies of earlier runs of the hub were checked.
+    has_swept: AtomicBool,
+}
+
+impl SourceController {
+    pub fn new(hub: Shared, git: Git) -> Self {
+        Self { hub, git, references: References::default(), has_swept: AtomicBool::new(false) }
+    }
+
+    fn prepare<F: Fetch>(
+        &self,
+        key: &ObjectKey,
+        object: &Value,
+        it: &Source<F>,
+    ) -> Result<F, Failure> {
+        if let Some(message) = Unsupported::of(&key.kind, &object["spec"]).refusal() {
+            return Err(Failure::unsupported(message));
+        }
+        F::prepare(&Inputs::new(&self.hub, &self.references, key), it)
+    }
+
+    async fn reconcile_as<F: Fetch>(
+        &self,
+        key: &ObjectKey,
+        object: &Value,
+    ) -> Result<Requeue, Error> {
+        let Ok(it) = serde_json::from_value::<Source<F>>(object.clone()) else { return Ok(None) };
+        let fetched = match self.prepare::<F>(key, object, &it) {
+            Ok(fetch) => self.run(key, object, &it, fetch).await,
+            Err(failure) => Err(failure),
+        };
+        let unsupported = Unsupported::of(&key.kind, &object["spec"]);
+        let (metadata, status, now) = (&it.metadata, &it.status, (self.hub.now)());
+        let plan = decide(&Observed { metadata, status, unsupported, fetched: &fetched, now });
+        if let Some(status) = plan.status {
+            self.write_status(key, json!(status)).await?;
+            if let Ok(it) = &fetched {
+                self.git.keep(key, &it.artifact.digest);
+            }
+        }
+        if let Some((warning, reason, message)) = plan.event {
+            let artifact = fetched.as_ref().map(|it| it.artifact.clone()).unwrap_or_default();
+            let event = Event::about(object, warning, reason, message);
+            self.hub
+                .events
+                .record(event.with_revision(&artifact.revision).with("digest", &artifact.digest));
+        }
+        let (interval, retry) =
+            (object["spec"]["interval"].as_str(), fetched.err().map(|it| it.retry));
+        Ok(Some(time_until_fetch(interval, retry, (metadata, &status.conditions), now)))
+    }
+
+    fn account(&self, key: &ObjectKey) -> Arc<Account> {
+        self.git.disk.account(key, self.hub.tenants.source_storage(&key.namespace))
+    }
+
+    /// Removes the copies that no source uses: those with the name of `key`, or all if it has none.
+    /// Counts the others.
+    async fn sweep(&self, key: &ObjectKey) {
+        let (hub, git, only) = (self.hub.clone(), self.git.clone(), key.clone());
+        let sweep = move || {
+            for (namespace, name, path) in git.copies() {
+                if !only.name.is_empty() && (&namespace, &name) != (&only.namespace, &only.name) {
+                    continue;
+                }
+                let user = |kind| {
+                    let key = ObjectKey::new(GROUP, kind, &namespace, &name);
+                    let source = hub.cache.value(&key)?;
+                    (git.path(&key, object::text(&source, URL)) == path).then_some((key, source))
+                };
+                match [GIT, OCI].into_iter().find_map(user) {
+                    Some((key, it)) => {
+                        let account =
+                            git.disk.account(&key, hub.tenants.source_storage(&namespace));
+                        git.measure(
+                            &account,
+                            &key,
+                            object::text(&it, URL),
+                            object::text(&it, DIGEST),
+                        );
+                    }
+                    // The next start of the hub removes it if this fails.
+                    None => drop(fs::remove_dir_all(path)),
+                }
+            }
+        };
+        drop(tokio::task::spawn_blocking(sweep).await);
+    }
+
+    async fn run<F: Fetch>(
+        &self,
+        key: &ObjectKey,
+        object: &Value,
+        it: &Source<F>,
+        fetch: F,
+    ) -> Result<Fetched<F::Settings>, Failure> {
+        let (git, account) = (self.git.clone(), self.account(key));
+        let [url, in_use] = [URL, DIGEST].map(|it| object::text(object, it).to_owned());
+        let source = key.clone();
+        let mut running = tokio::task::spawn_blocking(move || {
+            let fetched = fetch.run(&git, &account);
+            git.measure(&account, &source, &url, &in_use);
+            fetched
+        });
+        let ended = if let Ok(ended) = tokio::time::timeout(SLOW, &mut running).await {
+            ended
+        } else {
+            if let Some(status) = progressing(&it.metadata, &it.status, (self.hub.now)()) {
+                // The result of the fetch is written next, and reports a lasting error.
+                let _ = self.write_status(key, json!(status)).await;
+            }
+            running.await
+        };
+        ended.unwrap_or_else(|error| Err(Failure::fetch("Failed", error.to_string())))
+    }
+
+    async fn write_status(&self, key: &ObjectKey, mut status: Value) -> Result<(), Error> {
+        let stored = self.hub.cache.value(key).unwrap_or_default();
+        remove_others(&mut status, &stored["status"]);
+        if let Some(written) = self.hub.patch_status(API_VERSION, key, &status).await? {
+            // The next fetch compares its result with the status in the cache.
+            self.hub.revisions.reached(&written).await;
+        }
+        Ok(())
+    }
+}
+
+/// Makes `patch` remove the fields of `old` that it lacks, at any depth.
+fn remove_others(patch: &mut Value, old: &Value) {
+    if let (Some(fields), Some(old)) = (patch.as_object_mut(), old.as_object()) {
+        for (name, old) in old {
+            remove_others(fields.entry(name).or_insert(Value::Null), old);
+        }
+    }
+}
+
+/// The limit of a request, for `spec.timeout`. The default is Flux's.
+fn timeout(given: Option<&str>) -> Duration {
+    given.and_then(duration::parse_go).unwrap_or(Duration::from_mins(1)).max(Duration::from_secs(1))
+}
+
+impl Controller for SourceController {
+    const NAME: &'static str = "source";
+    const TAKES_TURNS: bool = true;
+
+    /// The first change comes when the cache is complete.
+    fn index(&self, _: &Changed) -> Vec<ObjectKey> {
+        let is_first = !self.has_swept.swap(true, Ordering::Relaxed);
+        Vec::from_iter(is_first.then(|| ObjectKey::new(GROUP, GIT, "", "")))
+    }
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        if tenancy::is_trust_list(key) {
+            let all = [GIT, OCI].into_iter().flat_map(|kind| self.hub.cache.all(GROUP, kind));
+            return all.map(|(key, _)| key).collect();
+        }
+        let mut keys = self.references.affected_by(change);
+        let is_source = key.group == GROUP && [GIT, OCI].contains(&key.kind.as_str());
+        if is_source && change.changes_more_than_status() {
+            keys.push(key.clone());
+        }
+        keys
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        self.references.forget(key);
+        let Some(object) = self.hub.cache.value(key) else {
+            self.git.forget(key);
+            self.sweep(key).await;
+            return Ok(None);
+        };
+        if self.hub.is_left_to_clusters(key) {
+            return Ok(None);
+        }
+        if object["status"]["observedGeneration"] != object["metadata"]["generation"] {
+            self.sweep(key).await;
+        }
+        if object["spec"]["suspend"] == true || object::is_deleting(&object) {
+            return Ok(None);
+        }
+        match key.kind.as_str() {
+            GIT => self.reconcile_as::<GitFetch>(key, &object).await,
+            _ => self.reconcile_as::<OciFetch>(key, &object).await,
+        }
+    }
+}

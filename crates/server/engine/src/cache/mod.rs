@@ -1,0 +1,191 @@
+//! Caches all stored objects. The API server's change stream keeps it up to date.
+//!
+//! An object is kept as the bytes that the API server returns for it. Each reader parses them.
+
+mod relevant_fields;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock, RwLock, RwLockReadGuard},
+};
+
+use bytes::Bytes;
+use kogge_model::{ObjectKey, locks, well_known::DEPLOYMENT_REVISION};
+use serde_json::Value;
+
+use crate::bindings::template_of;
+
+/// Kinds that no controller reads, and that change too often to be cached.
+pub const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
+
+/// Group and kind.
+pub type GroupKind = (String, String);
+type Objects = BTreeMap<ObjectKey, Object>;
+
+#[derive(Clone, Debug)]
+pub struct Object {
+    pub bytes: Bytes,
+    pub revision: u64,
+}
+
+impl Object {
+    /// Parses the object. Fields that are nested too deeply, which only older versions stored, are
+    /// null.
+    pub fn value(&self) -> Value {
+        kogge_apiserver::depth::read(&self.bytes)
+    }
+
+    /// Whether the object's JSON contains a text. That is much quicker than parsing it.
+    pub fn mentions(&self, text: &str) -> bool {
+        str::from_utf8(&self.bytes).is_ok_and(|it| it.contains(text))
+    }
+
+    pub fn is_deleting(&self) -> bool {
+        self.mentions("\"deletionTimestamp\"") && kogge_model::object::is_deleting(&self.value())
+    }
+}
+
+/// A change of an object, with its previous state: the new one may lack references that the change
+/// affects.
+#[derive(Clone, Debug)]
+pub struct Changed {
+    pub key: ObjectKey,
+    /// `None` if the object was deleted.
+    pub object: Option<Object>,
+    pub previous: Option<Object>,
+    /// Computed once for all controllers.
+    templates: OnceLock<Vec<ObjectKey>>,
+    status_only: OnceLock<bool>,
+}
+
+impl Changed {
+    pub fn new(key: ObjectKey, object: Option<Object>, previous: Option<Object>) -> Self {
+        Self { key, object, previous, templates: OnceLock::new(), status_only: OnceLock::new() }
+    }
+
+    /// The templates of a binding before and after the change. They differ only if a user changed
+    /// `spec.resource`.
+    pub fn templates(&self) -> &[ObjectKey] {
+        self.templates.get_or_init(|| {
+            let objects = [self.object.as_ref(), self.previous.as_ref()].into_iter().flatten();
+            let mut keys: Vec<ObjectKey> =
+                objects.filter_map(|it| template_of(&it.value())).collect();
+            keys.dedup();
+            keys
+        })
+    }
+
+    /// Whether only the status was written, which does not affect placement and rendering. The
+    /// number of a Deployment's revision counts as status.
+    ///
+    /// Most changes are of this kind. So the answer is computed once, without parsing both objects.
+    pub fn is_status_only(&self) -> bool {
+        *self.status_only.get_or_init(|| {
+            let (Some(now), Some(before)) = (&self.object, &self.previous) else { return false };
+            let now = relevant_fields::of(&now.bytes);
+            now.is_some() && now == relevant_fields::of(&before.bytes)
+        })
+    }
+
+    /// Whether anything but the status and server-side metadata changed. True for a new or a
+    /// deleted object.
+    pub fn changes_more_than_status(&self) -> bool {
+        match (&self.object, &self.previous) {
+            (Some(now), Some(before)) => {
+                without_status(now.value()) != without_status(before.value())
+            }
+            _ => true,
+        }
+    }
+}
+
+/// Removes the status, the number of a Deployment's revision, and the metadata that the API server
+/// changes with each write.
+pub fn without_status(mut object: Value) -> Value {
+    if let Some(fields) = object.as_object_mut() {
+        fields.remove("status");
+    }
+    if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
+        for field in ["resourceVersion", "managedFields", "generation"] {
+            metadata.remove(field);
+        }
+        if let Some(Value::Object(annotations)) = metadata.get_mut("annotations")
+            && annotations.remove(DEPLOYMENT_REVISION).is_some()
+            && annotations.is_empty()
+        {
+            metadata.remove("annotations");
+        }
+    }
+    object
+}
+
+#[derive(Clone, Default)]
+pub struct Cache {
+    kinds: Arc<RwLock<BTreeMap<GroupKind, Objects>>>,
+}
+
+impl Cache {
+    /// Inserts an object, or removes it if it is `None`. Returns the previous one.
+    pub fn update(&self, key: &ObjectKey, object: Option<Object>) -> Option<Object> {
+        let mut kinds = locks::write(&self.kinds);
+        let id = (key.group.clone(), key.kind.clone());
+        match object {
+            Some(object) => kinds.entry(id).or_default().insert(key.clone(), object),
+            None => kinds.get_mut(&id)?.remove(key),
+        }
+    }
+
+    pub fn get(&self, key: &ObjectKey) -> Option<Object> {
+        self.read().get(&(key.group.clone(), key.kind.clone()))?.get(key).cloned()
+    }
+
+    pub fn value(&self, key: &ObjectKey) -> Option<Value> {
+        self.get(key).map(|it| it.value())
+    }
+
+    /// All objects of a kind, sorted by key.
+    pub fn all(&self, group: &str, kind: &str) -> Vec<(ObjectKey, Object)> {
+        let kinds = self.read();
+        let Some(objects) = kinds.get(&(group.to_owned(), kind.to_owned())) else {
+            return Vec::new();
+        };
+        objects.iter().map(|(key, object)| (key.clone(), object.clone())).collect()
+    }
+
+    /// The objects of `prefix`'s kind and namespace with a `wanted` name that starts with its name.
+    pub fn with_prefix(&self, prefix: &ObjectKey, wanted: impl Fn(&str) -> bool) -> Vec<Object> {
+        let kinds = self.read();
+        let objects = kinds.get(&(prefix.group.clone(), prefix.kind.clone()));
+        let later = objects.into_iter().flat_map(|it| it.range(prefix..));
+        later
+            .take_while(|it| {
+                it.0.namespace == prefix.namespace && it.0.name.starts_with(&prefix.name)
+            })
+            .filter(|it| wanted(&it.0.name))
+            .map(|it| it.1.clone())
+            .collect()
+    }
+
+    pub fn values(&self, group: &str, kind: &str) -> Vec<Value> {
+        self.all(group, kind).into_iter().map(|(_, object)| object.value()).collect()
+    }
+
+    /// The keys of all objects of the `wanted` kinds.
+    pub fn keys(&self, wanted: impl Fn(&GroupKind) -> bool) -> Vec<ObjectKey> {
+        let kinds = self.read();
+        kinds
+            .iter()
+            .filter(|(id, _)| wanted(id))
+            .flat_map(|(_, objects)| objects.keys().cloned())
+            .collect()
+    }
+
+    /// The kinds that have had objects.
+    pub fn kinds(&self) -> Vec<GroupKind> {
+        self.read().keys().cloned().collect()
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<GroupKind, Objects>> {
+        locks::read(&self.kinds)
+    }
+}

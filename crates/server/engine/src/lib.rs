@@ -1,0 +1,129 @@
+//! The parts that all controllers of a hub share.
+//!
+//! A change of the store reaches the [`cache`]. [`controllers`] asks each controller for the keys
+//! that the change affects, and the [`runner`] reconciles them, with their [`causes`] and unless a
+//! [`recovery`] pauses it. Controllers read and write through [`Engine`], and record [`events`].
+//!
+//! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
+
+pub mod bindings;
+pub mod cache;
+pub mod causes;
+pub mod controllers;
+pub mod events;
+pub mod links;
+pub mod recovery;
+pub mod revisions;
+pub mod runner;
+pub mod upgrades;
+
+use jiff::Timestamp;
+use kogge_apiserver::{ApiServer, User};
+use kogge_client::{Client, Error};
+use kogge_model::{ObjectKey, Resource};
+use serde_json::{Value, json};
+
+use crate::{cache::Cache, events::Recorder, recovery::Recovery, revisions::Revisions};
+
+/// The user of the hub's controllers.
+pub const HUB_USER: &str = "system:kogge:hub";
+
+/// A controller's access to the objects of its hub. Cheap to clone. All clones share their state.
+#[derive(Clone)]
+pub struct Engine {
+    pub server: ApiServer,
+    pub cache: Cache,
+    /// A client of the hub's own API, in process and with all rights.
+    pub client: Client,
+    pub events: Recorder,
+    pub now: fn() -> Timestamp,
+    pub recovery: Recovery,
+    pub revisions: Revisions,
+}
+
+impl Engine {
+    /// The caller feeds the cache, and passes the queue to [`events::write`] or drops it.
+    pub fn new(
+        server: ApiServer,
+        cache: Cache,
+        recovery: Recovery,
+        now: fn() -> Timestamp,
+    ) -> (Self, events::Queue) {
+        let client = kogge_client::from_service(server.local(User::system(HUB_USER)));
+        let ((events, queue), revisions) = (Recorder::new(), Revisions::default());
+        (Self { server, cache, client, events, now, recovery, revisions }, queue)
+    }
+
+    /// Returns the resource of a kind that the hub itself serves.
+    pub async fn resource(&self, api_version: &str, kind: &str) -> Result<Resource, Error> {
+        self.client.resource(api_version, kind).await
+    }
+
+    /// Merges a patch into an object's status, unless the cached object has all of it already.
+    /// Returns the object if it was written.
+    pub async fn patch_status(
+        &self,
+        api_version: &str,
+        key: &ObjectKey,
+        status: &Value,
+    ) -> Result<Option<Value>, Error> {
+        let same = self.cache.value(key).is_some_and(|it| contains(it.get("status"), status));
+        if same {
+            return Ok(None);
+        }
+        let resource = self.resource(api_version, &key.kind).await?;
+        let patch = json!({ "status": status });
+        match self.client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch).await
+        {
+            // The object was deleted meanwhile.
+            Err(error) if error.is_not_found() => Ok(None),
+            other => other.map(Some),
+        }
+    }
+
+    /// Replaces an object's whole status. Fields that the new one lacks are removed. Returns the
+    /// object if it was written.
+    pub async fn replace_status(
+        &self,
+        api_version: &str,
+        key: &ObjectKey,
+        status: &Value,
+    ) -> Result<Option<Value>, Error> {
+        let Some(now) = self.cache.value(key) else { return Ok(None) };
+        let mut patch = status.clone();
+        if let (Some(fields), Some(old)) =
+            (patch.as_object_mut(), now.get("status").and_then(Value::as_object))
+        {
+            for key in old.keys() {
+                fields.entry(key).or_insert(Value::Null);
+            }
+        }
+        self.patch_status(api_version, key, &patch).await
+    }
+}
+
+/// Whether a merge patch of `part` would leave `whole` unchanged.
+fn contains(whole: Option<&Value>, part: &Value) -> bool {
+    match (whole, part) {
+        (None, Value::Null) => true,
+        (Some(Value::Object(whole)), Value::Object(part)) => {
+            part.iter().all(|(key, value)| contains(whole.get(key), value))
+        }
+        (Some(whole), part) => whole == part,
+        (None, _) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patch_without_effect_is_recognised() {
+        let whole = json!({"a": {"b": 1, "c": [1]}});
+        assert!(contains(Some(&whole), &json!({"a": {"b": 1}, "d": null})));
+        assert!(!contains(Some(&whole), &json!({"a": {"b": 2}})));
+        assert!(!contains(Some(&whole), &json!({"a": {"c": [1, 2]}})));
+        assert!(!contains(Some(&whole), &json!({"e": 1})));
+    }
+}

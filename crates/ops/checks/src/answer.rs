@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
+use kogge_api::Kind;
 use kogge_model::{terminal::printable, text::list};
 
-use crate::{Cluster, Kind, Snapshot, Target, Unread};
+use crate::{Cluster, Snapshot, Target, Unread};
 
 /// The number of clusters that a cell names. JSON has all of them.
 const NAMED_CLUSTERS: usize = 4;

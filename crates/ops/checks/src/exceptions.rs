@@ -2,13 +2,14 @@
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use kogge_model::{
+    ObjectKey,
     glob::matches,
     yaml::{self, Reading},
 };
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use crate::object::Key;
+use crate::object::scope;
 use crate::rule::{self, Rule};
 
 const FIELDS: [&str; 7] = ["rule", "cluster", "namespace", "object", "owner", "reason", "expires"];
@@ -57,7 +58,7 @@ impl Exceptions {
         &self,
         rule: &str,
         cluster: &str,
-        objects: [&Key; 2],
+        objects: [&ObjectKey; 2],
         now: Timestamp,
     ) -> Option<usize> {
         self.0.iter().position(|it| {
@@ -140,13 +141,13 @@ impl Exception {
             && namespace.is_none_or(|it| self.namespace.as_deref() == Some(it))
     }
 
-    fn covers(&self, key: &Key) -> bool {
+    fn covers(&self, key: &ObjectKey) -> bool {
         let object = self.object.as_ref().and_then(|it| it.split_once('/'));
         // A rule that is not assessable has no object, and `*` must not accept that.
         if key.kind.is_empty() {
             return self.namespace.is_none() && object.is_none();
         }
-        allows(self.namespace.as_deref(), key.scope())
+        allows(self.namespace.as_deref(), scope(key))
             && object.is_none_or(|(kind, name)| {
                 (kind == "*" || kind.eq_ignore_ascii_case(&key.kind)) && matches(name, &key.name)
             })

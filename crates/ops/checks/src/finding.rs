@@ -1,11 +1,11 @@
 //! One fault of one object, as a rule reports it.
 
-use kogge_model::{command, names::context_of, shell};
+use kogge_model::{ObjectKey, command, names::context_of, shell};
 
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::object::{Key, Location, Object};
+use crate::object::{Location, Object};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -28,7 +28,7 @@ impl Severity {
 /// A fault. The report adds the rule and the cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Finding {
-    pub object: Key,
+    pub object: ObjectKey,
     pub location: Option<Location>,
     /// Sentences that name neither the object nor the cluster.
     pub message: String,
@@ -37,7 +37,7 @@ pub struct Finding {
     pub cause: Cause,
     /// Another object of the same cluster. If that object or its pods have a finding of the same
     /// group and at least this severity, this one folds under it.
-    pub caused_by: Option<Key>,
+    pub caused_by: Option<ObjectKey>,
     /// The command that shows the fault. The default is `kubectl get OBJECT -o yaml`.
     pub show: Option<Command>,
     /// Sentences with the action that helps.
@@ -93,10 +93,9 @@ impl Command {
     }
 
     /// Returns `kubectl VERB OBJECT -n NAMESPACE FLAGS`, for the finding's cluster.
-    pub fn on(verb: &str, object: &Key, flags: &[&str]) -> Self {
-        let object = object.arguments();
-        let words = verb.split(' ').chain(object.iter().map(String::as_str));
-        Self::kubectl(words.chain(flags.iter().copied()))
+    pub fn on(verb: &str, object: &ObjectKey, flags: &[&str]) -> Self {
+        let start = command!("{} {}", shell::Command::of(verb.split(' ')), object);
+        Self::Kubectl(flags.iter().fold(start, |line, flag| command!("{} {}", line, flag)))
     }
 
     /// Returns a complete command, such as `kogge why`.
@@ -123,7 +122,7 @@ impl Finding {
     }
 
     /// Returns a finding on an object that is not in the snapshot, such as a Cluster.
-    pub fn about(object: Key, message: impl Into<String>) -> Self {
+    pub fn about(object: ObjectKey, message: impl Into<String>) -> Self {
         Self {
             object,
             location: None,
@@ -141,7 +140,7 @@ impl Finding {
 
     /// Returns the statement that a rule cannot decide in this cluster.
     pub fn not_assessable(reason: impl Into<String>, cure: impl Into<String>) -> Self {
-        Self { not_assessable: true, ..Self::about(Key::default(), reason).advice(cure) }
+        Self { not_assessable: true, ..Self::about(ObjectKey::default(), reason).advice(cure) }
     }
 
     /// Returns the statement that the API does not show a fact, with the way to check it by hand.
@@ -167,7 +166,7 @@ impl Finding {
     }
 
     #[must_use]
-    pub fn caused_by(self, object: Key) -> Self {
+    pub fn caused_by(self, object: ObjectKey) -> Self {
         Self { caused_by: Some(object), ..self }
     }
 

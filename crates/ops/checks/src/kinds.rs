@@ -1,48 +1,7 @@
-//! The kinds that rules read.
+//! The kinds of Kubernetes that rules read. Those of the hub are in [`kogge_api::kind`].
 
+use kogge_api::Kind;
 use kogge_model::well_known::{DEFINITION_GROUP, RBAC_GROUP};
-
-/// A kind, with the version in which it is read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Kind {
-    pub group: &'static str,
-    pub version: &'static str,
-    pub name: &'static str,
-    pub plural: &'static str,
-    pub namespaced: bool,
-}
-
-impl Kind {
-    /// Returns a kind whose objects are in namespaces.
-    pub const fn namespaced(
-        group: &'static str,
-        version: &'static str,
-        name: &'static str,
-        plural: &'static str,
-    ) -> Self {
-        Self { group, version, name, plural, namespaced: true }
-    }
-
-    /// Returns a kind whose objects have no namespace.
-    pub const fn global(
-        group: &'static str,
-        version: &'static str,
-        name: &'static str,
-        plural: &'static str,
-    ) -> Self {
-        Self { group, version, name, plural, namespaced: false }
-    }
-
-    /// Returns `apps/v1`, or `v1` for the core group.
-    pub fn api_version(&self) -> String {
-        format!("{}/{}", self.group, self.version).trim_start_matches('/').to_owned()
-    }
-
-    /// Returns the name for kubectl and RBAC_GROUP: `deployments.apps`.
-    pub fn resource(&self) -> String {
-        format!("{}.{}", self.plural, self.group).trim_end_matches('.').to_owned()
-    }
-}
 
 const ADMISSION: &str = "admissionregistration.k8s.io";
 
@@ -98,15 +57,6 @@ pub const API_SERVICE: Kind =
     Kind::global("apiregistration.k8s.io", "v1", "APIService", "apiservices");
 pub const POD_METRICS: Kind = Kind::namespaced("metrics.k8s.io", "v1beta1", "PodMetrics", "pods");
 pub const NODE_METRICS: Kind = Kind::global("metrics.k8s.io", "v1beta1", "NodeMetrics", "nodes");
-pub const CLUSTER: Kind = Kind::global("cluster.karmada.io", "v1alpha1", "Cluster", "clusters");
-pub const BINDING: Kind =
-    Kind::namespaced("work.karmada.io", "v1alpha2", "ResourceBinding", "resourcebindings");
-pub const KUSTOMIZATION: Kind =
-    Kind::namespaced("kustomize.toolkit.fluxcd.io", "v1", "Kustomization", "kustomizations");
-pub const GIT_REPOSITORY: Kind =
-    Kind::namespaced("source.toolkit.fluxcd.io", "v1", "GitRepository", "gitrepositories");
-pub const HELM_RELEASE: Kind =
-    Kind::namespaced("helm.toolkit.fluxcd.io", "v2", "HelmRelease", "helmreleases");
 
 /// The kinds with a pod template that users write.
 pub const WORKLOADS: [Kind; 5] = [DEPLOYMENT, STATEFUL_SET, DAEMON_SET, JOB, CRON_JOB];

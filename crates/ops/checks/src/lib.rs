@@ -26,8 +26,7 @@ pub mod versions;
 
 pub use exceptions::{Exception, Exceptions, ExceptionsError};
 pub use finding::{Cause, Command, Finding, Mend, Severity};
-pub use kinds::Kind;
-pub use object::{Key, Location, Object, title};
+pub use object::{Location, Object, title};
 pub use packed::Packed;
 pub use report::{Effect, ExceptionState, ExceptionUse, Gap, Occurrence, Problem, Report, report};
 pub use rule::{Group, Rule, find as find_rule};

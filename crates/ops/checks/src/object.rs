@@ -3,14 +3,13 @@
 use std::fmt;
 use std::ops::Deref;
 
+use kogge_api::Kind;
 use kogge_model::{
-    json::{items, text},
-    object::{group_of, pod_template_path},
+    ObjectKey,
+    object::{self, group, items, pod_template_path, text},
 };
 use serde::Serialize;
 use serde_json::Value;
-
-use crate::kinds::Kind;
 
 /// An object as JSON, with `apiVersion` and `kind`. Index it like a [`Value`].
 #[derive(Debug, Clone, PartialEq)]
@@ -28,30 +27,21 @@ pub struct Location {
     pub line: usize,
 }
 
-/// The name of an object within one cluster. The core group and no namespace are empty.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Key {
-    pub group: String,
-    pub kind: String,
-    pub namespace: String,
-    pub name: String,
-}
-
 impl Object {
     pub fn name(&self) -> &str {
-        text(&self.value["metadata"]["name"])
+        object::name(self)
     }
 
     pub fn namespace(&self) -> &str {
-        text(&self.value["metadata"]["namespace"])
+        object::namespace(self)
     }
 
     pub fn kind(&self) -> &str {
-        text(&self.value["kind"])
+        text(self, "kind")
     }
 
     pub fn group(&self) -> &str {
-        group_of(text(&self.value["apiVersion"]))
+        group(self)
     }
 
     pub fn is(&self, kind: Kind) -> bool {
@@ -59,32 +49,27 @@ impl Object {
     }
 
     pub fn label(&self, key: &str) -> Option<&str> {
-        self.value["metadata"]["labels"][key].as_str()
+        object::label(self, key)
     }
 
     pub fn annotation(&self, key: &str) -> Option<&str> {
-        self.value["metadata"]["annotations"][key].as_str()
+        object::annotation(self, key)
     }
 
-    pub fn key(&self) -> Key {
-        Key {
-            group: self.group().to_owned(),
-            kind: self.kind().to_owned(),
-            namespace: self.namespace().to_owned(),
-            name: self.name().to_owned(),
-        }
+    pub fn key(&self) -> ObjectKey {
+        ObjectKey::of(self)
     }
 
     /// Returns the owner that controls the object.
-    pub fn controller(&self) -> Option<Key> {
-        let owners = items(&self.value["metadata"]["ownerReferences"]);
-        let owner = owners.iter().find(|it| it["controller"] == true)?;
-        Some(Key {
-            group: group_of(text(&owner["apiVersion"])).to_owned(),
-            kind: text(&owner["kind"]).to_owned(),
-            namespace: self.namespace().to_owned(),
-            name: text(&owner["name"]).to_owned(),
-        })
+    pub fn controller(&self) -> Option<ObjectKey> {
+        let owners = items(self, "/metadata/ownerReferences");
+        Some(self.referenced(owners.iter().find(|it| it["controller"] == true)?))
+    }
+
+    /// Returns the key in a reference to an object of the same namespace.
+    pub fn referenced(&self, reference: &Value) -> ObjectKey {
+        let (kind, name) = (text(reference, "kind"), text(reference, "name"));
+        ObjectKey::new(group(reference), kind, self.namespace(), name)
     }
 
     /// Returns the pod template of a workload, with `metadata` and `spec`, or a Pod itself.
@@ -108,34 +93,13 @@ impl From<Value> for Object {
     }
 }
 
-impl Key {
-    pub fn new(kind: Kind, namespace: &str, name: &str) -> Self {
-        Self {
-            group: kind.group.to_owned(),
-            kind: kind.name.to_owned(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-        }
-    }
-
-    /// Returns the namespace, or the name of a Namespace.
-    pub fn scope(&self) -> &str {
-        if self.kind == "Namespace" && self.group.is_empty() { &self.name } else { &self.namespace }
-    }
-
-    /// Returns the arguments of kubectl: `deployment.apps/web`, `-n`, `shop`.
-    pub fn arguments(&self) -> Vec<String> {
-        let dot = if self.group.is_empty() { "" } else { "." };
-        let object = format!("{}{dot}{}/{}", self.kind.to_lowercase(), self.group, self.name);
-        if self.namespace.is_empty() {
-            return vec![object];
-        }
-        vec![object, "-n".to_owned(), self.namespace.clone()]
-    }
+/// Returns the namespace of an object, or the name of a Namespace.
+pub fn scope(key: &ObjectKey) -> &str {
+    if key.is_namespace() { &key.name } else { &key.namespace }
 }
 
 /// Returns `Deployment shop/web`, the name of an object in findings.
-pub fn title(key: &Key) -> String {
+pub fn title(key: &ObjectKey) -> String {
     let slash = if key.namespace.is_empty() { "" } else { "/" };
     format!("{} {}{slash}{}", key.kind, key.namespace, key.name)
 }

@@ -1,9 +1,9 @@
 //! The definition of a rule.
 
+use kogge_api::Kind;
 use serde::Serialize;
 
 use crate::finding::{Finding, Severity};
-use crate::kinds::Kind;
 use crate::snapshot::{Cluster, Snapshot, Target};
 
 /// A rule. It runs once for each cluster, hub or set of manifests among its targets.

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use kogge_model::Labels;
+use kogge_api::Kind;
+use kogge_model::{Labels, ObjectKey};
 use serde::Serialize;
 
-use crate::kinds::Kind;
-use crate::object::{Key, Object};
+use crate::object::Object;
 use crate::packed::{List, Packed};
 
 /// Everything that rules may read.
@@ -113,7 +113,7 @@ impl Cluster {
         search(self.all(kind), namespace, name)
     }
 
-    pub fn find(&self, key: &Key) -> Option<&Object> {
+    pub fn find(&self, key: &ObjectKey) -> Option<&Object> {
         search(self.list(&key.group, &key.kind), &key.namespace, &key.name)
     }
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::Timestamp;
-use kogge_checks::{Kind, Snapshot, Unread, kinds};
+use kogge_api::Kind;
+use kogge_checks::{Snapshot, Unread, kinds};
 use kogge_client::Client;
 use kogge_cost::{Cluster, Fleet, Gap, Sheet};
 use kogge_model::{Resource, json::text, well_known::SYSTEM_NAMESPACE};

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use kogge_checks::{Kind, Packed, Unread, kinds, trim};
+use kogge_api::{Kind, kind};
+use kogge_checks::{Packed, Unread, kinds, trim};
 use kogge_client::{Client, encode};
 use kogge_model::{Resource, json::text, text, well_known::CLUSTER_LABEL};
 use serde_json::Value;
@@ -68,7 +69,7 @@ impl Failure {
 
     /// Returns one reason for all kinds that have failed in this way.
     pub(crate) fn unread_all(&self, kinds: &[Kind]) -> Unread {
-        let resources = text::list(kinds.iter().map(Kind::resource), 4);
+        let resources = text::list(kinds.iter().map(Kind::qualified_plural), 4);
         let ask = "Ask for that right.";
         let (reason, cure) = match self {
             Self::DeniedByHub => (format!("You may not list {resources} on the hub."), ask),
@@ -221,10 +222,10 @@ impl Listing<'_> {
             (403, Source::Hub | Source::View(_) | Source::Fleet) => Failure::DeniedByHub,
             (404, _) if self.kind.group == kinds::POD_METRICS.group => Failure::NoMetrics,
             // A context of one cluster, or a cluster that has left the fleet.
-            (404, _) if self.kind == kinds::CLUSTER => {
+            (404, _) if self.kind == kind::CLUSTER => {
                 unavailable("the server is not a hub; select the fleet's context with --context")
             }
-            (404, _) if status["details"]["kind"] != kinds::CLUSTER.plural => return Ok(()),
+            (404, _) if status["details"]["kind"] != kind::CLUSTER.plural => return Ok(()),
             (410 | 429, _) => Failure::Busy(message),
             _ => Failure::Unavailable(message),
         })

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use kogge_checks::{Cluster, Kind, Object, Packed, Rule, Snapshot, Target, Unread, kinds};
+use kogge_api::{Kind, kind};
+use kogge_checks::{Cluster, Object, Packed, Rule, Snapshot, Target, Unread, kinds};
 use kogge_client::Client;
 use kogge_model::{
     glob::matches,
@@ -77,7 +78,7 @@ impl Request {
             rules.flat_map(|it| it.needs.iter().chain(it.uses)).copied().collect()
         };
         let (mut kinds, mut hub_kinds) = (of(Target::Cluster), of(Target::Hub));
-        hub_kinds.insert(kinds::KUSTOMIZATION);
+        hub_kinds.insert(kind::KUSTOMIZATION);
         if [kinds::POD, kinds::REPLICA_SET, kinds::JOB].iter().any(|it| kinds.contains(it)) {
             kinds.extend(kinds::WORKLOADS.into_iter().chain([kinds::REPLICA_SET]));
             hub_kinds.extend(kinds::WORKLOADS);
@@ -91,13 +92,13 @@ pub async fn read(hub: &Client, request: &Request, now: Timestamp) -> Result<Sna
     let reader = Reader { hub, request };
     let mut own = Cluster::new("hub", Target::Hub);
     let mut unlisted = None;
-    let all = match reader.list(Source::Hub, kinds::CLUSTER).await {
+    let all = match reader.list(Source::Hub, kind::CLUSTER).await {
         Ok(pages) => {
-            own.set_pages(kinds::CLUSTER, pages);
-            own.all(kinds::CLUSTER).iter().map(describe).collect()
+            own.set_pages(kind::CLUSTER, pages);
+            own.all(kind::CLUSTER).iter().map(describe).collect()
         }
         Err(denied @ Failure::DeniedByHub) => {
-            own.unread.insert(kinds::CLUSTER, denied.unread(kinds::CLUSTER));
+            own.unread.insert(kind::CLUSTER, denied.unread(kind::CLUSTER));
             let is_named = !request.clusters.is_empty() && !request.clusters.concat().contains('*');
             unlisted = (!is_named).then(only_placed_clusters);
             reader.placed_clusters().await?
@@ -167,7 +168,7 @@ impl Reader<'_> {
     /// Returns the clusters of the bindings or else of the pods, for a user who may not list
     /// Clusters. The role `view` includes no bindings.
     async fn placed_clusters(&self) -> Result<Vec<Cluster>, Error> {
-        let found = match self.objects(Source::Hub, kinds::BINDING).await {
+        let found = match self.objects(Source::Hub, kind::BINDING).await {
             Err(Failure::DeniedByHub) => self.objects(Source::Fleet, kinds::POD).await,
             bindings => bindings,
         };
@@ -176,8 +177,7 @@ impl Reader<'_> {
             (Failure::DeniedByHub, Some(name)) => Error::NamespaceDenied(name.clone()),
             (other, _) => Error::Clusters(other),
         })?;
-        let targets =
-            found.all(kinds::BINDING).iter().flat_map(|it| items(&it["spec"]["clusters"]));
+        let targets = found.all(kind::BINDING).iter().flat_map(|it| items(&it["spec"]["clusters"]));
         let labels =
             found.all(kinds::POD).iter().filter_map(|it| it.label(well_known::CLUSTER_LABEL));
         let names: BTreeSet<&str> = targets.map(|it| text(&it["name"])).chain(labels).collect();
@@ -188,7 +188,7 @@ impl Reader<'_> {
     async fn fill(&self, mut cluster: Cluster) -> Cluster {
         let is_hub = cluster.target == Target::Hub;
         let wanted = if is_hub { &self.request.hub_kinds } else { &self.request.kinds };
-        let wanted: Vec<Kind> = wanted.iter().copied().filter(|it| *it != kinds::CLUSTER).collect();
+        let wanted: Vec<Kind> = wanted.iter().copied().filter(|it| *it != kind::CLUSTER).collect();
         if !cluster.ready {
             self.give_up(&mut cluster, "The cluster is not ready.");
             return cluster;
@@ -248,7 +248,7 @@ impl Reader<'_> {
 
     /// The fleet view answers for a cluster that has left with empty lists, and without a warning.
     async fn mark_departed(&self, clusters: &mut [Cluster]) {
-        let Ok(hub) = self.objects(Source::Hub, kinds::CLUSTER).await else { return };
+        let Ok(hub) = self.objects(Source::Hub, kind::CLUSTER).await else { return };
         let names: BTreeSet<&str> = hub.objects().map(Object::name).collect();
         for cluster in clusters.iter_mut().filter(|it| !names.contains(&*it.name)) {
             *cluster = Cluster::new(&cluster.name, Target::Cluster);

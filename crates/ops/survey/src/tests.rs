@@ -3,8 +3,9 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use kogge_api::Kind;
+use kogge_checks::Snapshot;
 use kogge_checks::kinds::{NAMESPACE, POD, POD_METRICS, SECRET, SERVICE};
-use kogge_checks::{Kind, Snapshot};
 use kogge_client::{Client, forward::ResponseBody as Body};
 use serde_json::{Value, json};
 

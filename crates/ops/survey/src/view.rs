@@ -1,6 +1,7 @@
 //! The conventions of the fleet view: its kinds, its names and its warnings.
 
-use kogge_checks::{Kind, kinds};
+use kogge_api::Kind;
+use kogge_checks::kinds;
 use kogge_model::well_known::CLUSTER_LABEL;
 use serde_json::Value;
 

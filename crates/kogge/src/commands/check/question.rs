@@ -3,7 +3,8 @@
 use std::io::Write;
 
 use clap::ValueEnum;
-use kogge_checks::{Kind, Snapshot, answer::Answer};
+use kogge_api::Kind;
+use kogge_checks::{Snapshot, answer::Answer};
 use kogge_client::Client;
 use kogge_model::names;
 

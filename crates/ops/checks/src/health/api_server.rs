@@ -1,7 +1,10 @@
 //! Faults that block requests to a cluster's API: webhooks, aggregated APIs, stuck namespaces.
 
 use jiff::Timestamp;
-use kogge_model::json::{items, text};
+use kogge_model::{
+    ObjectKey,
+    json::{items, text},
+};
 use serde_json::Value;
 
 use super::status::{
@@ -9,7 +12,7 @@ use super::status::{
     is_settled,
 };
 use super::traffic::backends::Backends;
-use crate::{Cluster, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Finding, Mend, Object, Rule, Severity, Snapshot};
 use crate::{
     kinds::{
         API_SERVICE, DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, MUTATING_WEBHOOKS, NAMESPACE, NODE,
@@ -45,15 +48,15 @@ pub const NAMESPACE_STUCK: Rule = Rule {
     ..BASE
 };
 
-fn service_key(reference: &Value) -> Option<Key> {
-    Some(Key::new(SERVICE, text(&reference["namespace"]), reference["name"].as_str()?))
+fn service_key(reference: &Value) -> Option<ObjectKey> {
+    Some(SERVICE.key(text(&reference["namespace"]), reference["name"].as_str()?))
 }
 
 fn unavailable_webhooks(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let backends = Backends::of(snapshot, cluster);
     let finding = |configuration: &Object, webhook: &Value| {
         let was_read =
-            |it: &Key| snapshot.namespace.as_ref().is_none_or(|read| *read == it.namespace);
+            |it: &ObjectKey| snapshot.namespace.as_ref().is_none_or(|read| *read == it.namespace);
         let key = service_key(&webhook["clientConfig"]["service"]).filter(was_read)?;
         let state = match cluster.find(&key) {
             Some(service) => backends.outage(service).map(|_| "has no ready pod")?,

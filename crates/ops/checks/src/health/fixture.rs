@@ -1,9 +1,10 @@
 //! Healthy objects for tests, which each test changes into a faulty one.
 
 use jiff::SignedDuration;
+use kogge_api::Kind;
 use serde_json::{Value, json};
 
-use crate::{Command, Finding, Kind, Mend, Object, Rule, Snapshot, Target, fixture, kinds, title};
+use crate::{Command, Finding, Mend, Object, Rule, Snapshot, Target, fixture, kinds, title};
 
 pub fn ago(minutes: i64) -> String {
     (fixture::now() - SignedDuration::from_mins(minutes)).to_string()

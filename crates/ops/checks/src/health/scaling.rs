@@ -2,14 +2,14 @@
 
 use kogge_api::{condition, reason};
 use kogge_model::{
+    ObjectKey,
     json::{count, text},
-    object::group_of,
 };
 use serde_json::json;
 
 use super::status::{BASE, PROVISION, START, condition_is, described, explanation, has_lasted};
 use crate::kinds::{API_SERVICE, DISRUPTION_BUDGET, HPA};
-use crate::{Cluster, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Finding, Mend, Object, Rule, Severity, Snapshot};
 
 pub const HPA_INACTIVE: Rule = Rule {
     id: "hpa-inactive",
@@ -59,7 +59,7 @@ fn inactive(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         } else if message.contains("unable to fetch metrics from resource metrics API") {
             finding
                 .shared_cause("metrics-server")
-                .caused_by(Key::new(API_SERVICE, "", "v1beta1.metrics.k8s.io"))
+                .caused_by(API_SERVICE.key("", "v1beta1.metrics.k8s.io"))
                 .advice("Install metrics-server, or repair it.")
                 .mend(Mend::Advice)
         } else {
@@ -75,14 +75,8 @@ fn inactive(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     cluster.all(HPA).iter().filter_map(finding).collect()
 }
 
-fn target(hpa: &Object) -> Key {
-    let field = |name| text(&hpa["spec"]["scaleTargetRef"][name]).to_owned();
-    Key {
-        group: group_of(&field("apiVersion")).to_owned(),
-        kind: field("kind"),
-        name: field("name"),
-        ..hpa.key()
-    }
+fn target(hpa: &Object) -> ObjectKey {
+    hpa.referenced(&hpa["spec"]["scaleTargetRef"])
 }
 
 fn at_maximum(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use kogge_model::json::{count, items, text};
+use kogge_model::{
+    ObjectKey,
+    json::{count, items, text},
+};
 
 use super::events::Warnings;
 use super::pods::fault;
@@ -15,7 +18,7 @@ use crate::kinds::{
     DAEMON_SET, DEPLOYMENT, EVENT, JOB, MUTATING_WEBHOOKS, NODE, POD, RESOURCE_QUOTA, STATEFUL_SET,
     VALIDATING_WEBHOOKS,
 };
-use crate::{Cluster, Command, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
 
 pub const UNAVAILABLE: Rule = Rule {
     id: "workload-unavailable",
@@ -91,7 +94,7 @@ fn long_running(cluster: &Cluster) -> impl Iterator<Item = &Object> {
 }
 
 /// Returns a faulty pod for each workload that has one.
-fn faulty_pods(cluster: &Cluster, now: Timestamp) -> BTreeMap<Key, Key> {
+fn faulty_pods(cluster: &Cluster, now: Timestamp) -> BTreeMap<ObjectKey, ObjectKey> {
     fault::all(cluster, now)
         .filter_map(|(pod, _)| Some((fault::workload(pod)?, pod.key())))
         .collect()
@@ -185,11 +188,11 @@ fn refusals(cluster: &Cluster, now: Timestamp) -> impl Iterator<Item = (&Object,
     workloads.filter_map(move |it| Some((it, refusal(it, &warnings, now)?)))
 }
 
-fn quota(workload: &Object, refusal: &str) -> Option<Key> {
-    Some(Key::new(RESOURCE_QUOTA, workload.namespace(), between(refusal, "exceeded quota: ", ',')?))
+fn quota(workload: &Object, refusal: &str) -> Option<ObjectKey> {
+    Some(RESOURCE_QUOTA.key(workload.namespace(), between(refusal, "exceeded quota: ", ',')?))
 }
 
-fn webhook(cluster: &Cluster, refusal: &str) -> Option<Key> {
+fn webhook(cluster: &Cluster, refusal: &str) -> Option<ObjectKey> {
     let name = between(refusal, "failed calling webhook \"", '"')?;
     let mut all = cluster.all(MUTATING_WEBHOOKS).iter().chain(cluster.all(VALIDATING_WEBHOOKS));
     all.find(|it| items(&it["webhooks"]).iter().any(|it| it["name"] == name)).map(Object::key)
@@ -211,7 +214,7 @@ fn exceeded_quotas(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let refusals = refusals(cluster, snapshot.now);
     let quotas: BTreeMap<_, _> =
         refusals.filter_map(|(it, refusal)| Some((quota(it, refusal)?, refusal))).collect();
-    let finding = |(quota, refusal): (Key, &str)| {
+    let finding = |(quota, refusal): (ObjectKey, &str)| {
         let amounts = excerpt(refusal.split_once(", ").map_or("", |it| it.1));
         let show = Command::on("describe", &quota, &[]);
         Finding::about(

@@ -11,6 +11,7 @@ use std::{
     net::IpAddr,
 };
 
+use kogge_api::Kind;
 use kogge_model::{
     Labels, labels_of,
     well_known::{KUBE_SYSTEM, NAMESPACE_NAME_LABEL},
@@ -21,7 +22,7 @@ use super::{
     ports::{Port, Ports},
     workloads::{self, Pods},
 };
-use crate::{Cluster, Kind, Object, Unread, kinds, title};
+use crate::{Cluster, Object, Unread, kinds, title};
 
 /// The kinds that the evaluation needs, in all namespaces.
 pub const KINDS: &[Kind] = &[

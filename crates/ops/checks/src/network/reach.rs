@@ -6,6 +6,9 @@ use std::{
     net::IpAddr,
 };
 
+use kogge_api::Kind;
+use kogge_model::ObjectKey;
+
 use super::{
     flow::{Bound, Endpoint, Flow, KINDS, Network, Side, allowed, resolve},
     policy::{Direction, Peer},
@@ -13,7 +16,7 @@ use super::{
     workloads::{Pods, addresses, has_ended},
 };
 use crate::{
-    Cluster, Key, Kind, Object, Snapshot,
+    Cluster, Object, Snapshot,
     answer::{Answer, Table},
     kinds, title,
 };
@@ -39,7 +42,7 @@ const SHORT_NAMES: [(Kind, &str); 6] = [
 
 #[derive(Clone, Debug)]
 pub struct Question {
-    pub to: Key,
+    pub to: ObjectKey,
     /// `None` for all sources.
     pub from: Option<Source>,
     pub port: Option<Port>,
@@ -49,7 +52,7 @@ pub struct Question {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    Workload(Key),
+    Workload(ObjectKey),
     Address(IpAddr),
 }
 
@@ -64,7 +67,7 @@ enum Verdict {
 type Outcome = (Verdict, Vec<String>);
 
 /// Reads `KIND/NAME` or `NAMESPACE/KIND/NAME`, with the names of kinds that kubectl accepts.
-pub fn workload(text: &str, namespace: &str) -> Result<Key, String> {
+pub fn workload(text: &str, namespace: &str) -> Result<ObjectKey, String> {
     let (namespace, kind, name) = match text.split('/').collect::<Vec<_>>()[..] {
         [kind, name] if !name.is_empty() => (namespace, kind, name),
         [namespace, kind, name] if !name.is_empty() && !namespace.is_empty() => {
@@ -81,7 +84,7 @@ pub fn workload(text: &str, namespace: &str) -> Result<Key, String> {
     let (kind, _) = found.ok_or_else(|| {
         format!("{kind:?} is not pod, deployment, statefulset, daemonset, job or cronjob")
     })?;
-    Ok(Key::new(kind, namespace, name))
+    Ok(kind.key(namespace, name))
 }
 
 impl Source {
@@ -168,7 +171,7 @@ struct Asking<'a> {
 }
 
 impl Asking<'_> {
-    fn pods_of(&self, key: &Key) -> Vec<Pods> {
+    fn pods_of(&self, key: &ObjectKey) -> Vec<Pods> {
         let object = self.cluster.find(key);
         if key.kind == kinds::POD.name {
             return object.map(Pods::of_pod).into_iter().collect();
@@ -210,7 +213,7 @@ impl Asking<'_> {
     }
 
     fn of_workloads(&self, sources: &[Pods], destinations: &[Pods]) -> Vec<(String, Outcome)> {
-        let mut results: BTreeMap<&Key, BTreeSet<Vec<Outcome>>> = BTreeMap::new();
+        let mut results: BTreeMap<&ObjectKey, BTreeSet<Vec<Outcome>>> = BTreeMap::new();
         for from in sources {
             // No policy separates a pod from itself.
             let others = destinations

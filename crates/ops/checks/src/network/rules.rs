@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::{text, well_known::SYSTEM_NAMESPACE};
+use kogge_model::{ObjectKey, text, well_known::SYSTEM_NAMESPACE};
 
 use super::{
     flow::{Bound, Endpoint, KINDS, Network, allowed},
@@ -10,7 +10,7 @@ use super::{
     ports::{Port, Ports, Protocol},
     workloads::Pods,
 };
-use crate::{Cluster, Command, Finding, Group, Key, Mend, Rule, Severity, Snapshot, Target, kinds};
+use crate::{Cluster, Command, Finding, Group, Mend, Rule, Severity, Snapshot, Target, kinds};
 
 /// The number of workloads that a message names.
 const NAMED: usize = 3;
@@ -68,7 +68,7 @@ fn enforcement(_: &Snapshot, _: &Cluster) -> Vec<Finding> {
 fn unprotected(network: &Network<'_>) -> Vec<Finding> {
     let mut namespaces: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for pods in &network.pods {
-        let Key { namespace, name, .. } = &pods.workload;
+        let ObjectKey { namespace, name, .. } = &pods.workload;
         let is_system = namespace.starts_with("kube-") || namespace == SYSTEM_NAMESPACE;
         if !is_system && !pods.host_network && is_open(network, pods) {
             namespaces.entry(namespace).or_default().insert(name);
@@ -76,7 +76,7 @@ fn unprotected(network: &Network<'_>) -> Vec<Finding> {
     }
     let finding = |(namespace, names): (&str, BTreeSet<&str>)| {
         let list = text::list(&Vec::from_iter(names), NAMED);
-        Finding::about(Key::new(kinds::NAMESPACE, "", namespace), format!("No NetworkPolicy restricts ingress to {list}."))
+        Finding::about(kinds::NAMESPACE.key("", namespace), format!("No NetworkPolicy restricts ingress to {list}."))
             .cause("ingress")
             .show(Command::kubectl(["get", "networkpolicies", "-n", namespace]))
             .advice("Allow the connections that these workloads need, then add a policy that denies all other ingress.")
@@ -118,7 +118,7 @@ fn unused(network: &Network<'_>) -> Vec<Finding> {
 
 fn dns_blocked(network: &Network<'_>) -> Vec<Finding> {
     let servers: Vec<&Pods> = network.dns().collect();
-    let mut blocked: BTreeMap<Key, String> = BTreeMap::new();
+    let mut blocked: BTreeMap<ObjectKey, String> = BTreeMap::new();
     for pods in network.pods.iter().filter(|it| it.uses_cluster_dns && !it.host_network) {
         let policies = network.restricting(pods, Direction::Egress);
         let denies_all = policies.iter().all(|(_, rules)| rules.is_empty());
@@ -127,7 +127,7 @@ fn dns_blocked(network: &Network<'_>) -> Vec<Finding> {
             blocked.insert(pods.workload.clone(), names.join(", "));
         }
     }
-    let finding = |(workload, policies): (Key, String)| {
+    let finding = |(workload, policies): (ObjectKey, String)| {
         let show = Command::kubectl(["describe", "networkpolicies", "-n", &workload.namespace]);
         let message =
             format!("No egress rule in {policies} allows UDP port 53 of the cluster's DNS.");

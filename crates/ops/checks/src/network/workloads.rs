@@ -6,20 +6,20 @@ use std::{
 };
 
 use kogge_model::{
-    Labels,
+    Labels, ObjectKey,
     json::{items, text},
     labels_of,
 };
 use serde_json::Value;
 
 use super::ports::Protocol;
-use crate::{Cluster, Key, Object, kinds};
+use crate::{Cluster, Object, kinds};
 
 /// Equal pods of one workload. A workload without pods is represented by its template.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Pods {
     /// The topmost controller, or the pod itself.
-    pub workload: Key,
+    pub workload: ObjectKey,
     /// Only the labels that a policy reads.
     pub labels: Labels,
     /// The container ports that have a name.
@@ -39,7 +39,7 @@ pub fn read(cluster: &Cluster, label_keys: &BTreeSet<&str>) -> Vec<Pods> {
         groups.entry(key).or_insert_with_key(Pods::clone).locate(pod);
     }
     let mut all: Vec<Pods> = groups.into_values().collect();
-    let running: BTreeSet<Key> = all.iter().map(|it| it.workload.clone()).collect();
+    let running: BTreeSet<ObjectKey> = all.iter().map(|it| it.workload.clone()).collect();
     for workload in kinds::WORKLOADS.into_iter().flat_map(|it| cluster.all(it)) {
         let is_idle = !running.contains(&workload.key());
         let is_run_of_cron_job = workload.controller().is_some_and(|it| it.kind == "CronJob");
@@ -59,7 +59,7 @@ impl Pods {
         pods
     }
 
-    fn of_template(workload: Key, template: &Value, label_keys: &BTreeSet<&str>) -> Self {
+    fn of_template(workload: ObjectKey, template: &Value, label_keys: &BTreeSet<&str>) -> Self {
         let spec = &template["spec"];
         let mut labels = labels_of(&template["metadata"]["labels"]);
         labels.retain(|key, _| label_keys.contains(key.as_str()));
@@ -100,11 +100,11 @@ pub fn has_ended(pod: &Object) -> bool {
 }
 
 /// Follows a ReplicaSet to its Deployment, and a Job to its CronJob.
-fn workload_of(cluster: &Cluster, object: &Object) -> Key {
+fn workload_of(cluster: &Cluster, object: &Object) -> ObjectKey {
     // The owner of a static pod is its node.
     let Some(owner) = object.controller().filter(|it| it.kind != "Node") else {
         return object.key();
     };
-    let is_template_run = |it: &Key| matches!(it.kind.as_str(), "Deployment" | "CronJob");
+    let is_template_run = |it: &ObjectKey| matches!(it.kind.as_str(), "Deployment" | "CronJob");
     cluster.find(&owner).and_then(Object::controller).filter(is_template_run).unwrap_or(owner)
 }

@@ -49,7 +49,7 @@ pub fn json(report: &Report) -> String {
 /// Returns a list of rules as JSON.
 pub fn rules_json(rules: &[&Rule]) -> String {
     let entry = |it: &&Rule| {
-        let needs: Vec<String> = it.needs.iter().map(crate::kinds::Kind::resource).collect();
+        let needs: Vec<String> = it.needs.iter().map(kogge_api::Kind::qualified_plural).collect();
         json!({"id": it.id, "group": it.group, "severity": it.severity, "title": it.title,
             "targets": it.targets, "needs": needs})
     };

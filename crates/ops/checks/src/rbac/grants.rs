@@ -6,6 +6,7 @@ use std::{
     sync::LazyLock,
 };
 
+use kogge_api::Kind;
 use kogge_model::{
     Selector,
     json::{items, text},
@@ -17,7 +18,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use super::rule::{Request, Rule};
-use crate::{Cluster, Kind, Object, Target, kinds};
+use crate::{Cluster, Object, Target, kinds};
 
 /// The kinds that the evaluation needs.
 pub const KINDS: &[Kind] =

@@ -11,7 +11,7 @@ use super::{
     indirect::{APPROVAL, MUTATING_WEBHOOKS, enter_pods, run_pods, takes_any_object},
     rule::{Request, Rule as PolicyRule},
 };
-use crate::{Cluster, Command, Finding, Group, Key, Mend, Rule, Severity, Snapshot, Target, kinds};
+use crate::{Cluster, Command, Finding, Group, Mend, Rule, Severity, Snapshot, Target, kinds};
 
 /// Namespaces with ServiceAccounts or Secrets that control the whole cluster.
 const PRIVILEGED_NAMESPACES: [&str; 2] = [KUBE_SYSTEM, SYSTEM_NAMESPACE];
@@ -184,7 +184,7 @@ fn risky_binding(binding: &Binding<'_>, subjects: &[&Subject], rights: &str) -> 
         format!("{} lets {} {rights} in {place}.", binding.role_title(), subjects.join(", "));
     let kind = if binding.role.0.is_empty() { kinds::CLUSTER_ROLE } else { kinds::ROLE };
     Finding::new(binding.object, message)
-        .show(Command::on("describe", &Key::new(kind, binding.role.0, binding.role.1), &[]))
+        .show(Command::on("describe", &kind.key(binding.role.0, binding.role.1), &[]))
         .advice("Remove the subjects that do not need these rights, or bind a narrower role in their own namespaces.")
 }
 

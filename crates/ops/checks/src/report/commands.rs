@@ -1,11 +1,11 @@
 //! The commands of a finding. A change goes to the place where nothing reverts it.
 
-use kogge_model::{json::text, object::pod_template_path};
+use kogge_api::kind::KUSTOMIZATION;
+use kogge_model::{ObjectKey, json::text, object::pod_template_path};
 use serde_json::{Value, json};
 
 use super::origin::Origin;
-use crate::kinds::KUSTOMIZATION;
-use crate::object::{Key, Object};
+use crate::object::Object;
 use crate::snapshot::{Cluster, Target};
 use crate::{
     finding::{Command, Finding, Mend},
@@ -16,7 +16,7 @@ use crate::{
 pub(super) struct Site<'a> {
     pub cluster: &'a Cluster,
     pub finding: &'a Finding,
-    pub workload: &'a Key,
+    pub workload: &'a ObjectKey,
     pub origin: &'a Origin,
     /// The Kustomization or HelmRelease of `origin`.
     pub owner: Option<&'a Object>,
@@ -94,7 +94,7 @@ impl Site<'_> {
         Some(path.iter().rev().fold(template, |inner, field| json!({*field: inner})))
     }
 
-    fn source(&self, owner: &Key) -> String {
+    fn source(&self, owner: &ObjectKey) -> String {
         let (is_release, owner) = (owner.kind != KUSTOMIZATION.name, title(owner));
         if is_release {
             return format!("Change the chart or the values of {owner}, which installs it.");

@@ -4,19 +4,21 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
-use kogge_model::text::{and_more, count, list};
+use kogge_model::{
+    ObjectKey,
+    text::{and_more, count, list},
+};
 
 use super::commands::Site;
 use super::item::{self, Item};
 use super::model::{Effect, Occurrence, Problem};
 use super::origin::{self, Commit, Origin};
-use crate::object::Key;
 use crate::snapshot::{Snapshot, Target};
 use crate::{finding::Cause, title};
 
 /// The rule, the workload and the cause. Objects with different origins stay apart, since they
 /// need different commands.
-type FoldKey = (&'static str, Option<(Key, Origin)>, String);
+type FoldKey = (&'static str, Option<(ObjectKey, Origin)>, String);
 
 /// The problems so far. They hold no reference to a cluster's objects.
 pub(super) struct Folds<'a> {
@@ -29,15 +31,15 @@ struct Folded<'a> {
     /// Its texts and its first occurrence are those of the first item with the highest severity.
     problem: Problem,
     /// The workload, origin and target of the first item.
-    workload: Key,
+    workload: ObjectKey,
     origin: Origin,
     target: Target,
     /// The further workloads of a shared cause.
-    others: BTreeSet<Key>,
+    others: BTreeSet<ObjectKey>,
     /// The commit of all items. If they disagree on a start, it is the applied one.
     commit: Option<Commit<'a>>,
     pods: usize,
-    effects: BTreeMap<(&'static str, &'static str, Key), usize>,
+    effects: BTreeMap<(&'static str, &'static str, ObjectKey), usize>,
 }
 
 impl<'a> Folds<'a> {
@@ -129,7 +131,7 @@ impl<'a> Folded<'a> {
 
     fn finish(self) -> Problem {
         let reach = self.reach();
-        let effect = |((rule, fault, key), objects): ((_, _, Key), _)| Effect {
+        let effect = |((rule, fault, key), objects): ((_, _, ObjectKey), _)| Effect {
             rule,
             title: fault,
             subject: title(&key),

@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use kogge_api::kind::KUSTOMIZATION;
+use kogge_model::ObjectKey;
+
 use super::origin::{self, Commit, Origin};
 use crate::finding::{Finding, Severity};
-use crate::kinds::KUSTOMIZATION;
-use crate::object::Key;
 use crate::rule::Rule;
 use crate::snapshot::{Cluster, Snapshot};
 
@@ -17,7 +18,7 @@ pub(super) struct Item<'a> {
     pub rule: &'static Rule,
     pub cluster: &'a Cluster,
     pub finding: Finding,
-    pub workload: Key,
+    pub workload: ObjectKey,
     pub origin: Origin,
 }
 

@@ -16,12 +16,14 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::kind::CLUSTER;
+
 use self::fold::Folds;
 use self::item::Item;
 pub use self::model::{Effect, ExceptionState, ExceptionUse, Gap, Occurrence, Problem, Report};
 use crate::exceptions::Exceptions;
 use crate::finding::Finding;
-use crate::kinds::CLUSTER;
+use crate::object::scope;
 use crate::rule::Rule;
 use crate::snapshot::{Cluster, Snapshot, Target, Unread};
 
@@ -147,12 +149,11 @@ impl<'a> Run<'a> {
 /// Whether a finding concerns the selected namespace, and no cluster outside the selection.
 fn is_selected(finding: &Finding, snapshot: &Snapshot) -> bool {
     let object = &finding.object;
-    let is_cluster =
-        snapshot.hub.is_some() && object.kind == CLUSTER.name && object.group == CLUSTER.group;
+    let is_cluster = snapshot.hub.is_some() && CLUSTER.matches(object);
     if is_cluster && snapshot.cluster(&object.name).is_none() {
         return false;
     }
-    finding.not_assessable || snapshot.namespace.as_ref().is_none_or(|it| object.scope() == it)
+    finding.not_assessable || snapshot.namespace.as_ref().is_none_or(|it| scope(object) == it)
 }
 
 /// Folds the clusters that have the same reason for the same rules.

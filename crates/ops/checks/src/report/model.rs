@@ -1,11 +1,11 @@
 //! The result of a check, with the sentences that the command and the console show.
 
-use kogge_model::text::count;
+use kogge_model::{ObjectKey, text::count};
 use serde::{Serialize, Serializer};
 
 use crate::exceptions::Exception;
 use crate::finding::Severity;
-use crate::object::{Key, Location};
+use crate::object::Location;
 use crate::rule::Rule;
 
 #[derive(Debug, Clone, Default)]
@@ -52,7 +52,7 @@ pub struct Problem {
 pub struct Occurrence {
     /// The name of a cluster, `hub` or `manifests`.
     pub cluster: String,
-    pub object: Key,
+    pub object: ObjectKey,
     pub location: Option<Location>,
     pub message: String,
 }

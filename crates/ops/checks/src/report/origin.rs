@@ -1,15 +1,20 @@
 //! Finds the workload of an object, the place where it is changed, and its commit.
 
 use jiff::Timestamp;
+use kogge_api::{
+    Kind,
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
 use kogge_model::{
+    ObjectKey,
     json::{items, text},
     object,
     well_known::MANAGED_LABEL,
 };
 use serde_json::Value;
 
-use crate::kinds::{DEPLOYMENT, HELM_RELEASE, KUSTOMIZATION, Kind, REPLICA_SET};
-use crate::object::{Key, Object};
+use crate::kinds::{DEPLOYMENT, REPLICA_SET};
+use crate::object::Object;
 use crate::rule::Rule;
 use crate::snapshot::{Cluster, Snapshot, Target};
 
@@ -21,13 +26,13 @@ pub(super) enum Origin {
     Manifest,
     /// A Kustomization or a HelmRelease, on the hub or in a cluster's own Flux.
     Flux {
-        owner: Key,
+        owner: ObjectKey,
         on_hub: bool,
     },
 }
 
 /// Returns the workload that has created a Pod, ReplicaSet or Job, or else the object itself.
-pub(super) fn workload(cluster: &Cluster, object: &Key) -> Key {
+pub(super) fn workload(cluster: &Cluster, object: &ObjectKey) -> ObjectKey {
     let mut key = object.clone();
     // The longest chain is Pod, ReplicaSet, Deployment.
     for _ in 0..2 {
@@ -39,7 +44,7 @@ pub(super) fn workload(cluster: &Cluster, object: &Key) -> Key {
     key
 }
 
-fn creator(cluster: &Cluster, key: &Key) -> Option<Key> {
+fn creator(cluster: &Cluster, key: &ObjectKey) -> Option<ObjectKey> {
     if !matches!((&*key.group, &*key.kind), ("", "Pod") | ("apps", "ReplicaSet") | ("batch", "Job"))
     {
         return None;
@@ -53,10 +58,10 @@ fn creator(cluster: &Cluster, key: &Key) -> Option<Key> {
     // The ReplicaSet was not read. A Deployment names it after itself and the template's hash.
     let hash = object.label("pod-template-hash");
     let name = hash.and_then(|it| owner.name.strip_suffix(it)?.strip_suffix('-'));
-    Some(name.map_or_else(|| owner.clone(), |it| Key::new(DEPLOYMENT, &owner.namespace, it)))
+    Some(name.map_or_else(|| owner.clone(), |it| DEPLOYMENT.key(&owner.namespace, it)))
 }
 
-pub(super) fn origin(snapshot: &Snapshot, cluster: &Cluster, key: &Key) -> Origin {
+pub(super) fn origin(snapshot: &Snapshot, cluster: &Cluster, key: &ObjectKey) -> Origin {
     let (object, on_hub) = match (cluster.target, cluster.find(key)) {
         (Target::Manifests, _) => return Origin::Manifest,
         (Target::Hub, object) => (object, true),
@@ -78,9 +83,9 @@ pub(super) fn origin(snapshot: &Snapshot, cluster: &Cluster, key: &Key) -> Origi
     }
 }
 
-fn flux_owner(object: &Object, kind: Kind) -> Option<Key> {
+fn flux_owner(object: &Object, kind: Kind) -> Option<ObjectKey> {
     let label = |field| object.label(&format!("{}/{field}", kind.group));
-    Some(Key::new(kind, label("namespace")?, label("name")?))
+    Some(kind.key(label("namespace")?, label("name")?))
 }
 
 /// Returns the Kustomization or HelmRelease, if the hub has it and the caller may read it.
@@ -116,7 +121,7 @@ pub(super) fn commit<'a>(
     kustomization: &'a Object,
     rule: &Rule,
     cluster: &Cluster,
-    (object, workload): (&Key, &Key),
+    (object, workload): (&ObjectKey, &ObjectKey),
 ) -> Option<Commit<'a>> {
     let start = last_change(kustomization, workload).filter(|(entry, verb)| {
         if rule.targets.contains(&Target::Manifests) {
@@ -139,7 +144,7 @@ fn has_pods(kind: &Kind) -> bool {
 }
 
 /// Returns the newest entry of the history that lists an object, and the verb of its change.
-fn last_change<'a>(kustomization: &'a Object, key: &Key) -> Option<(&'a Value, &'a str)> {
+fn last_change<'a>(kustomization: &'a Object, key: &ObjectKey) -> Option<(&'a Value, &'a str)> {
     let id = format!("{}_{}_{}_{}", key.namespace, key.name, key.group, key.kind);
     for entry in items(&kustomization["status"]["history"]) {
         let mut lines = text(&entry["metadata"]["changes"]).lines();
@@ -157,8 +162,8 @@ fn last_change<'a>(kustomization: &'a Object, key: &Key) -> Option<(&'a Value, &
 fn began_stuck_rollout(
     entry: &Value,
     cluster: &Cluster,
-    pod: &Key,
-    workload: &Key,
+    pod: &ObjectKey,
+    workload: &ObjectKey,
 ) -> Option<bool> {
     let time = |it: &Value| text(it).parse().ok().map(Timestamp::as_second);
     let replica_set = cluster.find(&cluster.find(pod)?.controller()?)?;

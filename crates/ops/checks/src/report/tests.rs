@@ -1,10 +1,10 @@
 use insta::assert_snapshot;
-use kogge_model::json::text;
+use kogge_model::{ObjectKey, json::text};
 use serde_json::{Value, json};
 
 use super::*;
 use crate::kinds::{DEPLOYMENT, NODE, POD};
-use crate::{Group, Key, Mend, Severity, fixture, output};
+use crate::{Group, Mend, Severity, fixture, output};
 
 /// It reports the annotation `fault` of a pod.
 static CRASH: Rule = Rule {
@@ -21,7 +21,7 @@ static CRASH: Rule = Rule {
                 "stuck" => Mend::Delete,
                 _ => Mend::PodSpec(json!({"hostPID": false})),
             };
-            let node = Key::new(NODE, "", text(&pod["spec"]["nodeName"]));
+            let node = NODE.key("", text(&pod["spec"]["nodeName"]));
             Some(Finding::new(pod, pod.annotation("fault")?).mend(mend).caused_by(node))
         });
         faulty.collect()
@@ -35,7 +35,7 @@ static NODE_DOWN: Rule = Rule {
     needs: &[NODE],
     check: |_, cluster| {
         let finding = |it: &crate::Object| {
-            let cause = Key::new(NODE, "", it.annotation("cause").unwrap_or_default());
+            let cause = NODE.key("", it.annotation("cause").unwrap_or_default());
             Finding::new(it, "It is down.").mend(Mend::Advice).caused_by(cause)
         };
         cluster.all(NODE).iter().map(finding).collect()
@@ -306,7 +306,7 @@ fn exceptions_accept_findings_until_they_expire() {
 fn a_hundred_thousand_findings_fit_on_a_screen() {
     static MANY: Rule = Rule {
         check: |_, _| {
-            let key = |it| Key::new(POD, "shop", &format!("p{it}"));
+            let key = |it| POD.key("shop", &format!("p{it}"));
             (0..100_000).map(|it| Finding::about(key(it), "A fault.")).collect()
         },
         ..CRASH
@@ -321,9 +321,7 @@ fn a_hundred_thousand_findings_fit_on_a_screen() {
 fn many_hints_are_only_counted() {
     static HINT: Rule = Rule {
         severity: Severity::Info,
-        check: |_, _| {
-            (0..6).map(|it| Finding::about(Key::new(POD, "", "p"), it.to_string())).collect()
-        },
+        check: |_, _| (0..6).map(|it| Finding::about(POD.key("", "p"), it.to_string())).collect(),
         id: "hint",
         ..CRASH
     };

@@ -1,12 +1,13 @@
 //! Advice for workloads beyond the Pod Security Standards. It spares the system's namespaces.
 
+use kogge_api::Kind;
 use kogge_model::json::{items, text};
 use serde_json::{Value, json};
 
 use super::template::{Container, Part};
 use super::workloads::{self, Workload, sentences};
 use crate::finding::Finding;
-use crate::kinds::{Kind, SERVICE_ACCOUNT};
+use crate::kinds::SERVICE_ACCOUNT;
 use crate::snapshot::{Cluster, Snapshot};
 
 pub const LIMIT_RANGE: Kind = Kind::namespaced("", "v1", "LimitRange", "limitranges");

@@ -17,9 +17,11 @@ pub use policy::{Level, Policy, Settings, Version};
 pub use template::Template;
 pub use workloads::is_system;
 
+use kogge_api::Kind;
+
 use crate::finding::Finding;
 use crate::finding::Severity::{self, Error, Info, Warning};
-use crate::kinds::{CONFIG_MAP, Kind, NAMESPACE, SECRET, SERVICE_ACCOUNT};
+use crate::kinds::{CONFIG_MAP, NAMESPACE, SECRET, SERVICE_ACCOUNT};
 use crate::rule::{Group, Rule};
 use crate::snapshot::{Cluster, Snapshot, Target};
 

@@ -1,5 +1,6 @@
 //! Selects the objects whose pods the rules check, so that each fault is reported once.
 
+use kogge_api::Kind;
 use kogge_model::{
     json::items,
     well_known::{KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM},
@@ -8,7 +9,7 @@ use serde_json::Value;
 
 use super::template::Template;
 use crate::finding::{Command, Finding, Mend};
-use crate::kinds::{self, Kind};
+use crate::kinds;
 use crate::object::Object;
 use crate::snapshot::{Cluster, Target};
 

@@ -1,6 +1,7 @@
 //! The obstacle of a cluster without a recent backup, by the hub or by its own Velero.
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_api::kind::BACKUP;
 use kogge_model::{
     command,
     json::text,
@@ -8,9 +9,7 @@ use kogge_model::{
 };
 
 use super::plan::{Level, Obstacle};
-use crate::{Cluster, Command, Kind, Object, kinds, title};
-
-pub const BACKUP: Kind = Kind::namespaced("velero.io", "v1", "Backup", "backups");
+use crate::{Cluster, Command, Object, kinds, title};
 
 const CHECK: &str = "backup";
 const MAX_AGE: SignedDuration = SignedDuration::from_hours(24);
@@ -32,7 +31,7 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
         return None;
     }
     let has_velero = !cluster.all(BACKUP).is_empty()
-        || cluster.get(kinds::CRD, "", &BACKUP.resource()).is_some();
+        || cluster.get(kinds::CRD, "", &BACKUP.qualified_plural()).is_some();
     let unread_hub = hub.unread.get(&BACKUP).filter(|_| !has_velero);
     if let Some(unread) = cluster.unread.get(&BACKUP).or(unread_hub) {
         return Some(Obstacle::unread(CHECK, "Backups", unread));
@@ -51,7 +50,7 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
     };
     let obstacle = Obstacle::new(Level::Blocker, CHECK, message, &format!("Run: {create}"));
     let show = if by_hub.is_empty() {
-        Command::kubectl(["get", &BACKUP.resource(), "-A"])
+        Command::kubectl(["get", &BACKUP.qualified_plural(), "-A"])
     } else {
         Command::line(["kogge", "backup", "list"])
     };

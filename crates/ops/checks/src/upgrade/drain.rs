@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{Node, Phase, Pod, ResourceName, Resources, Selector};
+use kogge_api::Kind;
+use kogge_model::{Node, ObjectKey, Phase, Pod, ResourceName, Resources, Selector};
 
 use super::plan::{Level, Obstacle};
-use crate::{Cluster, Command, Key, Kind, Object, kinds, title};
+use crate::{Cluster, Command, Object, kinds, title};
 
 /// `runs_elsewhere` is true for a workload that kogge also places on another cluster.
-pub fn obstacles(cluster: &Cluster, runs_elsewhere: &dyn Fn(&Key) -> bool) -> Vec<Obstacle> {
+pub fn obstacles(cluster: &Cluster, runs_elsewhere: &dyn Fn(&ObjectKey) -> bool) -> Vec<Obstacle> {
     let replicas = || single_replicas(cluster, runs_elsewhere);
     let workloads = [kinds::DEPLOYMENT, kinds::STATEFUL_SET];
     [
@@ -74,7 +75,7 @@ fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
 
 /// Kubernetes refuses to evict a running pod that two budgets select, whatever they allow.
 fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
-    let mut selectors = BTreeMap::<&str, Vec<(Key, Selector)>>::new();
+    let mut selectors = BTreeMap::<&str, Vec<(ObjectKey, Selector)>>::new();
     for budget in cluster.all(kinds::DISRUPTION_BUDGET) {
         // A missing selector selects no pod, and an empty one all.
         let selector = Some(&budget["spec"]["selector"]).filter(|it| it.is_object());
@@ -84,7 +85,7 @@ fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
             .or_default()
             .extend(selector.map(|it| (budget.key(), it)));
     }
-    let mut pods = BTreeMap::<Vec<&Key>, Key>::new();
+    let mut pods = BTreeMap::<Vec<&ObjectKey>, ObjectKey>::new();
     for object in cluster.all(kinds::POD) {
         let Some(budgets) = selectors.get(object.namespace()).filter(|it| it.len() > 1) else {
             continue;
@@ -95,7 +96,7 @@ fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
         let selecting = budgets.iter().filter(|it| it.1.matches(&pod.labels));
         pods.entry(selecting.map(|it| &it.0).collect()).or_insert_with(|| object.key());
     }
-    let to_obstacle = |(budgets, pod): (Vec<&Key>, Key)| {
+    let to_obstacle = |(budgets, pod): (Vec<&ObjectKey>, ObjectKey)| {
         let names: Vec<&str> = budgets.iter().map(|it| it.name.as_str()).collect();
         let message = format!(
             "{} has more than one PodDisruptionBudget ({}), so no drain can evict it.",
@@ -179,10 +180,13 @@ fn unmanaged_pods(cluster: &Cluster) -> Vec<Obstacle> {
     pods.filter(|it| Pod::from_value(it).is_ok_and(is_evicted)).map(to_obstacle).collect()
 }
 
-fn single_replicas(cluster: &Cluster, runs_elsewhere: &dyn Fn(&Key) -> bool) -> Vec<Obstacle> {
+fn single_replicas(
+    cluster: &Cluster,
+    runs_elsewhere: &dyn Fn(&ObjectKey) -> bool,
+) -> Vec<Obstacle> {
     let workloads = cluster.all(kinds::DEPLOYMENT).iter().chain(cluster.all(kinds::STATEFUL_SET));
     let singles = workloads.filter(|it| it["spec"]["replicas"] == 1).map(Object::key);
-    let to_obstacle = |key: Key| {
+    let to_obstacle = |key: ObjectKey| {
         let message = format!("{} has one replica, so a drain interrupts it.", title(&key));
         Obstacle::new(Level::Warning, REPLICAS.0, message, "Add a replica, or accept the pause.")
     };

@@ -3,19 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
+use kogge_api::{Kind, kind};
 use kogge_model::{
-    Labels,
+    Labels, ObjectKey,
     json::{items, text},
     object::group_of,
 };
 
 use super::{
-    backup::BACKUP,
     control_plane, drain,
     plan::{Level, Obstacle},
 };
 use crate::{
-    Cluster, Command, Key, Kind, Object, Snapshot, kinds, title,
+    Cluster, Command, Object, Snapshot, kinds, title,
     versions::{self, ApiUse, Minor, Source, Tables, Usage},
 };
 
@@ -31,9 +31,9 @@ pub const KINDS: [Kind; 11] = [
     kinds::SERVICE,
     kinds::ENDPOINT_SLICE,
     kinds::CRD,
-    BACKUP,
+    kind::BACKUP,
 ];
-pub const HUB_KINDS: [Kind; 4] = [kinds::CLUSTER, kinds::KUSTOMIZATION, kinds::BINDING, BACKUP];
+pub const HUB_KINDS: [Kind; 4] = [kind::CLUSTER, kind::KUSTOMIZATION, kind::BINDING, kind::BACKUP];
 
 const REMOVED: &str = "removed-api";
 
@@ -74,16 +74,16 @@ pub(super) enum Kubelets {
 }
 
 /// The clusters of each template that has a binding.
-type Placed = BTreeMap<Key, BTreeSet<String>>;
+type Placed = BTreeMap<ObjectKey, BTreeSet<String>>;
 
 /// The snapshot needs [`KINDS`], [`HUB_KINDS`] and a [`versions::Input`].
 pub fn observe(snapshot: &Snapshot) -> Observed {
     let no_hub = Cluster::default();
     let hub = snapshot.hub.as_ref().unwrap_or(&no_hub);
     let input = versions::input(snapshot);
-    let placed: Placed = hub.all(kinds::BINDING).iter().map(placement).collect();
+    let placed: Placed = hub.all(kind::BINDING).iter().map(placement).collect();
     let mut obstacles = unread(&input.hub, "on the hub");
-    let unknown = [kinds::BINDING, kinds::CLUSTER].iter().find_map(|it| hub.unread.get(it));
+    let unknown = [kind::BINDING, kind::CLUSTER].iter().find_map(|it| hub.unread.get(it));
     obstacles.extend(unknown.map(|it| Obstacle::unread("waves", "Shared workloads", it)));
     let mut clusters = Vec::new();
     for cluster in &snapshot.clusters {
@@ -108,11 +108,15 @@ pub fn observe(snapshot: &Snapshot) -> Observed {
     }
 }
 
-fn placement(binding: &Object) -> (Key, BTreeSet<String>) {
+fn placement(binding: &Object) -> (ObjectKey, BTreeSet<String>) {
     let field = |name: &str| text(&binding["spec"]["resource"][name]).to_owned();
     let group = group_of(&field("apiVersion")).to_owned();
-    let key =
-        Key { group, kind: field("kind"), namespace: field("namespace"), name: field("name") };
+    let key = ObjectKey {
+        group,
+        kind: field("kind"),
+        namespace: field("namespace"),
+        name: field("name"),
+    };
     let is_divided = binding["spec"]["replicas"].as_i64() > Some(0);
     let clusters = items(&binding["spec"]["clusters"]).iter();
     let running = clusters.filter(|it| !is_divided || it["replicas"].as_i64() > Some(0));
@@ -123,7 +127,7 @@ fn placement(binding: &Object) -> (Key, BTreeSet<String>) {
 fn groups(hub: &Cluster) -> Groups {
     let is_ready = |cluster: &&Object| kogge_model::object::is_ready(cluster);
     let mut regions = BTreeMap::<_, BTreeSet<String>>::new();
-    for cluster in hub.all(kinds::CLUSTER).iter().filter(is_ready) {
+    for cluster in hub.all(kind::CLUSTER).iter().filter(is_ready) {
         regions.entry(text(&cluster["spec"]["region"])).or_default().insert(cluster.name().into());
     }
     let ready: BTreeSet<String> = regions.values().flatten().cloned().collect();
@@ -132,7 +136,7 @@ fn groups(hub: &Cluster) -> Groups {
     let is_workload = |it: &&Object| {
         it["spec"]["replicas"].as_i64() > Some(0) || it["spec"]["resource"]["kind"] == "DaemonSet"
     };
-    let workloads = hub.all(kinds::BINDING).iter().filter(is_workload).map(placement);
+    let workloads = hub.all(kind::BINDING).iter().filter(is_workload).map(placement);
     let workloads = workloads.map(|(key, clusters)| (&clusters & &ready, title(&key)));
     regions.chain(workloads).filter(|it| it.0.len() > 1).collect()
 }
@@ -154,7 +158,8 @@ fn state(
         let removed = it.api.removed.or(it.api.is_alpha().then_some(version.next()))?;
         Some((removed, removal(snapshot, it, place)))
     });
-    let elsewhere = |key: &Key| placed.get(key).is_some_and(|it| it.len() > 1 && it.contains(name));
+    let elsewhere =
+        |key: &ObjectKey| placed.get(key).is_some_and(|it| it.len() > 1 && it.contains(name));
     let (start, drain) = if cluster.ready {
         let unread = usage.map(|it| unread(it, "on the cluster")).unwrap_or_default();
         let start = [control_plane::obstacles(hub, cluster, snapshot.now), unread].concat();

@@ -3,10 +3,11 @@
 use std::sync::LazyLock;
 
 use jiff::civil::Date;
+use kogge_api::kind;
 use kogge_model::json::text;
 
 use super::{Api, ApiUse, Input, Minor, Source};
-use crate::{Cluster, Finding, Group, Mend, Rule, Severity, Snapshot, Target, Unread, kinds};
+use crate::{Cluster, Finding, Group, Mend, Rule, Severity, Snapshot, Target, Unread};
 
 pub const OBJECTS: Rule = Rule {
     id: "old-api-in-object",
@@ -73,7 +74,7 @@ pub fn unknown_version() -> Unread {
 
 /// The revision that the Kustomization of a template has applied, or an empty text.
 pub fn revision<'a>(snapshot: &'a Snapshot, it: &ApiUse) -> &'a str {
-    let owner = it.user.as_ref().filter(|it| it.kind == kinds::KUSTOMIZATION.name);
+    let owner = it.user.as_ref().filter(|it| it.kind == kind::KUSTOMIZATION.name);
     let owner = owner.zip(snapshot.hub.as_ref()).and_then(|(key, hub)| hub.find(key));
     owner.map_or("", |it| text(&it["status"]["lastAppliedRevision"]))
 }

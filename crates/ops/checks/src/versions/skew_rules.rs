@@ -1,13 +1,14 @@
 //! Rules for the versions of control planes and kubelets.
 
-use kogge_model::json::text;
+use kogge_api::kind;
+use kogge_model::{ObjectKey, json::text};
 
 use super::{
     Minor, Support,
     api_rules::{input, minor_of, not_assessable, today, unknown_version},
 };
 use crate::{
-    Cluster, Command, Finding, Group, Key, Mend, Object, Rule, Severity, Snapshot, Target, kinds,
+    Cluster, Command, Finding, Group, Mend, Object, Rule, Severity, Snapshot, Target, kinds,
 };
 
 /// kubectl supports one version older and one newer than its own.
@@ -46,17 +47,17 @@ pub fn kubelet_of(node: &Object) -> Option<Minor> {
 
 /// The version of each cluster of the hub, also of those that the snapshot leaves out.
 pub fn fleet_versions(snapshot: &Snapshot) -> impl Iterator<Item = Minor> {
-    let clusters = snapshot.hub.iter().flat_map(|it| it.all(kinds::CLUSTER));
+    let clusters = snapshot.hub.iter().flat_map(|it| it.all(kind::CLUSTER));
     clusters.filter_map(|it| Minor::of(text(&it["status"]["kubernetesVersion"])))
 }
 
-fn with_plan(cluster: &Cluster, object: Key, message: String) -> Finding {
+fn with_plan(cluster: &Cluster, object: ObjectKey, message: String) -> Finding {
     let plan = Command::line(["kogge", "upgrade", "plan", "--cluster", &cluster.name]);
     Finding::about(object, &message).shared_cause(message).mend(Mend::Run(plan))
 }
 
 fn on_cluster(cluster: &Cluster, message: String) -> Finding {
-    with_plan(cluster, Key::new(kinds::CLUSTER, "", &cluster.name), message)
+    with_plan(cluster, kind::CLUSTER.key("", &cluster.name), message)
         .advice("Upgrade the cluster.")
         .show(Command::line(["kubectl", "get", "clusters"]))
 }

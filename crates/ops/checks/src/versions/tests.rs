@@ -1,7 +1,8 @@
+use kogge_model::ObjectKey;
 use serde_json::json;
 
 use super::*;
-use crate::{Key, Object, Snapshot, Unread, fixture, kinds, title};
+use crate::{Object, Snapshot, Unread, fixture, kinds, title};
 
 fn lines(rule: &Rule, snapshot: &Snapshot) -> String {
     let line = |it: &crate::Finding| match it.severity.unwrap_or(rule.severity) {
@@ -112,7 +113,7 @@ fn severity_depends_on_the_target_and_the_source() {
     let written =
         cron_job(json!({"managedFields": [{"manager": "ci", "apiVersion": "batch/v1beta1"}]}));
     let old: Object = json!({"apiVersion": "batch/v1beta1", "kind": "CronJob"}).into();
-    let secret = Key::new(kinds::SECRET, "shop", "sh.helm.release.v1.web.v3");
+    let secret = kinds::SECRET.key("shop", "sh.helm.release.v1.web.v3");
     let mut uses = in_object(apis, &written);
     uses.extend(in_release(apis, &secret, &old));
     let unread = Unread { reason: "You may not read /metrics.".into(), cure: String::new() };

@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_model::{
-    command,
+    ObjectKey, command,
     glob::matches,
     json::{items, text},
-    well_known::LAST_APPLIED,
+    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED},
 };
 
+use kogge_api::kind;
 use serde_json::Value;
 
 use super::{Api, Apis, Minor, Tables};
-use crate::{Command, Key, Object, Unread, kinds, title};
+use crate::{Command, Object, Unread, title};
 
 const METRIC: &str = "apiserver_requested_deprecated_apis{";
 /// These field managers are part of Kubernetes, and change their APIs with it.
@@ -73,9 +74,9 @@ pub struct ApiUse {
     pub api: Api,
     pub source: Source,
     /// For a request, only the kind.
-    pub object: Key,
+    pub object: ObjectKey,
     /// The field manager, the Kustomization, or the Secret of the Helm release.
-    pub user: Option<Key>,
+    pub user: Option<ObjectKey>,
 }
 
 /// Returns the retired APIs through which clients have written a cluster's object. A manager that
@@ -101,7 +102,7 @@ pub fn in_object(apis: &Apis, object: &Object) -> Vec<ApiUse> {
     managers.entry(text(&applied["apiVersion"])).or_insert("kubectl apply");
     let uses = managers.into_iter().filter_map(|(version, manager)| {
         let api = apis.find_retired(version, object.kind())?.clone();
-        let user = Some(Key { name: manager.to_owned(), ..Key::default() });
+        let user = Some(ObjectKey { name: manager.to_owned(), ..ObjectKey::default() });
         Some(ApiUse { api, source: Source::Object, object: object.key(), user })
     });
     uses.collect()
@@ -113,16 +114,15 @@ pub fn in_template(apis: &Apis, template: &Object) -> Vec<ApiUse> {
     found.extend(apis.find_retired(text(&template["apiVersion"]), template.kind()).cloned());
     found.sort();
     found.dedup();
-    let label = |name| template.label(&format!("kustomize.toolkit.fluxcd.io/{name}"));
-    let owner = label("namespace").zip(label("name"));
-    let user = owner.map(|(namespace, name)| Key::new(kinds::KUSTOMIZATION, namespace, name));
+    let owner = template.label(KUSTOMIZATION_NAMESPACE).zip(template.label(KUSTOMIZATION_NAME));
+    let user = owner.map(|(namespace, name)| kind::KUSTOMIZATION.key(namespace, name));
     let to_use =
         |api| ApiUse { api, source: Source::Template, object: template.key(), user: user.clone() };
     found.into_iter().map(to_use).collect()
 }
 
 /// Returns the retired API of one object in the manifest of a Helm release.
-pub fn in_release(apis: &Apis, secret: &Key, rendered: &Object) -> Option<ApiUse> {
+pub fn in_release(apis: &Apis, secret: &ObjectKey, rendered: &Object) -> Option<ApiUse> {
     let api = apis.find_retired(text(&rendered["apiVersion"]), rendered.kind())?.clone();
     Some(ApiUse {
         api,
@@ -141,7 +141,8 @@ pub fn in_metrics(apis: &Apis, metrics: &str) -> Vec<ApiUse> {
     found.sort();
     found.dedup();
     let to_use = |api: Api| {
-        let object = Key { group: api.group().into(), kind: api.kind.clone(), ..Key::default() };
+        let object =
+            ObjectKey { group: api.group().into(), kind: api.kind.clone(), ..ObjectKey::default() };
         ApiUse { api, source: Source::Request, object, user: None }
     };
     found.into_iter().map(to_use).collect()
@@ -170,7 +171,7 @@ fn requested_api(apis: &Apis, labels: &str) -> Option<Api> {
 
 impl ApiUse {
     /// The name of the Helm release. Its Secret is named `sh.helm.release.v1.NAME.v3`.
-    fn release(secret: &Key) -> &str {
+    fn release(secret: &ObjectKey) -> &str {
         let name = secret.name.trim_start_matches("sh.helm.release.v1.");
         name.rsplit_once(".v").map_or(name, |it| it.0)
     }

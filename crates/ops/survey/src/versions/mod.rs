@@ -13,8 +13,9 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
+use kogge_api::kind;
 use kogge_checks::{
-    Cluster, Object, Snapshot, Unread, kinds,
+    Cluster, Object, Snapshot, Unread,
     upgrade::{self, Observed},
     versions::{self, ApiUse, Apis, Input, Minor, Source, Tables, Usage},
 };
@@ -61,7 +62,7 @@ pub async fn observe(
         Err(Error::Denied) => return Err(denied()),
         other => other?,
     };
-    if snapshot.hub.iter().any(|it| !it.is_readable(kinds::CLUSTER)) {
+    if snapshot.hub.iter().any(|it| !it.is_readable(kind::CLUSTER)) {
         return Err(denied());
     }
     let input = read(hub, &snapshot, tables, None, request.timeout).await;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use kogge_checks::{Object, Unread, kinds};
+use kogge_api::kind;
+use kogge_checks::{Object, Unread};
 use kogge_client::{Client, encode};
 use kogge_model::{Resource, json::text};
 use serde_json::Value;
@@ -85,7 +86,7 @@ impl Server<'_> {
 
 /// The kind appears only in the text of a denial, which [`Server::text`] writes itself.
 fn unread(failure: &Failure) -> Unread {
-    failure.unread(kinds::CLUSTER)
+    failure.unread(kind::CLUSTER)
 }
 
 fn invalid(why: &str) -> Unread {

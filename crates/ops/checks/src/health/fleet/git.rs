@@ -1,22 +1,23 @@
 //! Sources, Kustomizations and HelmReleases that fail. A suspended one has no finding.
 
 use jiff::Timestamp;
-use kogge_api::{condition, reason};
-use kogge_model::json::{items, text};
+use kogge_api::{
+    Kind, condition,
+    kind::{GIT_REPOSITORY, HELM_RELEASE, HELM_REPOSITORY, KUSTOMIZATION, OCI_REPOSITORY},
+    reason,
+};
+use kogge_model::{
+    ObjectKey,
+    json::{items, text},
+};
 use serde_json::Value;
 
 use crate::health::status::{
     BASE, SETTLE, START, condition_is, described, explanation, has_lasted, is_deleted,
 };
-use crate::kinds::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION};
-use crate::{Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Snapshot, Target};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot, Target};
 
-const SOURCE_GROUP: &str = GIT_REPOSITORY.group;
-const SOURCES: [Kind; 3] = [
-    GIT_REPOSITORY,
-    Kind::namespaced(SOURCE_GROUP, "v1", "OCIRepository", "ocirepositories"),
-    Kind::namespaced(SOURCE_GROUP, "v1", "HelmRepository", "helmrepositories"),
-];
+const SOURCES: [Kind; 3] = [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY];
 
 pub const SOURCE_FAILED: Rule = Rule {
     id: "source-failed",
@@ -114,15 +115,14 @@ fn remedy(object: &Object, ready: &Value) -> Mend {
     }
 }
 
-fn referenced(object: &Object, kind: Kind, reference: &Value) -> Key {
-    Key::new(
-        kind,
+fn referenced(object: &Object, kind: Kind, reference: &Value) -> ObjectKey {
+    kind.key(
         reference["namespace"].as_str().unwrap_or(object.namespace()),
         text(&reference["name"]),
     )
 }
 
-fn unready_dependency(hub: &Cluster, object: &Object, kind: Kind) -> Option<Key> {
+fn unready_dependency(hub: &Cluster, object: &Object, kind: Kind) -> Option<ObjectKey> {
     let mut keys =
         items(&object["spec"]["dependsOn"]).iter().map(|it| referenced(object, kind, it));
     keys.find(|key| {
@@ -130,7 +130,7 @@ fn unready_dependency(hub: &Cluster, object: &Object, kind: Kind) -> Option<Key>
     })
 }
 
-fn source(object: &Object) -> Option<Key> {
+fn source(object: &Object) -> Option<ObjectKey> {
     let spec = &object["spec"];
     [&spec["sourceRef"], &spec["chartRef"], &spec["chart"]["spec"]["sourceRef"]]
         .into_iter()

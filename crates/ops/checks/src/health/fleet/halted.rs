@@ -1,15 +1,13 @@
 //! States in which the clusters do not get the hub's objects until a person acts.
 
-use kogge_api::condition;
+use kogge_api::{
+    condition,
+    kind::{CLUSTER, CLUSTER_ROLLOUT, ROLLOUT},
+};
 use kogge_model::{json::text, object::condition};
 
 use crate::health::status::{BASE, condition_is, explanation};
-use crate::kinds::CLUSTER;
-use crate::{Cluster, Command, Finding, Kind, Mend, Object, Rule, Severity, Target};
-
-const ROLLOUT: Kind = Kind::namespaced("kogge.dev", "v1alpha1", "StagedRollout", "stagedrollouts");
-const CLUSTER_ROLLOUT: Kind =
-    Kind::global(ROLLOUT.group, "v1alpha1", "ClusterStagedRollout", "clusterstagedrollouts");
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Target};
 
 pub const HUB_RECOVERING: Rule = Rule {
     id: "hub-recovering",

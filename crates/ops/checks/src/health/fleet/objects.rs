@@ -1,12 +1,11 @@
 //! Objects that the conditions of Clusters name: data that was left, deletions that hang, and
 //! contested fields.
 
-use kogge_api::condition;
-use kogge_model::json::text;
+use kogge_api::{condition, kind::CLUSTER};
+use kogge_model::{ObjectKey, command, json::text};
 
 use crate::health::status::{BASE, condition_is};
-use crate::kinds::CLUSTER;
-use crate::{Cluster, Command, Finding, Key, Mend, Rule, Severity, Target};
+use crate::{Cluster, Command, Finding, Mend, Rule, Severity, Target};
 
 /// The words before the command in a line of a condition.
 const REMOVAL: &str = "; to remove it, run: ";
@@ -45,8 +44,7 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
         for (object, state) in message.lines().skip(1).filter_map(|it| it.split_once(": ")) {
             let key = key(object);
             let kubectl = |verb: &str| {
-                let words = ["kubectl", "--context", cluster.name(), verb].map(str::to_owned);
-                Command::line(words.into_iter().chain(key.arguments()))
+                Command::Line(command!("kubectl --context {} {} {}", cluster.name(), verb, key))
             };
             let (show, delete) = (kubectl("get"), kubectl("delete"));
             // The text quotes users and agents, so no command is taken from it.
@@ -63,12 +61,11 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
 }
 
 /// Reads `kind.group/name -n namespace`.
-fn key(object: &str) -> Key {
+fn key(object: &str) -> ObjectKey {
     let (object, namespace) = object.split_once(" -n ").unwrap_or((object, ""));
     let (kind, name) = object.split_once('/').unwrap_or(("", object));
     let (kind, group) = kind.split_once('.').unwrap_or((kind, ""));
-    let [group, kind, namespace, name] = [group, kind, namespace, name].map(str::to_owned);
-    Key { group, kind, namespace, name }
+    ObjectKey::new(group, kind, namespace, name)
 }
 
 #[cfg(test)]

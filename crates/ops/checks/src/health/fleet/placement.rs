@@ -1,8 +1,14 @@
 //! Clusters that are not ready, and templates that the hub cannot place or apply.
 
-use kogge_api::{condition, reason};
+use kogge_api::{
+    Kind, condition,
+    kind::{
+        BINDING, CLUSTER, CLUSTER_BINDING, CLUSTER_POLICY, HELM_RELEASE, KUSTOMIZATION, POLICY,
+    },
+    reason,
+};
 use kogge_model::{
-    command,
+    ObjectKey, command,
     json::{items, text},
     object::{condition, group_of},
     well_known::{CLUSTER_POLICY_NAME, POLICY_NAME},
@@ -12,26 +18,8 @@ use serde_json::Value;
 use crate::health::status::{
     BASE, SETTLE, condition_is, excerpt, explanation, is_deleted, is_settled,
 };
-use crate::kinds::{
-    BINDING, CLUSTER, DAEMON_SET, DEPLOYMENT, HELM_RELEASE, JOB, KUSTOMIZATION, STATEFUL_SET,
-};
-use crate::{Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Severity, Snapshot, Target};
-
-const CLUSTER_BINDING: Kind = Kind::global(
-    "work.karmada.io",
-    "v1alpha2",
-    "ClusterResourceBinding",
-    "clusterresourcebindings",
-);
-
-const POLICY: Kind =
-    Kind::namespaced("policy.karmada.io", "v1alpha1", "PropagationPolicy", "propagationpolicies");
-const CLUSTER_POLICY: Kind = Kind::global(
-    POLICY.group,
-    "v1alpha1",
-    "ClusterPropagationPolicy",
-    "clusterpropagationpolicies",
-);
+use crate::kinds::{DAEMON_SET, DEPLOYMENT, JOB, STATEFUL_SET};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot, Target};
 
 /// The kinds whose status on the hub shows that no policy selects them.
 const WORKLOADS: [Kind; 4] = [DEPLOYMENT, STATEFUL_SET, DAEMON_SET, JOB];
@@ -76,9 +64,8 @@ pub const KEPT_BY_WILDCARD: Rule = Rule {
 };
 
 /// Returns a finding that `kogge why` explains.
-fn explained(key: Key, message: String) -> Finding {
-    let why =
-        Command::line(["kogge".to_owned(), "why".to_owned()].into_iter().chain(key.arguments()));
+fn explained(key: ObjectKey, message: String) -> Finding {
+    let why = Command::Line(command!("kogge why {}", key));
     Finding::about(key, message).show(why)
 }
 
@@ -116,14 +103,19 @@ fn failed_clusters(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
 }
 
 /// Returns each binding with the key of its template.
-fn bindings(hub: &Cluster) -> impl Iterator<Item = (&Object, Key)> {
+fn bindings(hub: &Cluster) -> impl Iterator<Item = (&Object, ObjectKey)> {
     let all = hub.all(BINDING).iter().chain(hub.all(CLUSTER_BINDING));
     all.filter(|it| !is_deleted(it)).map(|binding| {
         let field = |name| text(&binding["spec"]["resource"][name]).to_owned();
         let group = group_of(&field("apiVersion")).to_owned();
         (
             binding,
-            Key { group, kind: field("kind"), namespace: field("namespace"), name: field("name") },
+            ObjectKey {
+                group,
+                kind: field("kind"),
+                namespace: field("namespace"),
+                name: field("name"),
+            },
         )
     })
 }
@@ -155,7 +147,7 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
 
 /// The condition `Scheduled` has a line `POLICY also selects it, ...; to move it, run: COMMAND`.
 /// Other lines quote users' text, so the command is built again.
-fn kept(binding: &Object, key: Key) -> Option<Finding> {
+fn kept(binding: &Object, key: ObjectKey) -> Option<Finding> {
     let mut lines = text(&condition(binding, condition::SCHEDULED)?["message"]).lines();
     let policy = lines.find_map(|it| {
         let (policy, rest) = it.split_once(" also selects it")?;
@@ -191,7 +183,7 @@ fn edit_policy(hub: &Cluster, binding: &Object) -> Option<Command> {
 }
 
 fn unapplied(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
-    let finding = |key: &Key, report: &Value| {
+    let finding = |key: &ObjectKey, report: &Value| {
         let name = text(&report["clusterName"]);
         if let Some(cluster) =
             hub.get(CLUSTER, "", name).filter(|it| failure(it, snapshot).is_some())

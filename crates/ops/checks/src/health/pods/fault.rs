@@ -4,6 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use kogge_api::condition;
 pub use kogge_model::object::is_ready;
 use kogge_model::{
+    ObjectKey,
     json::{items, text},
     object::condition,
 };
@@ -15,7 +16,7 @@ use crate::health::status::{
     PROVISION, SETTLE, START, has_lasted, has_passed, is_deleted, is_settled,
 };
 use crate::kinds::{DEPLOYMENT, NODE, POD};
-use crate::{Cluster, Key, Object};
+use crate::{Cluster, Object};
 
 #[derive(Clone, Copy)]
 pub enum Fault<'a> {
@@ -73,8 +74,8 @@ pub fn node_failure(node: &Object, now: Timestamp) -> Option<&Value> {
 }
 
 /// Returns a pod's controller, or the Deployment of that. It needs no ReplicaSets.
-pub fn workload(pod: &Object) -> Option<Key> {
+pub fn workload(pod: &Object) -> Option<ObjectKey> {
     let owner = pod.controller()?;
     let (kind, name) = kogge_sync::fault::workload(pod)?;
-    Some(if kind == owner.kind { owner } else { Key::new(DEPLOYMENT, pod.namespace(), name) })
+    Some(if kind == owner.kind { owner } else { DEPLOYMENT.key(pod.namespace(), name) })
 }

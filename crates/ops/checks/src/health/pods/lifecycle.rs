@@ -12,7 +12,7 @@ use super::references;
 use crate::health::events::Warnings;
 use crate::health::status::{BASE, RECENT, described, explanation, is_deleted, is_within};
 use crate::kinds::{CONFIG_MAP, EVENT, NODE, POD, SECRET, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Key, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
 
 pub const STUCK_STARTING: Rule = Rule {
     id: "pod-stuck-starting",
@@ -155,7 +155,7 @@ fn failed(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 fn evicted(pod: &Object) -> Finding {
     let message = format!("The kubelet has evicted the pod: {}", explanation(&pod["status"]));
     let finding = described(pod, &message).cause("evicted");
-    let node = Key::new(NODE, "", text(&pod["spec"]["nodeName"]));
+    let node = NODE.key("", text(&pod["spec"]["nodeName"]));
     let finding =
         finding.advice("Set requests and limits that cover the pod's memory and local storage.");
     Finding { caused_by: message.contains("The node ").then_some(node), ..finding }

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::Kind;
+use kogge_model::ObjectKey;
 use kogge_sync::fault::references::required;
 
 use super::fault;
 use crate::health::status::{BASE, SETTLE, create_for, is_settled};
 use crate::kinds::{CONFIG_MAP, POD, SECRET, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Key, Kind, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
 
 pub const CONFIG_MAP_MISSING: Rule = Rule {
     id: "configmap-missing",
@@ -37,26 +39,26 @@ fn missing<'a>(
     cluster: &'a Cluster,
     pod: &'a Object,
     kind: Kind,
-) -> impl Iterator<Item = Key> + 'a {
+) -> impl Iterator<Item = ObjectKey> + 'a {
     let is_missing = move |it: &&str| {
         cluster.is_readable(kind) && cluster.get(kind, pod.namespace(), it).is_none()
     };
-    required(pod, kind.name).filter(is_missing).map(move |it| Key::new(kind, pod.namespace(), it))
+    required(pod, kind.name).filter(is_missing).map(move |it| kind.key(pod.namespace(), it))
 }
 
 /// Returns a ConfigMap or Secret that a pod lacks.
-pub fn first_missing(cluster: &Cluster, pod: &Object) -> Option<Key> {
+pub fn first_missing(cluster: &Cluster, pod: &Object) -> Option<ObjectKey> {
     missing(cluster, pod, CONFIG_MAP).chain(missing(cluster, pod, SECRET)).next()
 }
 
 /// Returns a volume claim of a pod that is missing or not bound.
-pub fn unbound_claim(cluster: &Cluster, pod: &Object) -> Option<Key> {
+pub fn unbound_claim(cluster: &Cluster, pod: &Object) -> Option<ObjectKey> {
     let mut claims =
-        required(pod, VOLUME_CLAIM.name).map(|it| Key::new(VOLUME_CLAIM, pod.namespace(), it));
+        required(pod, VOLUME_CLAIM.name).map(|it| VOLUME_CLAIM.key(pod.namespace(), it));
     claims.find(|key| cluster.find(key).is_none_or(|it| it["status"]["phase"] != "Bound"))
 }
 
-fn creation(cluster: &Cluster, pod: &Object, key: &Key, kind: Kind) -> (&'static str, Mend) {
+fn creation(cluster: &Cluster, pod: &Object, key: &ObjectKey, kind: Kind) -> (&'static str, Mend) {
     let verb: &[&str] = match kind {
         CONFIG_MAP => &["configmap"],
         SECRET => &["secret", "generic"],
@@ -82,7 +84,7 @@ fn missing_objects(snapshot: &Snapshot, cluster: &Cluster, kind: Kind) -> Vec<Fi
             }
         }
     }
-    let finding = |(key, pod): (Key, &Object)| {
+    let finding = |(key, pod): (ObjectKey, &Object)| {
         let (severity, message) = if fault::is_ready(pod) {
             (Severity::Warning, "It does not exist. Its pods still run, but cannot start again.")
         } else {

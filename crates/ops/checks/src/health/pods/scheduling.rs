@@ -107,10 +107,11 @@ fn holds(node: &Object, (name, request): (&str, Quantity)) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use kogge_model::ObjectKey;
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::{Key, health::fixture::*};
+    use crate::health::fixture::*;
 
     fn pending(reason: &str, message: &str, minutes: i64) -> Value {
         let pod = with(pod(), json!({"spec": {"nodeName": null}, "status": {"phase": "Pending"}}));
@@ -160,7 +161,7 @@ mod tests {
             pending("SchedulerError", "binding volumes: context deadline exceeded", 9),
         ] {
             let found = findings(&UNSCHEDULABLE, &[with(pod, volumes.clone())]);
-            assert_eq!(found[0].caused_by, Some(Key::new(VOLUME_CLAIM, "shop", "data")));
+            assert_eq!(found[0].caused_by, Some(VOLUME_CLAIM.key("shop", "data")));
         }
     }
 
@@ -174,7 +175,7 @@ mod tests {
             let objects = [pending("Unschedulable", message, 9), failed, other];
             findings(&UNSCHEDULABLE, &objects).remove(0).caused_by
         };
-        assert_eq!([cause("4"), cause("3")], [Some(Key::new(NODE, "", "node-1")), None]);
+        assert_eq!([cause("4"), cause("3")], [Some(NODE.key("", "node-1")), None]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_model::{
+    ObjectKey,
     json::{items, text},
     well_known::SERVICE_NAME_LABEL,
 };
@@ -11,7 +12,7 @@ use serde_json::Value;
 use crate::health::pods::fault;
 use crate::health::status::{SETTLE, is_deleted, is_settled};
 use crate::kinds::{DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, POD, STATEFUL_SET, WORKLOADS};
-use crate::{Cluster, Key, Object, Snapshot};
+use crate::{Cluster, Object, Snapshot};
 
 /// The name of an EndpointSlice starts with up to this many characters of its Service's name.
 const MAX_PREFIX: usize = 58;
@@ -19,7 +20,7 @@ const MAX_PREFIX: usize = 58;
 /// The reason why a Service has no ready endpoint.
 pub enum Outage {
     /// This pod has a fault, or this workload has no pod.
-    Faulty(Key),
+    Faulty(ObjectKey),
     /// The workload has no replicas on purpose, or runs on other clusters.
     Idle,
     NothingSelected,

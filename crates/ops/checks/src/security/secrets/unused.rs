@@ -5,12 +5,13 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::Kind;
 use kogge_model::json::{entries, items, text};
 use serde_json::Value;
 
 use super::about_secret;
 use crate::finding::Finding;
-use crate::kinds::{self, Kind};
+use crate::kinds;
 use crate::object::Object;
 use crate::security::workloads::{self, is_system};
 use crate::snapshot::{Cluster, Snapshot};

@@ -1,8 +1,6 @@
 //! Reads names and amounts from Kubernetes objects.
 
-use kogge_model::terminal::printable;
-
-use kogge_model::Resources;
+use kogge_model::{Resources, json, object, terminal::printable};
 use serde_json::Value;
 
 pub(crate) const GIB: u64 = 1 << 30;
@@ -13,12 +11,13 @@ pub(crate) type Amounts = [u64; 3];
 /// Larger numbers of millicores and GPUs count as this one, so that no sum of money overflows.
 const MAX_COUNT: u64 = 1 << 32;
 
-pub(crate) fn text(value: &Value) -> String {
-    printable(value.as_str().unwrap_or_default())
+/// Returns a string of an object without the characters that control a terminal.
+pub(crate) fn shown(value: &Value) -> String {
+    printable(json::text(value))
 }
 
 pub(crate) fn key(object: &Value) -> (String, String) {
-    (text(&object["metadata"]["namespace"]), text(&object["metadata"]["name"]))
+    (printable(object::namespace(object)), printable(object::name(object)))
 }
 
 /// Reads a resource list. API servers accept only valid ones.

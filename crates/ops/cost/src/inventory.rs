@@ -11,7 +11,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use crate::{
-    fields::{Amounts, amounts, amounts_of, key, text},
+    fields::{Amounts, amounts, amounts_of, key, shown},
     usage::Usage,
     workload::{Controller, Workload},
 };
@@ -150,20 +150,20 @@ fn pod(object: &Value) -> Pod {
     let sidecars =
         items(&spec["initContainers"]).iter().filter(|it| it["restartPolicy"] == "Always");
     let container = |it: &Value| Container {
-        name: text(&it["name"]),
+        name: shown(&it["name"]),
         requests: amounts(&it["resources"]["requests"]),
         ran_out_of_memory: items(&status["containerStatuses"]).iter().any(|state| {
             state["name"] == it["name"] && state["lastState"]["terminated"]["reason"] == "OOMKilled"
         }),
     };
     let claim = |it: &Value| match it["persistentVolumeClaim"].get("claimName") {
-        Some(name) => Some(text(name)),
-        None => it.get("ephemeral").map(|_| format!("{}-{}", key(object).1, text(&it["name"]))),
+        Some(name) => Some(shown(name)),
+        None => it.get("ephemeral").map(|_| format!("{}-{}", key(object).1, shown(&it["name"]))),
     };
     let [requests, init_requests] = reservations(spec);
     Pod {
         workload: Workload::of_pod(object),
-        node: text(&spec["nodeName"]),
+        node: shown(&spec["nodeName"]),
         requests,
         init_requests,
         containers: items(&spec["containers"]).iter().chain(sidecars).map(container).collect(),
@@ -193,9 +193,9 @@ fn volume(name: String, object: &Value) -> Volume {
     let is_bound = object["status"]["phase"] == "Bound";
     Volume {
         name,
-        class: text(&spec["storageClassName"]),
+        class: shown(&spec["storageClassName"]),
         bytes: size.and_then(|it| it.units().try_into().ok()).unwrap_or(0),
-        claim: is_bound.then(|| (text(&claim["namespace"]), text(&claim["name"]))),
+        claim: is_bound.then(|| (shown(&claim["namespace"]), shown(&claim["name"]))),
     }
 }
 

@@ -6,7 +6,7 @@ use kogge_model::json::items;
 use serde_json::Value;
 
 use crate::{
-    fields::{amounts, key, text},
+    fields::{amounts, key, shown},
     workload::Workload,
 };
 
@@ -34,7 +34,7 @@ impl Usage {
     pub fn record(&mut self, metrics: &Value) {
         let pod = self.0.entry(key(metrics)).or_default();
         for it in items(&metrics["containers"]) {
-            let container = text(&it["name"]);
+            let container = shown(&it["name"]);
             let at = pod.iter().position(|it| it.container == container).unwrap_or(pod.len());
             if at == pod.len() {
                 pod.push(Samples { container, ..Samples::default() });

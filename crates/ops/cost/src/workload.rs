@@ -2,10 +2,18 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use kogge_model::{json::items, well_known::MANAGED_LABEL};
+use kogge_model::{
+    json::items,
+    object::{annotation, label},
+    terminal::printable,
+    well_known::{
+        HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+        MANAGED_LABEL,
+    },
+};
 use serde_json::Value;
 
-use crate::fields::{Amounts, amounts, key, text};
+use crate::fields::{Amounts, amounts, key, shown};
 
 /// The object that pays for a pod, a volume or a load balancer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,12 +37,12 @@ impl Workload {
         let Some(owner) = owner(pod).filter(|it| it["kind"] != "Node") else {
             return Self { namespace, kind: "Pod".into(), name: own_name };
         };
-        let (kind, name) = (text(&owner["kind"]), text(&owner["name"]));
-        let hash = &pod["metadata"]["labels"]["pod-template-hash"];
+        let (kind, name) = (shown(&owner["kind"]), shown(&owner["name"]));
+        let hash = label(pod, "pod-template-hash");
         // The Job of a CronJob ends with its time in minutes since 1970.
         let is_time = |it: &str| it.len() == 8 && it.parse::<u32>().is_ok_and(|it| it > 25_000_000);
         let (kind, name) = match (kind.as_str(), name.rsplit_once('-')) {
-            ("ReplicaSet", Some((name, end))) if hash == end => ("Deployment", name),
+            ("ReplicaSet", Some((name, end))) if hash == Some(end) => ("Deployment", name),
             ("Job", Some((name, end))) if is_time(end) => ("CronJob", name),
             (kind, _) => (kind, name.as_str()),
         };
@@ -61,25 +69,27 @@ impl Controller {
     pub fn of(object: &Value) -> Self {
         let containers = items(&object["spec"]["template"]["spec"]["containers"]);
         Self {
-            is_managed: object["metadata"]["labels"].get(MANAGED_LABEL).is_some(),
+            is_managed: label(object, MANAGED_LABEL).is_some(),
             source: source(object),
             requests: containers
                 .iter()
-                .map(|it| (text(&it["name"]), amounts(&it["resources"]["requests"])))
+                .map(|it| (shown(&it["name"]), amounts(&it["resources"]["requests"])))
                 .collect(),
         }
     }
 }
 
 fn source(object: &Value) -> Option<String> {
-    let named = |map: &str, prefix: &str| {
-        let get = |key: &str| object["metadata"][map].get(format!("{prefix}{key}")).map(text);
-        Some(format!("{}/{}", get("namespace")?, get("name")?))
+    let named = |namespace: Option<&str>, name: Option<&str>| {
+        Some(printable(&format!("{}/{}", namespace?, name?)))
     };
-    let operator = owner(object).map(|it| format!("{} {}", text(&it["kind"]), text(&it["name"])));
-    let release = named("labels", "helm.toolkit.fluxcd.io/");
-    let git = named("labels", "kustomize.toolkit.fluxcd.io/");
-    let helm = named("annotations", "meta.helm.sh/release-");
+    let operator = owner(object).map(|it| format!("{} {}", shown(&it["kind"]), shown(&it["name"])));
+    let release = named(label(object, HELM_RELEASE_NAMESPACE), label(object, HELM_RELEASE_NAME));
+    let git = named(label(object, KUSTOMIZATION_NAMESPACE), label(object, KUSTOMIZATION_NAME));
+    let helm = named(
+        annotation(object, "meta.helm.sh/release-namespace"),
+        annotation(object, "meta.helm.sh/release-name"),
+    );
     (operator.map(|it| format!("its owner, {it}")))
         .or(release.map(|it| format!("the values of HelmRelease {it}")))
         .or(git.map(|it| format!("Git, in the files of Kustomization {it}")))

@@ -122,17 +122,17 @@ fn core_of(list: &Value) -> Value {
     let (group, version) = group_version.split_once('/').unwrap_or(("", group_version));
     let rows: Vec<&Value> = list["resources"].as_array().into_iter().flatten().collect();
     let name = |it: &Value| it["name"].as_str().unwrap_or_default().to_owned();
-    let kind = |it: &Value| {
+    let kind = |entry: &Value| {
         serde_json::json!({
-            "group": it["group"], "version": it["version"], "kind": it["kind"],
+            "group": entry["group"], "version": entry["version"], "kind": entry["kind"],
         })
     };
     let resources = rows.iter().filter(|it| !name(it).contains('/')).map(|row| {
-        let parts = rows.iter().filter_map(|it| {
-            let full = name(it);
+        let parts = rows.iter().filter_map(|entry| {
+            let full = name(entry);
             let part = full.strip_prefix(&format!("{}/", name(row)))?;
             Some(serde_json::json!({
-                "subresource": part, "responseKind": kind(it), "verbs": it["verbs"],
+                "subresource": part, "responseKind": kind(entry), "verbs": entry["verbs"],
             }))
         });
         let subresources: Vec<Value> = parts.collect();

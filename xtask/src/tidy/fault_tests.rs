@@ -35,8 +35,8 @@ fn last_column(line: &str) -> Option<&str> {
 }
 
 fn functions(text: &str) -> impl Iterator<Item = &str> {
-    text.match_indices("fn ").map(|(at, it)| {
-        let rest = &text[at + it.len()..];
+    text.match_indices("fn ").map(|(at, keyword)| {
+        let rest = &text[at + keyword.len()..];
         rest.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next().unwrap_or(rest)
     })
 }

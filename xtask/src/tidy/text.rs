@@ -86,8 +86,8 @@ fn names(path: &str, text: &str, findings: &mut Vec<Finding>) {
             fault(findings, format!("{path}:{number}: {name} says nothing: no {word}"));
         }
     }
-    let in_path = |it: &&&str| {
-        let (one, many) = (it.to_lowercase(), it.to_lowercase() + "s");
+    let in_path = |word: &&&str| {
+        let (one, many) = (word.to_lowercase(), word.to_lowercase() + "s");
         path.split(['/', '.', '_']).any(|part| part == one || part == many)
     };
     if let Some(word) = EMPTY_NAMES.iter().find(in_path) {

@@ -112,19 +112,19 @@ pub fn find_condition<'a>(all: &'a [Condition], kind: &str) -> Option<&'a Condit
 /// Replaces the condition of the same type, or appends the new one. Its transition time is `now`
 /// only if the status has changed. Returns whether anything changed, so that callers can skip the
 /// write.
-pub fn set_condition(all: &mut Vec<Condition>, mut it: Condition, now: Timestamp) -> bool {
-    let old = all.iter_mut().find(|old| old.kind == it.kind);
-    let kept = old.as_ref().filter(|old| old.status == it.status);
-    it.last_transition_time =
+pub fn set_condition(all: &mut Vec<Condition>, mut condition: Condition, now: Timestamp) -> bool {
+    let old = all.iter_mut().find(|old| old.kind == condition.kind);
+    let kept = old.as_ref().filter(|old| old.status == condition.status);
+    condition.last_transition_time =
         kept.and_then(|old| old.last_transition_time).or_else(|| Some(whole_seconds(now)));
     match old {
-        Some(old) if *old == it => false,
+        Some(old) if *old == condition => false,
         Some(old) => {
-            *old = it;
+            *old = condition;
             true
         }
         None => {
-            all.push(it);
+            all.push(condition);
             true
         }
     }

@@ -46,7 +46,7 @@ pub struct MemberReport {
     pub changed_seconds: f64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub round_trip_milliseconds: Option<f64>,
-    /// Its observers that do not vote against it.
+    /// The observers that do not vote against this member.
     pub vouchers: Vec<String>,
     /// The votes of its observers.
     pub links: Vec<LinkReport>,

@@ -106,6 +106,6 @@ pub struct LocalReference {
 
 // serde's `skip_serializing_if` passes a reference.
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
-pub(crate) fn is_zero(it: &i64) -> bool {
-    *it == 0
+pub(crate) fn is_zero(number: &i64) -> bool {
+    *number == 0
 }

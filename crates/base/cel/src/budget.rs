@@ -38,9 +38,9 @@ pub(crate) fn reset() {
 }
 
 pub(crate) fn spend(cost: usize) {
-    let spent = BUDGET.with_borrow_mut(|it| {
-        it.spent = it.spent.saturating_add(cost);
-        it.spent
+    let spent = BUDGET.with_borrow_mut(|budget| {
+        budget.spent = budget.spent.saturating_add(cost);
+        budget.spent
     });
     if LIMIT < spent {
         resume_unwind(Box::new(Exhausted));
@@ -65,9 +65,9 @@ pub(crate) fn charge_operand<'b, 'v>(
     let number = |at: usize| args[at].downcast_ref::<CelUInt>().map_or(0, |it| *it.inner());
     let (call, position) = (number(0), number(1));
     let own = size(value.as_ref()) - PER_VALUE;
-    let largest_other = BUDGET.with_borrow_mut(|it| {
-        it.operands.insert((call, position), own);
-        let all = it.operands.range((call, 0)..=(call, u64::MAX));
+    let largest_other = BUDGET.with_borrow_mut(|budget| {
+        budget.operands.insert((call, position), own);
+        let all = budget.operands.range((call, 0)..=(call, u64::MAX));
         all.filter(|it| it.0.1 != position).map(|it| *it.1).max()
     });
     spend(own.saturating_mul(largest_other.unwrap_or(0)));

@@ -36,8 +36,9 @@ impl Checks {
 
     /// Refuses an unknown function, and any variable but these.
     pub fn check_names(&self, variables: &[&str]) -> Result<(), Error> {
-        self.0.iter().try_for_each(|(field, it, _)| {
-            let checked = it.check_variables(variables).and_then(|()| it.check_functions());
+        self.0.iter().try_for_each(|(field, expression, _)| {
+            let checked =
+                expression.check_variables(variables).and_then(|()| expression.check_functions());
             checked.map_err(|error| in_field(field, error))
         })
     }

@@ -77,10 +77,10 @@ fn declare() -> Result<Env, DeclarationError> {
         Ok(optional(list(&args[0]).last()))
     })?;
     let sets: [(&str, Function); 3] = [
-        ("sets.contains", |it| Ok(boolean(found(&it[1], &it[0]).all(|it| it)))),
-        ("sets.intersects", |it| Ok(boolean(found(&it[1], &it[0]).any(|it| it)))),
-        ("sets.equivalent", |it| {
-            Ok(boolean(found(&it[0], &it[1]).chain(found(&it[1], &it[0])).all(|it| it)))
+        ("sets.contains", |lists| Ok(boolean(found(&lists[1], &lists[0]).all(|it| it)))),
+        ("sets.intersects", |lists| Ok(boolean(found(&lists[1], &lists[0]).any(|it| it)))),
+        ("sets.equivalent", |lists| {
+            Ok(boolean(found(&lists[0], &lists[1]).chain(found(&lists[1], &lists[0])).all(|it| it)))
         }),
     ];
     for (name, function) in sets {

@@ -60,17 +60,19 @@ impl Walk {
                 self.children(&mut it.operand, depth)
             }
             Expr::Select(it) => self.charged(&mut it.operand, depth),
-            Expr::Call(call) if is_step => call.args.iter_mut().try_for_each(|it| match it.expr {
-                Expr::List(_) => self.children(it, depth),
-                _ => self.charged(it, depth),
-            }),
+            Expr::Call(call) if is_step => {
+                call.args.iter_mut().try_for_each(|argument| match argument.expr {
+                    Expr::List(_) => self.children(argument, depth),
+                    _ => self.charged(argument, depth),
+                })
+            }
             Expr::Call(call) => self.call(call, node.id, depth),
             Expr::Comprehension(it) => self.comprehension(it, depth),
             Expr::List(it) => it.elements.iter_mut().try_for_each(|it| self.charged(it, depth)),
-            Expr::Map(it) => it.entries.iter_mut().try_for_each(|it| match &mut it.expr {
-                EntryExpr::MapEntry(it) => {
-                    self.charged(&mut it.key, depth)?;
-                    self.charged(&mut it.value, depth)
+            Expr::Map(it) => it.entries.iter_mut().try_for_each(|entry| match &mut entry.expr {
+                EntryExpr::MapEntry(entry) => {
+                    self.charged(&mut entry.key, depth)?;
+                    self.charged(&mut entry.value, depth)
                 }
                 EntryExpr::StructField(_) => Err(no_messages()),
             }),
@@ -96,13 +98,17 @@ impl Walk {
         Ok(())
     }
 
-    fn comprehension(&mut self, it: &mut ComprehensionExpr, depth: usize) -> Result<(), Error> {
-        self.charged(&mut it.iter_range, depth)?;
-        self.charged(&mut it.accu_init, depth)?;
+    fn comprehension(
+        &mut self,
+        comprehension: &mut ComprehensionExpr,
+        depth: usize,
+    ) -> Result<(), Error> {
+        self.charged(&mut comprehension.iter_range, depth)?;
+        self.charged(&mut comprehension.accu_init, depth)?;
         let outside = self.bound.len();
-        self.bound.extend([it.iter_var.clone(), it.accu_var.clone()]);
-        self.charged(&mut it.loop_step, depth)?;
-        self.charged(&mut it.result, depth)?;
+        self.bound.extend([comprehension.iter_var.clone(), comprehension.accu_var.clone()]);
+        self.charged(&mut comprehension.loop_step, depth)?;
+        self.charged(&mut comprehension.result, depth)?;
         self.bound.truncate(outside);
         Ok(())
     }

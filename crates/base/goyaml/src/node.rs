@@ -29,7 +29,7 @@ pub enum Item {
 pub struct Comment {
     /// The text after `#`.
     pub text: String,
-    /// It stands after the value, on the same line.
+    /// The comment stands after the value, on the same line.
     pub is_inline: bool,
 }
 

@@ -5,14 +5,14 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-pub fn lock<T>(it: &Mutex<T>) -> MutexGuard<'_, T> {
-    it.lock().unwrap_or_else(PoisonError::into_inner)
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub fn read<T>(it: &RwLock<T>) -> RwLockReadGuard<'_, T> {
-    it.read().unwrap_or_else(PoisonError::into_inner)
+pub fn read<T>(rw_lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
+    rw_lock.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub fn write<T>(it: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
-    it.write().unwrap_or_else(PoisonError::into_inner)
+pub fn write<T>(rw_lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
+    rw_lock.write().unwrap_or_else(PoisonError::into_inner)
 }

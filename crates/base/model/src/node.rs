@@ -42,11 +42,11 @@ pub struct Node {
     pub allocatable: Resources,
     /// The node is cordoned.
     pub unschedulable: bool,
-    /// Its `Ready` condition is True.
+    /// The node's condition `Ready` is True.
     pub ready: bool,
-    /// Its `Ready` condition is Unknown: its kubelet no longer reports.
+    /// The node's condition `Ready` is Unknown: its kubelet no longer reports.
     pub lost: bool,
-    /// It has the role or the taint of a control plane node.
+    /// The node has the role or the taint of a control plane node.
     pub control_plane: bool,
 }
 

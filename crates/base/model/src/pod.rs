@@ -33,7 +33,7 @@ pub struct Owner {
 /// The fields that determine which nodes a pod fits on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PodSpec {
-    /// The resources that it requests, including one `pods`.
+    /// The resources that the pod requests, including one `pods`.
     pub requests: Resources,
     /// `nodeSelector`.
     pub node_selector: Labels,
@@ -72,15 +72,15 @@ pub struct Pod {
     pub phase: Phase,
     /// `spec.nodeName`.
     pub node: Option<String>,
-    /// Its `Ready` condition is True.
+    /// The pod's condition `Ready` is True.
     pub ready: bool,
-    /// It has a deletion timestamp.
+    /// The pod has a deletion timestamp.
     pub deleting: bool,
-    /// It is the mirror of a static pod, which its kubelet owns.
+    /// The pod is the mirror of a static pod, which its kubelet owns.
     pub mirror: bool,
     /// `cluster-autoscaler.kubernetes.io/safe-to-evict`.
     pub safe_to_evict: Option<bool>,
-    /// It keeps data in hostPath or a disk-backed emptyDir.
+    /// The pod keeps data in hostPath or a disk-backed emptyDir.
     pub local_storage: bool,
     /// The names of its PersistentVolumeClaims, bound or not.
     pub claims: Vec<String>,
@@ -128,7 +128,7 @@ impl Pod {
         self.owner.as_ref().is_some_and(|o| o.kind == "DaemonSet")
     }
 
-    /// Whether it waits for a node.
+    /// Whether the pod waits for a node.
     pub fn pending(&self) -> bool {
         self.node.is_none() && self.phase != Phase::Finished && !self.deleting
     }

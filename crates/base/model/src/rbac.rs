@@ -126,9 +126,9 @@ impl Rule {
         let all = |own: &[String], theirs: &[String]| theirs.iter().all(|it| has(own, it));
         all(&self.verbs, &piece.verbs)
             && all(&self.groups, &piece.groups)
-            && piece.resources.iter().all(|it| {
-                let (resource, sub) = it.split_once('/').unwrap_or((it, ""));
-                self.resources.iter().any(|own| own == it || is_resource(own, resource, sub))
+            && piece.resources.iter().all(|full_name| {
+                let (resource, sub) = full_name.split_once('/').unwrap_or((full_name, ""));
+                self.resources.iter().any(|own| own == full_name || is_resource(own, resource, sub))
             })
             && (self.names.is_empty()
                 || (!piece.names.is_empty() && all_in(&piece.names, &self.names)))

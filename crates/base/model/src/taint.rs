@@ -6,11 +6,11 @@ use serde_json::Value;
 /// The effect of a taint on pods that do not tolerate it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Effect {
-    /// They are not scheduled here.
+    /// Pods that do not tolerate the taint are not scheduled here.
     NoSchedule,
-    /// They are scheduled here only if no other node fits.
+    /// Such pods are scheduled here only if no other node fits.
     PreferNoSchedule,
-    /// They are not scheduled here, and running ones are evicted.
+    /// Such pods are not scheduled here, and running ones are evicted.
     NoExecute,
 }
 

@@ -45,9 +45,9 @@ pub fn printable(text: &str) -> String {
 
 /// Includes Unicode's line separators, the characters that change the direction of text, and the
 /// two that XML forbids.
-pub fn is_control(it: char) -> bool {
-    it.is_control()
-        || matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
+pub fn is_control(letter: char) -> bool {
+    letter.is_control()
+        || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
 }
 
 #[cfg(test)]

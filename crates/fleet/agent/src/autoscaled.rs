@@ -29,10 +29,10 @@ pub(crate) async fn follow(client: &Client, autoscaled: &channel::Sender<Autosca
             continue;
         }
         let now: BTreeSet<ObjectKey> = targets.values().cloned().collect();
-        autoscaled.send_if_modified(|it| {
-            let changed = it.as_deref() != Some(&now);
+        autoscaled.send_if_modified(|known| {
+            let changed = known.as_deref() != Some(&now);
             if changed {
-                *it = Some(Arc::new(now));
+                *known = Some(Arc::new(now));
             }
             changed
         });

@@ -103,12 +103,12 @@ pub enum Mode {
 /// The handling of a deleted object's dependents, as in Kubernetes' `DeleteOptions`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Propagation {
-    /// They are deleted after the object.
+    /// The object's dependents are deleted after it.
     #[default]
     Background,
-    /// They are deleted before the object. When it is reported as removed, its pods have ended.
+    /// The dependents are deleted first. When the object is reported as removed, its pods have ended.
     Foreground,
-    /// They stay.
+    /// The dependents stay.
     Orphan,
 }
 
@@ -265,7 +265,7 @@ pub struct Drift {
     pub at: Timestamp,
     /// `deleted`, or the changed fields and their new field manager.
     pub what: String,
-    /// The cluster keeps its value. Otherwise the agent has restored kogge's.
+    /// Whether the field keeps the cluster's value. If not, the agent has restored the hub's value.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stays: bool,
 }

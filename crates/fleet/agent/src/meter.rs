@@ -112,7 +112,7 @@ impl HubLink for Meter {
         match &report {
             Report::Cluster(state) => {
                 let ready = state.ready.clone();
-                self.lock().ready = ready.map(|it| it.map_err(|it| it.reason.into_owned()));
+                self.lock().ready = ready.map(|result| result.map_err(|it| it.reason.into_owned()));
             }
             Report::Drift(drift) if !drift.stays => self.lock().healed += 1,
             _ => {}

@@ -226,9 +226,9 @@ async fn is_foreign(
 }
 
 fn send_if_changed<T: PartialEq>(sender: &watch::Sender<T>, value: T) {
-    sender.send_if_modified(|it| {
-        let changed = *it != value;
-        *it = value;
+    sender.send_if_modified(|known| {
+        let changed = *known != value;
+        *known = value;
         changed
     });
 }

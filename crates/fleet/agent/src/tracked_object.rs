@@ -64,7 +64,7 @@ pub(crate) struct TrackedObject {
     /// A change by somebody else that the agent is about to undo.
     pub pending_repair: Option<Box<PendingRepair>>,
     pub heal_backoff: HealBackoff,
-    /// One of the cluster's own autoscalers scales it.
+    /// One of the cluster's own autoscalers scales the object.
     pub autoscaled: bool,
     /// The object is a pod that finished before its deletion began. A new one would run again.
     pub has_finished: bool,
@@ -113,7 +113,7 @@ pub(crate) struct Meta {
     pub generation: i64,
     /// The desired replicas of a StatefulSet. Its status does not count the pods that were refused.
     pub replicas: Option<u32>,
-    /// It has kogge's field manager.
+    /// The object has kogge's field manager.
     pub owned: bool,
     /// Somebody restored it with the field managers of an object that kogge had applied.
     pub is_copy: bool,
@@ -122,11 +122,11 @@ pub(crate) struct Meta {
     pub content: Content,
     pub deleting: bool,
     pub finalizers: Box<str>,
-    /// It keeps running when the hub stops managing it.
+    /// The object keeps running when the hub stops managing it.
     pub preserved: bool,
     /// A program other than Kubernetes' own autoscaler scales it.
     pub scaled: bool,
-    /// It is an EndpointSlice of another cluster.
+    /// The object is an EndpointSlice of another cluster.
     pub imported: bool,
     /// The fields that kogge owns on it, as `FieldsV1`.
     pub fields: Option<Arc<str>>,

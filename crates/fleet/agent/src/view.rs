@@ -218,9 +218,9 @@ impl Contents {
                 self.nodes_listed = true;
                 true
             }
-            WatchEvent::Applied(object) => node(&object).is_some_and(|it| {
+            WatchEvent::Applied(object) => node(&object).is_some_and(|updated| {
                 // Kubelets update their node every few seconds, mostly without a relevant change.
-                self.nodes.insert(it.name.clone(), it.clone()).as_ref() != Some(&it)
+                self.nodes.insert(updated.name.clone(), updated.clone()).as_ref() != Some(&updated)
             }),
             WatchEvent::Deleted(object) => self.nodes.remove(object::name(&object)).is_some(),
             WatchEvent::Broken(_) => false,

@@ -199,10 +199,10 @@ impl Archive {
 
     fn seal_if_due(&self, cluster: &str, mark: Mark, limit: u64, now: Timestamp) -> io::Result<()> {
         let due = now.as_second().saturating_sub(self.bounds.seconds() / SEGMENTS_PER_AGE);
-        let is_due = |it: &Segment| {
+        let is_due = |segment: &Segment| {
             // By the times of Events alone, each Event from a slow clock would get its own file.
-            let is_old = it.span.oldest.max(it.created) < due;
-            it.open_bytes.is_some_and(|bytes| limit <= bytes.max(it.bytes) || is_old)
+            let is_old = segment.span.oldest.max(segment.created) < due;
+            segment.open_bytes.is_some_and(|bytes| limit <= bytes.max(segment.bytes) || is_old)
         };
         let Some(open) = self.last(cluster).filter(is_due) else { return Ok(()) };
         let files = self.files(cluster);

@@ -16,7 +16,7 @@ const TEXTS: usize = 8;
 /// One state of an Event. A search borrows the texts from the bytes of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event<Text = String> {
-    /// The same for all repeats. An Event that gets another reason or message gets another id.
+    /// The id is the same for all repeats. An Event that gets another reason or message gets another id.
     pub id: u64,
     /// The resourceVersion, or 0 if that is no number.
     pub version: u64,

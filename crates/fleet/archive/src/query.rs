@@ -121,7 +121,7 @@ impl Query {
 
     /// Returns the path and the query of the request to the hub.
     pub fn to_url(&self) -> String {
-        let time = |it: Option<Timestamp>| it.map(|it| it.to_string()).unwrap_or_default();
+        let time = |moment: Option<Timestamp>| moment.map(|it| it.to_string()).unwrap_or_default();
         let parameters = [
             ("text", self.text.clone()),
             ("cluster", self.clusters.join(",")),

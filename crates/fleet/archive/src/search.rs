@@ -57,7 +57,7 @@ impl Archive {
         let words: Vec<String> = query.text.split_whitespace().map(str::to_lowercase).collect();
         let limit = query.limit.unwrap_or(DEFAULT_LIMIT);
         let segments = self.overlapping(query, since, until);
-        // One more than the limit shows that the result is cut.
+        // One Event more than the limit shows that the result is cut.
         let mut newest =
             Newest { items: BTreeMap::new(), ranks: BTreeMap::new(), capacity: limit + 1 };
         let (mut warnings, mut damaged) = (Vec::new(), 0);

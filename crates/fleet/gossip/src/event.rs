@@ -84,9 +84,9 @@ pub enum Action {
     Member {
         /// The member. It may be this member itself, when it is removed.
         name: Name,
-        /// Its new state.
+        /// The member's new state.
         state: State,
-        /// Its incarnation.
+        /// The member's incarnation.
         incarnation: u64,
     },
     /// The table contains a new record. This member's own records are reported too.
@@ -95,7 +95,7 @@ pub enum Action {
         name: Name,
         /// The kind of record.
         kind: RecordKind,
-        /// Its stamp.
+        /// The record's stamp.
         stamp: Stamp,
     },
     /// The hub fenced another member. From now on only peers that [`Fence::admits`] accepts may

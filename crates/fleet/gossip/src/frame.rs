@@ -27,7 +27,7 @@ pub struct Id {
     pub owner: u64,
     /// The kind of record.
     pub kind: RecordKind,
-    /// Its stamp.
+    /// The record's stamp.
     pub stamp: Stamp,
     /// The top quarter of its digest.
     pub check: u32,

@@ -99,9 +99,9 @@ impl Amount {
     /// step away, so that an amount at the edge of a step does not flap.
     fn rounded(self, old: Self) -> Self {
         let near = |a: u64, b: u64| a.abs_diff(b).saturating_mul(20) < self.total;
-        let step = |it: u64| {
+        let step = |amount: u64| {
             let size = (self.total / 20).max(1);
-            it.div_ceil(size).saturating_mul(size).min(self.total.max(it))
+            amount.div_ceil(size).saturating_mul(size).min(self.total.max(amount))
         };
         if self.total == old.total && near(self.used, old.used) {
             return old;
@@ -246,18 +246,18 @@ fn put_amount(out: &mut Vec<u8>, amount: Amount) {
     put_number(out, amount.used);
 }
 
-fn put_capacity(out: &mut Vec<u8>, it: &Capacity) {
-    put_number(out, it.nodes);
-    put_number(out, it.ready);
-    for amount in [it.cpu, it.memory, it.pods] {
+fn put_capacity(out: &mut Vec<u8>, reported: &Capacity) {
+    put_number(out, reported.nodes);
+    put_number(out, reported.ready);
+    for amount in [reported.cpu, reported.memory, reported.pods] {
         put_amount(out, amount);
     }
-    put_number(out, it.extended.len() as u64);
-    for (name, amount) in &it.extended {
+    put_number(out, reported.extended.len() as u64);
+    for (name, amount) in &reported.extended {
         put_bytes(out, name.as_bytes());
         put_amount(out, *amount);
     }
-    for count in it.largest_fit {
+    for count in reported.largest_fit {
         put_number(out, u64::from(count));
     }
 }

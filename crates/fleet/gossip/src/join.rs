@@ -72,7 +72,7 @@ struct ExpectedTable {
     from: u64,
     /// The number of records in the whole table.
     count: usize,
-    /// When this member stops waiting for the rest.
+    /// The time at which this member stops waiting for the missing records.
     due: Micros,
 }
 
@@ -306,9 +306,12 @@ impl Node {
     }
 
     fn refer(&mut self, to: &Name) {
-        let fit = |it: &usize| {
-            let member = &self.table.members[*it];
-            *it != self.me && member.dialable && member.state == State::Alive && member.name != *to
+        let fit = |index: &usize| {
+            let member = &self.table.members[*index];
+            *index != self.me
+                && member.dialable
+                && member.state == State::Alive
+                && member.name != *to
         };
         let all: Vec<usize> = self.table.living().filter(fit).collect();
         let mut chosen = Vec::new();

@@ -148,9 +148,9 @@ impl Unacknowledged {
     /// are not sent again.
     pub fn put(&mut self, sent: SentPush) {
         let (to, owner, kind) = (sent.push.to, sent.push.owner, sent.push.record.kind);
-        let older = |it: &SentPush| {
-            (it.push.owner, it.push.record.kind) == (owner, kind)
-                && it.push.record.stamp < sent.push.record.stamp
+        let older = |sent_push: &SentPush| {
+            (sent_push.push.owner, sent_push.push.record.kind) == (owner, kind)
+                && sent_push.push.record.stamp < sent.push.record.stamp
         };
         let range = (to, 0)..=(to, u64::MAX);
         let outdated: Vec<_> =

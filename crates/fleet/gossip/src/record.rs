@@ -124,12 +124,12 @@ pub struct Record {
 
 impl Record {
     /// Copies a received record.
-    pub fn keep(it: &RecordRef<'_>) -> Arc<Self> {
+    pub fn keep(borrowed: &RecordRef<'_>) -> Arc<Self> {
         let short = |at: usize| u16::try_from(at).expect("at most MAX_RECORD");
-        let end = it.bytes.len() - SIGNATURE;
-        let body = (short(end - it.body.len()), short(end));
-        let (kind, stamp, digest) = (it.kind, it.stamp, it.digest());
-        Arc::new(Self { bytes: it.bytes.into(), body, kind, stamp, digest })
+        let end = borrowed.bytes.len() - SIGNATURE;
+        let body = (short(end - borrowed.body.len()), short(end));
+        let (kind, stamp, digest) = (borrowed.kind, borrowed.stamp, borrowed.digest());
+        Arc::new(Self { bytes: borrowed.bytes.into(), body, kind, stamp, digest })
     }
 
     /// Encodes and signs a record.

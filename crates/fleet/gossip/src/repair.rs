@@ -185,7 +185,7 @@ impl Node {
         }
         let (since, due) = (self.now, self.now + EXCHANGE_TIMEOUT);
         self.repair.exchange = Some(Exchange { since, due, ..exchange });
-        // The next exchange requests the rest.
+        // The next exchange requests the remaining records.
         want.truncate(CHUNK / 20);
         self.send_at(exchange.peer, Channel::Stream, &Frame::Want { ids: want });
     }

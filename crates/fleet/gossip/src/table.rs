@@ -40,7 +40,7 @@ pub enum State {
     Suspect,
     /// A quorum of observers votes it down.
     Dead,
-    /// It left the fleet on its own.
+    /// The member left the fleet on its own.
     Left,
     /// The hub removed it. It stays in this state after a readmission, until its new info arrives.
     Removed,
@@ -82,7 +82,7 @@ pub(crate) struct Member {
     pub last_seen: Option<Micros>,
     /// When one of its records last changed.
     pub changed_at: Micros,
-    /// It did not acknowledge updates, in spite of many retries.
+    /// The member did not acknowledge updates, in spite of many retries.
     pub unresponsive: bool,
     /// The round-trip time, if this member probes it.
     pub round_trip: Option<Micros>,
@@ -97,12 +97,12 @@ impl Member {
         self.records.iter().flatten()
     }
 
-    /// Its incarnation. 0 until its info arrives.
+    /// The member's incarnation. 0 until its info arrives.
     pub fn incarnation(&self) -> u64 {
         self.record(RecordKind::Info).map_or(0, |it| it.stamp.incarnation)
     }
 
-    /// Whether it takes part: it is probed, it receives updates, and its votes count.
+    /// Whether the member takes part: it is probed, it receives updates, and its votes count.
     pub fn lives(&self) -> bool {
         matches!(self.state, State::Alive | State::Suspect)
     }
@@ -297,10 +297,10 @@ impl Table {
     }
 }
 
-pub(crate) fn id(owner: u64, it: &Record) -> Id {
+pub(crate) fn id(owner: u64, record: &Record) -> Id {
     // The top bits, so that ids compare in the same order as digests.
-    let check = u32::try_from(it.digest >> 96).expect("a quarter of 128 bits");
-    Id { owner, kind: it.kind, stamp: it.stamp, check }
+    let check = u32::try_from(record.digest >> 96).expect("a quarter of 128 bits");
+    Id { owner, kind: record.kind, stamp: record.stamp, check }
 }
 
 /// The top bits of a hash, so that a bucket is an arc of the ring.

@@ -27,7 +27,7 @@ pub struct View {
 /// One member in a [`View`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberView {
-    /// Its name.
+    /// The member's name.
     pub name: Name,
     /// The state that this member sees.
     pub state: State,
@@ -39,15 +39,15 @@ pub struct MemberView {
     pub services: Services,
     /// Whether others can open links to it.
     pub dialable: bool,
-    /// Whether it has not yet found out if others can dial it.
+    /// Whether the member has not yet found out if others can dial it.
     pub reachability_unknown: bool,
-    /// Whether it is a hub.
+    /// Whether the member is a hub.
     pub hub: bool,
-    /// Whether it reports a link to a hub.
+    /// Whether the member reports a link to a hub.
     pub hub_link: bool,
     /// Whether the hub removed it and has not admitted it again.
     pub removed: bool,
-    /// Its incarnation.
+    /// The member's incarnation.
     pub incarnation: u64,
     /// The version of kogge that it runs. All zero for hubs of earlier releases.
     pub kogge: [u16; 3],
@@ -60,7 +60,7 @@ pub struct MemberView {
     pub unchanged_for: Micros,
     /// The round-trip time, if this member probes it.
     pub round_trip: Option<Micros>,
-    /// Its live observers and their votes. An observer that reaches it usually has no vote.
+    /// The member's live observers and their votes. An observer that reaches it usually has no vote.
     pub observers: Vec<(Name, Option<Vote>)>,
 }
 

@@ -223,8 +223,8 @@ impl Authority {
 }
 
 fn set_validity(params: &mut CertificateParams, now: Timestamp, life: Duration) {
-    let at = |it: Timestamp| {
-        let seconds = u64::try_from(it.as_second()).unwrap_or(0);
+    let at = |moment: Timestamp| {
+        let seconds = u64::try_from(moment.as_second()).unwrap_or(0);
         std::time::UNIX_EPOCH + Duration::from_secs(seconds)
     };
     params.not_before = (at(now) - CLOCK_SKEW).into();

@@ -156,8 +156,8 @@ impl HubConnector {
         let view = gossip.view().await.ok_or_else(no_relay)?;
         let mut names = relay_candidates(&view);
         let current = self.route.borrow().clone();
-        names.sort_by_key(|it| {
-            let route = Some(it.clone());
+        names.sort_by_key(|member| {
+            let route = Some(member.clone());
             (self.is_distrusted(&route), route != current)
         });
         find_relay(&gossip, names, &Destination::Hub).await.relay.ok_or_else(no_relay)

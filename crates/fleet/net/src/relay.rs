@@ -154,13 +154,13 @@ pub async fn connect_elsewhere(address: &str) -> io::Result<TcpStream> {
 
 /// Returns whether an address may be another machine's. Services that listen only for this machine
 /// must stay private to it.
-fn is_elsewhere(it: IpAddr) -> bool {
-    let it = it.to_canonical();
-    let is_link_local = match it {
-        IpAddr::V4(it) => it.is_link_local(),
-        IpAddr::V6(it) => it.is_unicast_link_local(),
+fn is_elsewhere(address: IpAddr) -> bool {
+    let address = address.to_canonical();
+    let is_link_local = match address {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
     };
-    !(it.is_loopback() || it.is_unspecified() || it.is_multicast() || is_link_local)
+    !(address.is_loopback() || address.is_unspecified() || address.is_multicast() || is_link_local)
 }
 
 async fn forward(

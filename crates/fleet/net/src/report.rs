@@ -15,42 +15,43 @@ pub fn report(view: &View) -> FleetReport {
     }
 }
 
-fn member(it: &MemberView) -> MemberReport {
+fn member(view: &MemberView) -> MemberReport {
     let link = |(from, vote): &(Name, Option<Vote>)| {
         Some(LinkReport { from: from.to_string(), vote: self::vote((*vote)?).to_owned() })
     };
     MemberReport {
-        name: it.name.to_string(),
-        state: state(it.state).to_owned(),
-        health: health(it.health).to_owned(),
-        capacity: (!it.hub).then(|| capacity(&it.capacity)),
+        name: view.name.to_string(),
+        state: state(view.state).to_owned(),
+        health: health(view.health).to_owned(),
+        capacity: (!view.hub).then(|| capacity(&view.capacity)),
         exported_services: ServicesReport {
-            total: it.services.total,
-            names: it.services.names.clone(),
+            total: view.services.total,
+            names: view.services.names.clone(),
         },
-        dialable: (!it.reachability_unknown).then_some(it.dialable),
-        hub: it.hub,
-        kogge_version: (it.kogge != [0; 3]).then(|| it.kogge.map(|it| it.to_string()).join(".")),
-        incarnation: it.incarnation,
-        version: it.version,
-        heard_seconds: it.silent_for.map(seconds),
-        changed_seconds: seconds(it.unchanged_for),
-        round_trip_milliseconds: it.round_trip.map(|it| seconds(it) * 1e3),
-        vouchers: it.confirmed_by().map(ToString::to_string).collect(),
-        links: it.observers.iter().filter_map(link).collect(),
+        dialable: (!view.reachability_unknown).then_some(view.dialable),
+        hub: view.hub,
+        kogge_version: (view.kogge != [0; 3])
+            .then(|| view.kogge.map(|it| it.to_string()).join(".")),
+        incarnation: view.incarnation,
+        version: view.version,
+        heard_seconds: view.silent_for.map(seconds),
+        changed_seconds: seconds(view.unchanged_for),
+        round_trip_milliseconds: view.round_trip.map(|it| seconds(it) * 1e3),
+        vouchers: view.confirmed_by().map(ToString::to_string).collect(),
+        links: view.observers.iter().filter_map(link).collect(),
     }
 }
 
-fn capacity(it: &Capacity) -> CapacityReport {
+fn capacity(reported: &Capacity) -> CapacityReport {
     let amount = |it: Amount| AmountReport { total: it.total, used: it.used };
     CapacityReport {
-        nodes: it.nodes,
-        ready_nodes: it.ready,
-        milli_cpu: amount(it.cpu),
-        memory_mebibytes: amount(it.memory),
-        pods: amount(it.pods),
-        extended: it.extended.iter().map(|(name, it)| (name.clone(), amount(*it))).collect(),
-        largest_fit: it.largest_fit,
+        nodes: reported.nodes,
+        ready_nodes: reported.ready,
+        milli_cpu: amount(reported.cpu),
+        memory_mebibytes: amount(reported.memory),
+        pods: amount(reported.pods),
+        extended: reported.extended.iter().map(|(name, it)| (name.clone(), amount(*it))).collect(),
+        largest_fit: reported.largest_fit,
     }
 }
 

@@ -199,9 +199,9 @@ pub fn unknown_clusters(placement: &Placement, clusters: &[Cluster]) -> Vec<Find
             [("clusterNames", &affinity.cluster_names), ("exclude", &affinity.exclude)]
         {
             let unknown = names.iter().enumerate().filter(|(_, it)| !known.contains(it.as_str()));
-            found.extend(unknown.map(|(i, it)| {
+            found.extend(unknown.map(|(i, unknown_name)| {
                 let field = format!("spec.placement.{path}.{field}[{i}]");
-                Finding::new(field, format!("the fleet has no cluster {it:?}"))
+                Finding::new(field, format!("the fleet has no cluster {unknown_name:?}"))
             }));
         }
     }

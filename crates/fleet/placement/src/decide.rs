@@ -41,11 +41,11 @@ pub struct Request<'a> {
 impl Request<'_> {
     /// The clusters of the last decision that have neither failed nor left, sorted by name.
     fn remaining_targets(&self) -> Vec<Target> {
-        let kept = |it: &Cluster| {
-            let had = *self.previous.get(&it.name)?;
+        let kept = |candidate: &Cluster| {
+            let had = *self.previous.get(&candidate.name)?;
             let replicas = self.template.replicas.map(|_| had);
-            let leaves = it.deleting || self.moved_off.contains_key(&it.name);
-            (!leaves).then(|| Target { name: it.name.clone(), replicas })
+            let leaves = candidate.deleting || self.moved_off.contains_key(&candidate.name);
+            (!leaves).then(|| Target { name: candidate.name.clone(), replicas })
         };
         let mut targets: Vec<Target> = self.clusters.iter().filter_map(kept).collect();
         targets.sort_by(|a, b| a.name.cmp(&b.name));
@@ -54,9 +54,9 @@ impl Request<'_> {
 
     /// The clusters on which an affinity group can stay. One unhealthy workload moves no group.
     fn usable_clusters(&self) -> BTreeSet<&str> {
-        let has_failed = |it: &Cluster| {
-            let evicts = it.taints.iter().any(|taint| taint.effect == "NoExecute");
-            self.moved_off.contains_key(&it.name) && (evicts || !it.ready)
+        let has_failed = |candidate: &Cluster| {
+            let evicts = candidate.taints.iter().any(|taint| taint.effect == "NoExecute");
+            self.moved_off.contains_key(&candidate.name) && (evicts || !candidate.ready)
         };
         let usable = self.clusters.iter().filter(|it| !it.deleting && !has_failed(it));
         usable.map(|it| it.name.as_str()).collect()

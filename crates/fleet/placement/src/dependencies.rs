@@ -54,9 +54,9 @@ type Named<'a> = BTreeSet<(&'static str, &'a str)>;
 
 fn add_name<'a>(value: &'a Value, pointer: &str, kind: &'static str, named: &mut Named<'a>) {
     let found = value.pointer(pointer).and_then(Value::as_str);
-    let is_on_every_cluster = |it: &&str| match kind {
-        "ConfigMap" => *it == ROOT_CA,
-        "ServiceAccount" => *it == "default",
+    let is_on_every_cluster = |object_name: &&str| match kind {
+        "ConfigMap" => *object_name == ROOT_CA,
+        "ServiceAccount" => *object_name == "default",
         _ => false,
     };
     if let Some(found) = found.filter(|it| !it.is_empty() && !is_on_every_cluster(it)) {

@@ -118,8 +118,8 @@ fn by_room(
 fn fewest(target: u64, mut parties: Vec<(Party<'_>, bool)>) -> Vec<(Party<'_>, bool)> {
     parties.sort_by_key(|(party, is_running)| (!is_running, std::cmp::Reverse(party.votes)));
     let mut sum = 0;
-    let enough = parties.iter().position(|it| {
-        sum += it.0.votes;
+    let enough = parties.iter().position(|party| {
+        sum += party.0.votes;
         target <= sum
     });
     parties.truncate(enough.map_or(parties.len(), |it| it + 1));

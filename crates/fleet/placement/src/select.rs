@@ -51,7 +51,7 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// Whether it selects the template by its kind, and not only by `*`.
+    /// Whether the policy selects the template by its kind, and not only by `*`.
     pub fn names_kind_of(&self, template: &Template<'_>) -> bool {
         selects(self, template, template.kind)
     }
@@ -156,10 +156,10 @@ impl PolicyIndex {
         template: &Template<'_>,
         kinds: &[&str],
     ) -> Option<&Policy> {
-        let outranks = |it: &Policy| match (&it.namespace, &holder.namespace) {
+        let outranks = |challenger: &Policy| match (&challenger.namespace, &holder.namespace) {
             (Some(_), None) => true,
             (None, Some(_)) => false,
-            _ => holder.spec.priority < it.spec.priority,
+            _ => holder.spec.priority < challenger.spec.priority,
         };
         let best_of = |scope: &str| {
             let buckets = kinds.iter().flat_map(|kind| self.buckets_of(scope, template, kind));
@@ -257,10 +257,10 @@ fn versions<'a>(template: &Template<'a>, kind: &str) -> impl Iterator<Item = &'a
 fn selects(policy: &Policy, template: &Template<'_>, kind: &str) -> bool {
     let is_in_scope = policy.namespace.as_deref().is_none_or(|it| it == template.namespace);
     is_in_scope
-        && policy.spec.resource_selectors.iter().any(|it| {
-            it.kind == kind
-                && versions(template, kind).any(|version| version == it.api_version)
-                && matched_by(it, template).is_some()
+        && policy.spec.resource_selectors.iter().any(|selector| {
+            selector.kind == kind
+                && versions(template, kind).any(|version| version == selector.api_version)
+                && matched_by(selector, template).is_some()
         })
 }
 

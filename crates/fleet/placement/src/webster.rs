@@ -106,8 +106,8 @@ fn head_start(seats: u64, parties: &[Party<'_>]) -> Vec<u64> {
         return vec![0; parties.len()];
     }
     let whole = u128::from(seats - half);
-    let part = |it: &Party<'_>| {
-        let share = (2 * u128::from(it.votes) * whole + total) / (2 * total);
+    let part = |party: &Party<'_>| {
+        let share = (2 * u128::from(party.votes) * whole + total) / (2 * total);
         u64::try_from(share).unwrap_or(u64::MAX).saturating_sub(1)
     };
     parties.iter().map(part).collect()

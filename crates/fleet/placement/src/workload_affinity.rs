@@ -67,14 +67,15 @@ impl Groups {
         peers: &[&Peer],
         usable: &BTreeSet<&str>,
     ) -> Option<Omitted> {
-        peers.iter().find_map(|it| {
-            if it.clusters.contains(&cluster.name) {
-                let group = self.apart(&it.groups)?.to_owned();
-                return Some(Omitted::RunsPeer { group, peer: it.name.clone() });
+        peers.iter().find_map(|peer| {
+            if peer.clusters.contains(&cluster.name) {
+                let group = self.apart(&peer.groups)?.to_owned();
+                return Some(Omitted::RunsPeer { group, peer: peer.name.clone() });
             }
-            let group = self.together(&it.groups)?.to_owned();
-            let stays = it.clusters.iter().any(|name| usable.contains(name.as_str()));
-            (stays && !it.fits_nowhere).then(|| Omitted::LacksPeer { group, peer: it.name.clone() })
+            let group = self.together(&peer.groups)?.to_owned();
+            let stays = peer.clusters.iter().any(|name| usable.contains(name.as_str()));
+            (stays && !peer.fits_nowhere)
+                .then(|| Omitted::LacksPeer { group, peer: peer.name.clone() })
         })
     }
 }

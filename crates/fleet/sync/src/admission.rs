@@ -55,8 +55,8 @@ pub(crate) fn below(at: &str, name: &str) -> String {
 
 /// An empty value matches any other. `1000m`, `1` and `1.0` are equal.
 fn is_equal(sent: &Value, stored: &Value) -> bool {
-    let quantity = |it: &Value| -> Option<Quantity> {
-        match it {
+    let quantity = |side: &Value| -> Option<Quantity> {
+        match side {
             Value::String(text) => text.parse().ok(),
             Value::Number(number) => number.to_string().parse().ok(),
             _ => None,

@@ -23,7 +23,8 @@ pub fn is_finished(template: &Value) -> bool {
 /// An end from before the Job's creation does not count. It belongs to a deleted Job of that name.
 pub fn takes_end_back(template: &Value, new: &Value) -> bool {
     let old = &template["status"];
-    let has_failed = |it| condition_in(it, "Failed").is_some_and(|it| it["status"] == "True");
+    let has_failed =
+        |job_status| condition_in(job_status, "Failed").is_some_and(|it| it["status"] == "True");
     let is_own = text(template, "/metadata/creationTimestamp") <= text(old, "/startTime");
     let is_kept = has_ended("Job", new) && (has_failed(new) || !has_failed(old));
     template["kind"] == "Job" && has_ended("Job", old) && is_own && !is_kept

@@ -36,7 +36,7 @@ fn walk(value: &mut Value) {
 fn keep_last(variables: &mut Vec<Value>) {
     let mut seen = BTreeSet::new();
     variables.reverse();
-    variables.retain(|it| match it["name"].as_str() {
+    variables.retain(|variable| match variable["name"].as_str() {
         Some(name) => seen.insert(name.to_owned()),
         None => true,
     });

@@ -21,12 +21,12 @@ pub struct Entry<'a> {
 
 /// The entries of an object's managedFields.
 pub fn entries(object: &Value) -> impl Iterator<Item = Entry<'_>> {
-    items(object, "/metadata/managedFields").iter().map(|it| Entry {
-        manager: text(it, "/manager"),
-        operation: text(it, "/operation"),
-        subresource: text(it, "/subresource"),
-        time: text(it, "/time").parse().ok(),
-        fields: it.get("fieldsV1").unwrap_or(&Value::Null),
+    items(object, "/metadata/managedFields").iter().map(|entry| Entry {
+        manager: text(entry, "/manager"),
+        operation: text(entry, "/operation"),
+        subresource: text(entry, "/subresource"),
+        time: text(entry, "/time").parse().ok(),
+        fields: entry.get("fieldsV1").unwrap_or(&Value::Null),
     })
 }
 

@@ -258,11 +258,12 @@ fn service(object: &Value) -> Health {
 
 /// An autoscaler is `Pending` without metrics or without a target.
 fn autoscaler(status: &Value) -> Health {
-    let stopped = [condition::ABLE_TO_SCALE, condition::SCALING_ACTIVE].iter().find_map(|it| {
-        condition_in(status, it).filter(|found| {
-            found["status"] == "False" && found["reason"] != reason::SCALING_DISABLED
-        })
-    });
+    let stopped =
+        [condition::ABLE_TO_SCALE, condition::SCALING_ACTIVE].iter().find_map(|condition_type| {
+            condition_in(status, condition_type).filter(|found| {
+                found["status"] == "False" && found["reason"] != reason::SCALING_DISABLED
+            })
+        });
     stopped.map_or_else(Health::current, |it| Health::new(State::Pending, text(it, "/message")))
 }
 

@@ -110,9 +110,10 @@ pub fn phase(object: &Value) -> u8 {
 /// Compares by stage, group, kind, namespace and name. This is a total order, so equal sets are
 /// applied in the same order.
 pub fn compare(a: &Value, b: &Value) -> Ordering {
-    fn key(it: &Value) -> (u8, &str, &str, &str, &str) {
-        let (group, kind) = (group(it), text(it, "/kind"));
-        let (namespace, name) = (text(it, "/metadata/namespace"), text(it, "/metadata/name"));
+    fn key(object: &Value) -> (u8, &str, &str, &str, &str) {
+        let (group, kind) = (group(object), text(object, "/kind"));
+        let (namespace, name) =
+            (text(object, "/metadata/namespace"), text(object, "/metadata/name"));
         (stage(group, kind), group, kind, namespace, name)
     }
     key(a).cmp(&key(b))

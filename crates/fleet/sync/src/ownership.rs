@@ -34,8 +34,8 @@ pub fn own_entry(live: &Value) -> Option<Entry<'_>> {
 /// restored copy, where they are older than the object. The metadata of `live` is enough.
 pub fn is_applied(live: &Value) -> bool {
     let created = text(live, "/metadata/creationTimestamp").parse::<Timestamp>().ok();
-    own_entry(live).is_some_and(|it| {
-        let times = it.time.zip(created);
+    own_entry(live).is_some_and(|entry| {
+        let times = entry.time.zip(created);
         times.is_none_or(|(applied, created)| created.duration_since(applied) <= LONGEST_ADMISSION)
     })
 }

@@ -31,9 +31,9 @@ const SHIFTERS: [&str; 3] = ["rollouts", "gatewayapi", "flagger"];
 enum Sign {
     /// The live object has the field. Only its controller uses that name.
     Present,
-    /// This field manager has written it.
+    /// This field manager has written the field.
     Manager(&'static str),
-    /// One of the [`SHIFTERS`] has written it.
+    /// One of the [`SHIFTERS`] has written the field.
     Shifted,
     /// The hub's value is empty, and a program has written another one.
     Filled,
@@ -119,10 +119,10 @@ pub fn keep(work: &mut Value, live: &Value, ignored: &[String], is_repair: bool)
 
 /// Whether two versions of a live object have the same content, apart from the record.
 pub fn is_same(a: &Value, b: &Value) -> bool {
-    let [a, b] = [a, b].map(|it| {
-        let mut it = it.clone();
-        pointer::remove(&mut it, &["metadata", "annotations", RECORD].map(str::to_owned));
-        strip(it)
+    let [a, b] = [a, b].map(|side| {
+        let mut side = side.clone();
+        pointer::remove(&mut side, &["metadata", "annotations", RECORD].map(str::to_owned));
+        strip(side)
     });
     a == b
 }
@@ -134,9 +134,9 @@ fn recorded(live: &Value) -> impl Iterator<Item = &str> {
 /// Splits a path into the fields that can have different owners. So the hub's changes still reach
 /// the parts of an ignored map or list that nobody else has written.
 fn parts(path: &str, work: &Value, live: &Value) -> Vec<String> {
-    let has_parts = |it: Entry<'_>| {
-        let keys = field_keys(it.fields, live, &tokens(path));
-        keys.is_some_and(|keys| !is_leaf(it.fields, &keys))
+    let has_parts = |entry: Entry<'_>| {
+        let keys = field_keys(entry.fields, live, &tokens(path));
+        keys.is_some_and(|keys| !is_leaf(entry.fields, &keys))
     };
     let children: Vec<String> = match (work.pointer(path), live.pointer(path)) {
         _ if !entries(live).any(has_parts) => return vec![path.to_owned()],

@@ -68,9 +68,9 @@ fn served(observed: &Observed, remaining: &[PodGroup]) -> Vec<Arc<Pod>> {
         remaining.iter().map(|it| (&*it.pod, it.count)).collect();
     let all: Vec<&Arc<Pod>> = pending(observed).collect();
     let mut is_remaining = |pod: &Pod| {
-        let is_equal = |it: &&mut (&Pod, usize)| {
-            let (a, b) = (it.0, pod);
-            0 < it.1
+        let is_equal = |group: &&mut (&Pod, usize)| {
+            let (a, b) = (group.0, pod);
+            0 < group.1
                 && (&a.namespace, &a.owner, &a.labels, &a.spec)
                     == (&b.namespace, &b.owner, &b.labels, &b.spec)
         };

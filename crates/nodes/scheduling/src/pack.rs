@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// Pods with equal namespace, owner, labels and spec.
 #[derive(Debug, Clone)]
 pub struct Group {
-    /// One of them.
+    /// One of the equal pods.
     pub pod: Arc<Pod>,
     pub count: usize,
 }

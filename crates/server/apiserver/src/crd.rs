@@ -74,9 +74,11 @@ impl CustomKinds {
         let others = self.definitions.iter().filter(|(other, _)| *other != name);
         let others = others.flat_map(|(_, it)| it.rows.iter()).chain(base);
         let mut others = others.filter(|it| it.group == row.group);
-        others.find_map(|it| match it {
-            it if it.plural == row.plural => Some(format!("plural {:?} is taken", row.plural)),
-            it if it.kind == row.kind => Some(format!("kind {:?} is taken", row.kind)),
+        others.find_map(|other| match other {
+            other if other.plural == row.plural => {
+                Some(format!("plural {:?} is taken", row.plural))
+            }
+            other if other.kind == row.kind => Some(format!("kind {:?} is taken", row.kind)),
             _ => None,
         })
     }

@@ -227,12 +227,12 @@ fn aggregated_row(resource: &Resource) -> Value {
     });
     let parts: Vec<Value> = subresources(resource)
         .into_iter()
-        .map(|it| {
-            let kind = match it.kind {
+        .map(|served| {
+            let kind = match served.kind {
                 "" => own.clone(),
-                kind => json!({"group": it.group, "version": it.version, "kind": kind}),
+                kind => json!({"group": served.group, "version": served.version, "kind": kind}),
             };
-            json!({"subresource": it.name, "responseKind": kind, "verbs": it.verbs})
+            json!({"subresource": served.name, "responseKind": kind, "verbs": served.verbs})
         })
         .collect();
     let mut row = json!({

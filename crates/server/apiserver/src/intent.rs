@@ -102,9 +102,9 @@ fn only_of(internal: &str, owners: &Owners) -> Set {
 
 /// The fields in an applied configuration or in a write of the scale subresource.
 fn requested(resource: &Resource, ty: Type, stored: &Value, owners: &Owners) -> Set {
-    let is_request = |it: &Owner| match it.operation {
-        Operation::Apply => it.subresource != "status",
-        Operation::Update => it.subresource == "scale",
+    let is_request = |owner: &Owner| match owner.operation {
+        Operation::Apply => owner.subresource != "status",
+        Operation::Update => owner.subresource == "scale",
     };
     let applied = owners.0.iter().filter(|(owner, _)| is_request(owner));
     let applied = applied.fold(Set::default(), |all, (_, owned)| all.union(&owned.set));

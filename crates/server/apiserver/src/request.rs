@@ -74,11 +74,11 @@ impl RequestInfo {
     fn set(&mut self, resource: &str, name: Option<&&str>, sub: &[&str], namespace: Option<&&str>) {
         resource.clone_into(&mut self.resource);
         let is_free = FREE_NAMES.contains(&self.group.as_str());
-        self.name = name.map(|it| {
+        self.name = name.map(|given| {
             if is_free {
-                percent_decode_str(it).decode_utf8_lossy().into()
+                percent_decode_str(given).decode_utf8_lossy().into()
             } else {
-                (*it).to_owned()
+                (*given).to_owned()
             }
         });
         self.namespace = namespace.map(|it| (*it).to_owned());

@@ -262,13 +262,13 @@ fn label_value(value: &str) -> Result<String, String> {
 
 fn split_outside_brackets(text: &str) -> Vec<&str> {
     let mut depth = 0_u32;
-    text.split(|it| {
-        match it {
+    text.split(|letter| {
+        match letter {
             '(' => depth += 1,
             ')' => depth = depth.saturating_sub(1),
             _ => {}
         }
-        it == ',' && depth == 0
+        letter == ',' && depth == 0
     })
     .collect()
 }

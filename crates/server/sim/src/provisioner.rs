@@ -56,30 +56,30 @@ async fn until_error(client: &Client) -> Option<Error> {
     failure
 }
 
-async fn reconcile(client: &Client, it: &Value) -> Result<(), Error> {
-    if is_waiting_claim(it) {
-        let class = object::text(it, "/spec/storageClassName");
+async fn reconcile(client: &Client, item: &Value) -> Result<(), Error> {
+    if is_waiting_claim(item) {
+        let class = object::text(item, "/spec/storageClassName");
         let class = client.get(&kinds::storage_classes(), "", class).await?;
-        let mut volume = storage::new_volume(&class, it);
+        let mut volume = storage::new_volume(&class, item);
         let simulated =
             json!({"matchExpressions": [{"key": SIMULATED_LABEL, "operator": "Exists"}]});
         volume["spec"]["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [simulated]}});
         client.create(&kinds::volumes(), &volume).await?;
-    } else if is_released_volume(it) {
-        let uid = Some(object::uid(it).to_owned());
+    } else if is_released_volume(item) {
+        let uid = Some(object::uid(item).to_owned());
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
-        client.delete(&kinds::volumes(), "", object::name(it), &options).await?;
+        client.delete(&kinds::volumes(), "", object::name(item), &options).await?;
     }
     Ok(())
 }
 
-fn is_waiting_claim(it: &Value) -> bool {
-    object::annotation(it, STORAGE_PROVISIONER) == Some(PROVISIONER)
-        && object::text(it, "/spec/volumeName").is_empty()
+fn is_waiting_claim(item: &Value) -> bool {
+    object::annotation(item, STORAGE_PROVISIONER) == Some(PROVISIONER)
+        && object::text(item, "/spec/volumeName").is_empty()
 }
 
-fn is_released_volume(it: &Value) -> bool {
-    object::annotation(it, PROVISIONED_BY) == Some(PROVISIONER)
-        && it["status"]["phase"] == "Released"
-        && it["spec"]["persistentVolumeReclaimPolicy"] == "Delete"
+fn is_released_volume(item: &Value) -> bool {
+    object::annotation(item, PROVISIONED_BY) == Some(PROVISIONER)
+        && item["status"]["phase"] == "Released"
+        && item["spec"]["persistentVolumeReclaimPolicy"] == "Delete"
 }

@@ -194,8 +194,8 @@ fn rewrite(
     options: Options,
 ) -> Result<(), OpenError> {
     let file = directory.file.clone();
-    let written = directory.replacement(options.synced).and_then(|it| {
-        let (database, place) = it.split();
+    let written = directory.replacement(options.synced).and_then(|replacement| {
+        let (database, place) = replacement.split();
         log.rewrite(loaded, database, place)
     });
     let Err(source) = written else {

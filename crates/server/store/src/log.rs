@@ -59,7 +59,7 @@ pub(crate) type KeySource<'a> = Box<dyn FnOnce(Found) -> Result<Keys, BoxError> 
 pub struct Found {
     /// Some of its values may be encrypted, so that it needs the keys that encrypted them.
     pub is_encrypted: bool,
-    /// It was never written to.
+    /// The log was never written to.
     pub is_empty: bool,
 }
 

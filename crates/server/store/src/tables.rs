@@ -21,7 +21,7 @@ const KEYS: &str = "keys";
 
 /// The layout of a store without encrypted records. Version 0.1 supports only this one.
 const PLAIN: u128 = 1;
-/// The same tables, with encrypted records.
+/// The tables of format 1, with encrypted records.
 pub(crate) const ENCRYPTED: u128 = 2;
 
 /// Records to write and remove in one durable transaction.

@@ -70,7 +70,7 @@ impl Process {
         &self.log
     }
 
-    /// Its whole output so far. Invalid UTF-8 is replaced.
+    /// The process's whole output so far. Invalid UTF-8 is replaced.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&fs::read(&self.log).unwrap_or_default()).into_owned()
     }
@@ -82,7 +82,7 @@ impl Process {
         all[all.len().saturating_sub(lines)..].join("\n")
     }
 
-    /// Its exit status, once it has ended.
+    /// The process's exit status, once it has ended.
     pub fn status(&mut self) -> io::Result<Option<ExitStatus>> {
         if self.status.is_none() {
             self.status = self.child.try_wait()?;
@@ -151,7 +151,7 @@ impl Process {
     /// number.
     fn release(&mut self) {
         if let Some(mut watchdog) = self.watchdog.take() {
-            // Both fail only if it has ended already.
+            // Both calls fail only if the watchdog has ended already.
             let _ = watchdog.kill();
             let _ = watchdog.wait();
         }

@@ -16,7 +16,7 @@ pub struct AgentSummary {
     pub certificate_authority: String,
     /// Time in which another agent replaces a lost one.
     ///
-    /// It is 0 if none does.
+    /// The time is 0 if no agent does.
     pub takeover_seconds: u32,
 }
 

@@ -21,7 +21,7 @@ pub type Cluster = Object<ClusterSpec, ClusterStatus>;
 pub struct ClusterSpec {
     /// Uid of the cluster's kube-system namespace.
     ///
-    /// It prevents a cluster from joining twice.
+    /// The uid prevents a cluster from joining twice.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub id: String,
     /// Push: the hub dials the cluster. Pull: the cluster's agent dials the hub.

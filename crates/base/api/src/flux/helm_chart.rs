@@ -70,7 +70,7 @@ pub struct HelmChartStatus {
     pub observed_generation: i64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
-    /// Its revision is the version of the chart. Its digest is the SHA-256 of the archive.
+    /// The artifact's revision is the version of the chart. Its digest is the SHA-256 of the archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub artifact: Option<Artifact>,
     #[serde(skip_serializing_if = "Option::is_none")]

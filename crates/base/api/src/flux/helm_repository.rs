@@ -9,7 +9,7 @@ use crate::{
     schema::{HasSchema, Schema, anything, local_reference, root, text},
 };
 
-/// Its status has only the fields that all sources have.
+/// The status of a HelmRepository has only the fields that all sources have.
 pub type HelmRepository = Object<HelmRepositorySpec, HelmChartStatus>;
 
 /// Address and credentials of the repository.

@@ -22,7 +22,7 @@ pub struct InvalidField {
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct PostBuild {
     pub substitute_strategy: SubstituteStrategy,
-    /// They override the variables of `substitute_from`.
+    /// Variables that override those of `substitute_from`.
     pub substitute: BTreeMap<String, String>,
     /// A later object overrides an earlier one.
     pub substitute_from: Vec<SubstituteReference>,

@@ -38,9 +38,9 @@ impl LabelSelector {
 
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
-            && self.match_expressions.iter().all(|it| {
-                let value = labels.get(&it.key).map(String::as_str);
-                it.holds(value.as_slice())
+            && self.match_expressions.iter().all(|requirement| {
+                let value = labels.get(&requirement.key).map(String::as_str);
+                requirement.holds(value.as_slice())
             })
     }
 }

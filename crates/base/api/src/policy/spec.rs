@@ -34,7 +34,7 @@ pub struct PolicySpec {
     /// fields.
     #[serde(skip)]
     pub ignored: Vec<String>,
-    /// Whether it also gets the templates that an earlier release left with a policy for `*`. Set
+    /// Whether the policy also gets templates that an earlier release left with a policy for `*`. Set
     /// by the hub, from an annotation.
     #[serde(skip)]
     pub takes_over: bool,

@@ -37,7 +37,7 @@ pub struct BindingSpec {
     pub clusters: Vec<TargetCluster>,
     /// Clusters, and the division of replicas.
     ///
-    /// It is the policy's placement at the time of the decision.
+    /// The hub copies the policy's placement at the time of the decision.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(with(|_| placement()))]
     pub placement: Option<Value>,

@@ -84,9 +84,9 @@ fn read<const LAST_WINS: bool>(text: &str, reading: Reading) -> Result<Vec<Docum
         options(text, reading),
     )
     .map_err(|error| from_saphyr(&error))?;
-    let document = |it: Spanned<Node<LAST_WINS>>| Document {
-        line: line_of(&it.referenced),
-        value: it.value.0,
+    let document = |spanned: Spanned<Node<LAST_WINS>>| Document {
+        line: line_of(&spanned.referenced),
+        value: spanned.value.0,
     };
     Ok(found.into_iter().map(document).collect())
 }

@@ -82,12 +82,13 @@ async fn in_namespace(client: &Client, namespace: &str) -> Result<Option<ObjectK
     let mut seen = BTreeSet::new();
     let resources = client.discover().await?;
     let is_openshift = resources.iter().any(|it| it.group == "project.openshift.io");
-    let stays = |it: &&Value| {
-        if object::label(it, MANAGED_LABEL).is_some() && is_applied(it) {
-            return may_hold_data(it);
+    let stays = |pod_value: &&Value| {
+        if object::label(pod_value, MANAGED_LABEL).is_some() && is_applied(pod_value) {
+            return may_hold_data(pod_value);
         }
-        it["kind"] == "PersistentVolumeClaim"
-            || !(is_created_by_kubernetes(it) || (is_openshift && is_created_by_openshift(it)))
+        pod_value["kind"] == "PersistentVolumeClaim"
+            || !(is_created_by_kubernetes(pod_value)
+                || (is_openshift && is_created_by_openshift(pod_value)))
     };
     for resource in resources {
         let (group, kind) = (resource.group.clone(), resource.kind.clone());

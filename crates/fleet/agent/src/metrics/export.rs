@@ -32,8 +32,8 @@ pub fn encode(out: &mut DescriptorEncoder, samples: &[(Option<&str>, &Sample)]) 
 
 fn nodes(out: &mut Families) -> fmt::Result {
     let mut out = out.of(|it| it.cluster.as_ref());
-    out.gauge("kube_node_status_condition", "Nodes by their condition Ready.", |it| {
-        let statuses = ["true", "false", "unknown"].into_iter().zip(it.nodes);
+    out.gauge("kube_node_status_condition", "Nodes by their condition Ready.", |sums| {
+        let statuses = ["true", "false", "unknown"].into_iter().zip(sums.nodes);
         statuses
             .map(|(is, n)| (vec![("condition", condition::READY), ("status", is)], float(n)))
             .collect()
@@ -87,9 +87,10 @@ fn readiness(out: &mut Families) -> fmt::Result {
 
 fn objects(out: &mut Families) -> fmt::Result {
     let mut out = out.of(|it| it.objects.as_ref());
-    out.gauge("kogge_sync_objects", "Objects that kogge manages on the cluster.", |it| {
+    out.gauge("kogge_sync_objects", "Objects that kogge manages on the cluster.", |sums| {
         let states = ["applied", "pending", "failed", "conflict", "suspended", "deleting"];
-        let counts = [it.applied, it.pending, it.failed, it.conflict, it.suspended, it.deleting];
+        let counts =
+            [sums.applied, sums.pending, sums.failed, sums.conflict, sums.suspended, sums.deleting];
         by("state", states, counts)
     })?;
     out.gauge("kogge_sync_queue_depth", "Objects that wait for their turn.", |it| one(it.queued))?;
@@ -102,8 +103,12 @@ fn objects(out: &mut Families) -> fmt::Result {
 }
 
 fn operations(out: &mut Families) -> fmt::Result {
-    fn results(operation: &'static str, it: &Results) -> Series<'static> {
-        let all = [("success", it.success), ("conflict", it.conflict), ("error", it.error)];
+    fn results(operation: &'static str, results: &Results) -> Series<'static> {
+        let all = [
+            ("success", results.success),
+            ("conflict", results.conflict),
+            ("error", results.error),
+        ];
         all.map(|(result, n)| (vec![("operation", operation), ("result", result)], float(n))).into()
     }
     // The hub's own sample has no readiness.
@@ -118,10 +123,11 @@ fn operations(out: &mut Families) -> fmt::Result {
 }
 
 fn autoscalers(out: &mut Families) -> fmt::Result {
-    let mut out = out.of(|it| Some(&it.autoscalers).filter(|it| !it.is_empty()));
+    let mut out = out.of(|sums| Some(&sums.autoscalers).filter(|it| !it.is_empty()));
     out.gauge("kogge_autoscaler_nodes", "Nodes, as in the autoscaler's status.", |all| {
-        each(all, |it| {
-            let counts = [it.current, it.adding, it.removing].map(u64::from);
+        each(all, |autoscaler| {
+            let counts =
+                [autoscaler.current, autoscaler.adding, autoscaler.removing].map(u64::from);
             by("state", ["current", "adding", "removing"], counts)
         })
     })?;
@@ -142,7 +148,9 @@ fn autoscalers(out: &mut Families) -> fmt::Result {
         },
     )?;
     out.gauge("kogge_autoscaler_problem", "The warnings of the autoscaler's last round.", |all| {
-        each(all, |it| it.problems.iter().map(|it| (vec![("reason", it.as_str())], 1.0)).collect())
+        each(all, |autoscaler| {
+            autoscaler.problems.iter().map(|it| (vec![("reason", it.as_str())], 1.0)).collect()
+        })
     })
 }
 
@@ -202,7 +210,7 @@ fn gossip(out: &mut Families) -> fmt::Result {
         one(it.indirect_probes)
     })?;
     let help = "The longest round trip to a live member that this member probes.";
-    out.gauge("kogge_gossip_round_trip_seconds", help, |it| {
-        it.round_trip_micros.map(|it| (Vec::new(), seconds(it))).into_iter().collect()
+    out.gauge("kogge_gossip_round_trip_seconds", help, |gossip| {
+        gossip.round_trip_micros.map(|it| (Vec::new(), seconds(it))).into_iter().collect()
     })
 }

@@ -38,8 +38,8 @@ pub struct Facts {
 impl RecoveryHints {
     /// Returns the hints as a URL's query, which is empty if there are none.
     pub fn query(&self) -> String {
-        let facts = self.facts.as_ref().map(|it| {
-            let json = serde_json::to_vec(it).expect("facts are plain JSON");
+        let facts = self.facts.as_ref().map(|known_facts| {
+            let json = serde_json::to_vec(known_facts).expect("facts are plain JSON");
             format!("{FACTS}{}", URL_SAFE_NO_PAD.encode(json))
         });
         let facts = facts.filter(|it| it.len() <= MAX_FACTS);

@@ -58,7 +58,7 @@ pub(super) async fn apply(
     }
     let evictions: Vec<_> = effects
         .iter()
-        .filter_map(|it| match it {
+        .filter_map(|effect| match effect {
             Effect::Evict(pod) => Some(evict(client.clone(), pod.clone())),
             _ => None,
         })
@@ -130,8 +130,9 @@ pub(super) async fn remove_node(
     node: &str,
     to: usize,
 ) -> Result<Option<String>, Error> {
-    let stays =
-        |it: &Value| Pod::from_value(it).map_or(true, |it| has_to_move(&it) && !it.deleting);
+    let stays = |listed: &Value| {
+        Pod::from_value(listed).map_or(true, |it| has_to_move(&it) && !it.deleting)
+    };
     if let Some(pod) = client.pods_on(node).await?.into_iter().find(stays) {
         return Ok(Some(format!("{}/{}", object::namespace(&pod), object::name(&pod))));
     }

@@ -58,7 +58,7 @@ pub(super) struct Groups {
 pub(super) struct History {
     /// Groups with fewer nodes than desired, and the start of that state.
     short_since: BTreeMap<String, Timestamp>,
-    /// By group.
+    /// The groups that have failed, each with the pause before it gets new nodes.
     backoff: BTreeMap<String, Pause>,
     /// The time when each node appeared. `None` after the node was ready once.
     starting: BTreeMap<String, Option<Timestamp>>,

@@ -187,7 +187,7 @@ impl NodeScaler {
             self.apply(name, plan).await;
         }
         self.view.set_growth(merge(growth));
-        // Their autoscaler was deleted or selects other nodes now.
+        // The autoscaler of such a node was deleted or selects other nodes now.
         let unmanaged = |it: &&Node| is_draining(it) && assignments.owner(it).is_none();
         self.uncordon(nodes.iter().filter(unmanaged)).await;
         busy

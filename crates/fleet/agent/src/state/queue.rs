@@ -102,10 +102,10 @@ impl State {
     /// Whether the object is a namespace with objects that must be released first. Its deletion
     /// would delete them too.
     fn contains_preserved(&self, key: &ObjectKey) -> bool {
-        let waits = |of: &ObjectKey, it: &TrackedObject| {
+        let waits = |of: &ObjectKey, tracked: &TrackedObject| {
             let is_denied = self.denied.contains(&(of.group.clone(), of.kind.clone()));
-            let is_ours = it.owned().is_some();
-            (is_ours || is_denied) && it.removal() == Removal::Release
+            let is_ours = tracked.owned().is_some();
+            (is_ours || is_denied) && tracked.removal() == Removal::Release
         };
         let is_released = self.objects.get(key).is_some_and(|it| it.removal() == Removal::Release);
         key.group.is_empty()

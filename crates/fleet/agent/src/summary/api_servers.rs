@@ -27,9 +27,9 @@ impl ApiServers {
     /// Returns the addresses and their authority. That is always the cluster's own: with the
     /// authority of a kubeconfig, a proxy in front of a dead cluster would count as an answer.
     pub(super) async fn read(&self, client: &Client) -> Result<AgentSummary, Error> {
-        let given = |it: &Address| ApiServerAddress {
-            address: it.dial.clone(),
-            server_name: it.host.clone(),
+        let given = |api_server: &Address| ApiServerAddress {
+            address: api_server.dial.clone(),
+            server_name: api_server.host.clone(),
         };
         let mut api_servers: Vec<_> = self.given.iter().map(given).collect();
         if self.detects {

@@ -17,9 +17,9 @@ pub const CONVERGENCE_TIME: Micros = 12 * SECOND;
 #[derive(Clone, Debug, Default)]
 struct Truth {
     runs: bool,
-    /// Since when it has been running, stopped or disturbed.
+    /// Since when the member has been running, stopped or disturbed.
     since: Micros,
-    /// Whether it is paused or slow. It is then neither dead nor healthy.
+    /// Whether the member is paused or slow. It is then neither dead nor healthy.
     disturbed: bool,
     departed: bool,
     removed: bool,
@@ -31,7 +31,7 @@ struct Seen {
     stamps: [Option<Stamp>; RecordKind::ALL.len()],
     fence: Option<Fence>,
     state: Option<State>,
-    /// Since when it has been in this state.
+    /// The start of this state.
     since: Micros,
 }
 
@@ -163,12 +163,12 @@ impl Checker {
 
     /// Whether a member has been running without disturbance for at least [`CONVERGENCE_TIME`].
     fn is_healthy(&self, name: &Name, now: Micros) -> bool {
-        self.truth.get(name).is_some_and(|it| {
-            it.runs
-                && !it.disturbed
-                && !it.removed
-                && !it.departed
-                && Self::lasted(Some(it.since), now)
+        self.truth.get(name).is_some_and(|actual| {
+            actual.runs
+                && !actual.disturbed
+                && !actual.removed
+                && !actual.departed
+                && Self::lasted(Some(actual.since), now)
         })
     }
 

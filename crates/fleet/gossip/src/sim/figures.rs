@@ -39,7 +39,7 @@ pub struct Figures {
 pub struct Progress {
     /// The current simulation, from 1 to [`Progress::STAGES`].
     pub stage: usize,
-    /// Its name.
+    /// The figure's name.
     pub name: &'static str,
     /// The virtual time in this simulation.
     pub at: Micros,

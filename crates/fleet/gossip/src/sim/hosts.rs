@@ -28,10 +28,10 @@ pub(super) fn info_of(host: usize, load: u64) -> MemberInfo {
     let mut uid = [0; 16];
     uid[..8].copy_from_slice(&seed.to_le_bytes());
     let amount = |total: u64| Amount { total, used: total * (load % 20) / 20 };
-    let digest = |it: u64| {
+    let digest = |number: u64| {
         let mut digest = [0; 16];
-        digest[..8].copy_from_slice(&mix(seed, it).to_le_bytes());
-        digest[8..].copy_from_slice(&mix(seed, it + 9).to_le_bytes());
+        digest[..8].copy_from_slice(&mix(seed, number).to_le_bytes());
+        digest[8..].copy_from_slice(&mix(seed, number + 9).to_le_bytes());
         digest
     };
     MemberInfo {

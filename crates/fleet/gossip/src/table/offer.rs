@@ -13,13 +13,13 @@ use crate::services::Services;
 /// Why a record was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Refusal {
-    /// Its body is malformed.
+    /// The record's body is malformed.
     Malformed,
     /// The signature is not the owner's, or not the hub's if it is a fence.
     Forged,
     /// The hub removed its owner, or voided its incarnation.
     Removed,
-    /// Its incarnation is too far ahead of the known one.
+    /// The record's incarnation is too far ahead of the known one.
     Jump,
     /// The table has no info of its owner yet.
     NoInfo,
@@ -44,7 +44,7 @@ pub(crate) struct Stored {
     /// The index of its owner.
     pub at: usize,
     pub new: Arc<Record>,
-    /// The record that it replaced.
+    /// The record that the new one replaced.
     pub old: Option<Arc<Record>>,
     /// The previous state of its owner.
     pub was: State,
@@ -53,19 +53,19 @@ pub(crate) struct Stored {
 }
 
 impl Table {
-    pub fn offer(&mut self, it: &RecordRef<'_>, keys: &dyn Keys, now: Micros) -> Offer {
-        let key = self.hash_of(it.name);
+    pub fn offer(&mut self, offered: &RecordRef<'_>, keys: &dyn Keys, now: Micros) -> Offer {
+        let key = self.hash_of(offered.name);
         let found = self.find(key);
         if let Some(at) = found {
             let member = &self.members[at];
-            if member.name.as_str() != it.name {
+            if member.name.as_str() != offered.name {
                 return Offer::Refused(Refusal::Full);
             }
-            if member.is_fenced(it.kind, it.stamp) && !self.ignores_fences {
+            if member.is_fenced(offered.kind, offered.stamp) && !self.ignores_fences {
                 return Offer::Refused(Refusal::Removed);
             }
-            if let Some(known) = member.record(it.kind) {
-                let order = (it.stamp, it.digest()).cmp(&(known.stamp, known.digest));
+            if let Some(known) = member.record(offered.kind) {
+                let order = (offered.stamp, offered.digest()).cmp(&(known.stamp, known.digest));
                 match order {
                     std::cmp::Ordering::Less => return Offer::Older,
                     std::cmp::Ordering::Equal => return Offer::Known,
@@ -73,15 +73,15 @@ impl Table {
                 }
             }
         }
-        if let Err(why) = self.check(it, found, keys) {
+        if let Err(why) = self.check(offered, found, keys) {
             return Offer::Refused(why);
         }
-        let Some(at) = found.or_else(|| self.add(&Name::new(it.name)?, key)) else {
+        let Some(at) = found.or_else(|| self.add(&Name::new(offered.name)?, key)) else {
             return Offer::Refused(Refusal::Full);
         };
-        let new = Record::keep(it);
+        let new = Record::keep(offered);
         let (was, links_before) = (self.members[at].state, self.members[at].links());
-        let old = self.put(at, it.kind, Some(new.clone()));
+        let old = self.put(at, offered.kind, Some(new.clone()));
         self.members[at].changed_at = now;
         Offer::Stored(Stored { at, new, old, was, links_before })
     }
@@ -89,30 +89,33 @@ impl Table {
     /// The expensive checks, which run last.
     fn check(
         &self,
-        it: &RecordRef<'_>,
+        offered: &RecordRef<'_>,
         found: Option<usize>,
         keys: &dyn Keys,
     ) -> Result<(), Refusal> {
         let known = found.map(|at| &self.members[at]);
-        if it.kind == RecordKind::Fence {
-            Fence::read(it.stamp, it.body).map_err(|_| Refusal::Malformed)?;
-            let signed = keys.hub_signed(it.signed(), it.signature());
+        if offered.kind == RecordKind::Fence {
+            Fence::read(offered.stamp, offered.body).map_err(|_| Refusal::Malformed)?;
+            let signed = keys.hub_signed(offered.signed(), offered.signature());
             return if signed { Ok(()) } else { Err(Refusal::Forged) };
         }
         let reached = known.map_or(0, Member::incarnation);
         let limit = if reached == 0 { MAX_INCARNATION } else { reached.saturating_add(MAX_JUMP) };
-        if it.stamp.incarnation == 0 || limit.min(MAX_INCARNATION) < it.stamp.incarnation {
+        if offered.stamp.incarnation == 0 || limit.min(MAX_INCARNATION) < offered.stamp.incarnation
+        {
             return Err(Refusal::Jump);
         }
         let info = known.and_then(|it| it.record(RecordKind::Info)).map(|it| it.body());
-        let vouching = match it.kind {
-            RecordKind::Info => it.body,
+        let vouching = match offered.kind {
+            RecordKind::Info => offered.body,
             _ => info.ok_or(Refusal::NoInfo)?,
         };
-        let readable = match it.kind {
-            RecordKind::Info => MemberInfo::read(it.body).is_ok() && Name::new(it.name).is_some(),
-            RecordKind::Links => Links::read(it.body).is_ok(),
-            RecordKind::Services => Services::read(it.body).is_ok(),
+        let readable = match offered.kind {
+            RecordKind::Info => {
+                MemberInfo::read(offered.body).is_ok() && Name::new(offered.name).is_some()
+            }
+            RecordKind::Links => Links::read(offered.body).is_ok(),
+            RecordKind::Services => Services::read(offered.body).is_ok(),
             RecordKind::Fence => true,
         };
         let (uid, credential) = identity(vouching).map_err(|_| Refusal::Malformed)?;
@@ -122,7 +125,7 @@ impl Table {
         if !self.ignores_fences && known.is_some_and(|it| !it.admits(vouching)) {
             return Err(Refusal::Removed);
         }
-        let (name, signed, signature) = (it.name, it.signed(), it.signature());
+        let (name, signed, signature) = (offered.name, offered.signed(), offered.signature());
         let claim = Claim { name, uid: &uid, credential, signed, signature };
         if keys.member_signed(&claim) { Ok(()) } else { Err(Refusal::Forged) }
     }

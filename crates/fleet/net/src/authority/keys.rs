@@ -37,7 +37,7 @@ const YEAR: Duration = Duration::from_hours(24 * 365);
 pub struct KeyReport {
     /// The first 16 hexadecimal digits of the SHA-256 of the public key.
     pub id: String,
-    /// Whether it is the current signing key.
+    /// Whether this key is the current signing key.
     pub signs: bool,
     pub signs_from: Timestamp,
     /// The end of its use. `None` if no other key follows it.
@@ -190,8 +190,8 @@ impl FleetKeys {
 
     pub fn report(&self, now: Timestamp) -> Vec<KeyReport> {
         let signing = self.signing(now).public();
-        let report = |it: &FleetKey| {
-            let public = it.public();
+        let report = |fleet_key: &FleetKey| {
+            let public = fleet_key.public();
             let digest = Sha256::digest(public);
             KeyReport {
                 id: digest
@@ -199,8 +199,8 @@ impl FleetKeys {
                     .take(8)
                     .fold(String::new(), |id, byte| id + &format!("{byte:02x}")),
                 signs: public == signing,
-                signs_from: it.stored.signs_from,
-                trusted_until: it.stored.trusted_until,
+                signs_from: fleet_key.stored.signs_from,
+                trusted_until: fleet_key.stored.trusted_until,
             }
         };
         self.trusted(now).map(report).collect()

@@ -25,7 +25,7 @@ use crate::{
 /// The time between writes of a changed table.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The same after a member's state has changed.
+/// The time until the table is saved after a member's state has changed.
 const SAVE_SOON: Duration = Duration::from_secs(1);
 
 /// The longest time that the loop waits for the disk.

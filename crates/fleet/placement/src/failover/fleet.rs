@@ -212,14 +212,16 @@ fn dead_after(cluster: &ObservedCluster, settings: &Settings) -> Millis {
 }
 
 /// A cluster that the hub or another member reaches is alive, whatever others report.
-fn health(now: Millis, it: &ObservedCluster, settings: &Settings) -> ClusterHealth {
-    let dead_taint = it.taints.iter().find(|it| has(&it.taint, UNREACHABLE_TAINT, "NoExecute"));
-    let patience = it.dead_after.filter(|time| settings.dead_after < *time);
-    let is_spared = dead_taint.is_none() && patience.is_some_and(|time| now - it.since < time);
-    match (it.link, &it.peer_state) {
-        (Link::Ready, _) => ClusterHealth::Healthy { since: it.since },
+fn health(now: Millis, observed: &ObservedCluster, settings: &Settings) -> ClusterHealth {
+    let dead_taint =
+        observed.taints.iter().find(|it| has(&it.taint, UNREACHABLE_TAINT, "NoExecute"));
+    let patience = observed.dead_after.filter(|time| settings.dead_after < *time);
+    let is_spared =
+        dead_taint.is_none() && patience.is_some_and(|time| now - observed.since < time);
+    match (observed.link, &observed.peer_state) {
+        (Link::Ready, _) => ClusterHealth::Healthy { since: observed.since },
         (Link::NotReady, _) => ClusterHealth::NotReady,
-        (Link::Unreachable, _) if is_spared => ClusterHealth::Unreachable { since: it.since },
+        (Link::Unreachable, _) if is_spared => ClusterHealth::Unreachable { since: observed.since },
         (Link::Unknown, _) if is_spared => ClusterHealth::Unknown,
         (_, PeerState::Dead { since, observers }) => {
             let declared = if patience.is_some() { now } else { *since };
@@ -227,16 +229,18 @@ fn health(now: Millis, it: &ObservedCluster, settings: &Settings) -> ClusterHeal
             let since = dead_taint.and_then(|it| it.since).unwrap_or(declared);
             ClusterHealth::Dead { since, by: DeclaredBy::Observers(observers.clone()) }
         }
-        (Link::Unreachable, PeerState::Alive) => ClusterHealth::Unreachable { since: it.since },
+        (Link::Unreachable, PeerState::Alive) => {
+            ClusterHealth::Unreachable { since: observed.since }
+        }
         (Link::Unreachable, PeerState::Unobserved | PeerState::OnlyApi { .. }) => {
             match dead_taint {
                 Some(taint) => {
                     ClusterHealth::Dead { since: taint.since.unwrap_or(now), by: DeclaredBy::Hub }
                 }
-                None if dead_after(it, settings) <= now - it.since => {
+                None if dead_after(observed, settings) <= now - observed.since => {
                     ClusterHealth::Dead { since: now, by: DeclaredBy::Hub }
                 }
-                None => ClusterHealth::Unreachable { since: it.since },
+                None => ClusterHealth::Unreachable { since: observed.since },
             }
         }
         (Link::Unknown, _) => ClusterHealth::Unknown,
@@ -303,11 +307,11 @@ fn still_held(
 
 /// Returns the taints set by others unchanged, and the planner's own taints for this health.
 fn taints(now: Millis, cluster: &ObservedCluster, health: &ClusterHealth) -> Vec<TimedTaint> {
-    let is_own = |it: &&TimedTaint| {
+    let is_own = |timed: &&TimedTaint| {
         let keys = [NOT_READY_TAINT, UNREACHABLE_TAINT];
-        it.policy.is_none()
-            && keys.contains(&it.taint.key.as_str())
-            && it.taint.effect != "PreferNoSchedule"
+        timed.policy.is_none()
+            && keys.contains(&timed.taint.key.as_str())
+            && timed.taint.effect != "PreferNoSchedule"
     };
     if *health == ClusterHealth::Unknown {
         return cluster.taints.clone();
@@ -320,9 +324,9 @@ fn taints(now: Millis, cluster: &ObservedCluster, health: &ClusterHealth) -> Vec
         }
         _ => BTreeSet::new(),
     };
-    let dated = |it: &TimedTaint| {
-        let evicts = it.taint.effect == "NoExecute";
-        TimedTaint { since: it.since.or_else(|| evicts.then_some(now)), ..it.clone() }
+    let dated = |timed: &TimedTaint| {
+        let evicts = timed.taint.effect == "NoExecute";
+        TimedTaint { since: timed.since.or_else(|| evicts.then_some(now)), ..timed.clone() }
     };
     let others = cluster.taints.iter().filter(|it| !is_own(it));
     let mut taints: Vec<TimedTaint> = others.map(dated).collect();

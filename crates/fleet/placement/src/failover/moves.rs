@@ -153,7 +153,7 @@ impl Planner<'_> {
                 }
             }
         }
-        // Its replicas could otherwise move to the held cluster, which may be dead as well.
+        // No template moves meanwhile: it could move to a held cluster, which may be dead as well.
         if let Some(guard) = held {
             for cluster in due.keys() {
                 self.report(placed, cluster, MoveStatus::WaitsForApproval(guard));
@@ -335,6 +335,7 @@ impl Planner<'_> {
 }
 
 /// Whether the planner or a ClusterTaintPolicy has set this taint.
-fn is_automatic(it: &TimedTaint) -> bool {
-    it.policy.is_some() || matches!(it.taint.key.as_str(), NOT_READY_TAINT | UNREACHABLE_TAINT)
+fn is_automatic(timed: &TimedTaint) -> bool {
+    timed.policy.is_some()
+        || matches!(timed.taint.key.as_str(), NOT_READY_TAINT | UNREACHABLE_TAINT)
 }

@@ -48,8 +48,8 @@ fn shortest_prefix<'a>(
     clusters: usize,
 ) -> Option<Vec<Region<'a>>> {
     let mut size = 0;
-    let last = regions.iter().enumerate().position(|(i, it)| {
-        size += it.size;
+    let last = regions.iter().enumerate().position(|(i, region)| {
+        size += region.size;
         clusters <= size && bounds.contains(i + 1)
     })?;
     Some(regions[..=last].to_vec())

@@ -24,10 +24,10 @@ pub(super) fn select<'a>(sorted: &[Candidate<'a>], demand: &Demand) -> Option<Ve
     for it in sorted {
         by_region.entry(&it.cluster.region).or_default().push(*it);
     }
-    let regions = by_region.iter().map(|(name, it)| Region {
+    let regions = by_region.iter().map(|(name, members)| Region {
         name,
-        size: it.len(),
-        score: score(it, demand),
+        size: members.len(),
+        score: score(members, demand),
     });
     let regions = region_sets::best(regions.collect(), demand.regions, demand.clusters.min)?;
     let (mut chosen, mut further) = (Vec::new(), Vec::new());

@@ -29,8 +29,8 @@ struct Usage {
 impl Usage {
     fn new(topology: &SpreadConstraint, sorted: &[Candidate<'_>]) -> Self {
         let names = Vec::from_iter(topology.groups(sorted));
-        let indexes = |it: &Candidate<'_>| {
-            let values = BTreeSet::from_iter(topology.values(it.cluster));
+        let indexes = |candidate: &Candidate<'_>| {
+            let values = BTreeSet::from_iter(topology.values(candidate.cluster));
             values.iter().filter_map(|value| names.binary_search(value).ok()).collect()
         };
         Self {
@@ -150,9 +150,9 @@ impl<'s, 'a> Search<'s, 'a> {
             capacities[..slots].iter().sum::<u64>()
         };
         let missing = self.clusters.min.saturating_sub(self.chosen.len());
-        let may_hold = |it: &Usage| {
-            it.may_hold(open, missing as u64, |_| 1)
-                && it.may_hold(open, missing_room, |at| self.sorted[at].capacity())
+        let may_hold = |usage: &Usage| {
+            usage.may_hold(open, missing as u64, |_| 1)
+                && usage.may_hold(open, missing_room, |at| self.sorted[at].capacity())
         };
         missing <= slots
             && self.topologies.iter().all(|it| it.may_reach(open, slots) && may_hold(it))

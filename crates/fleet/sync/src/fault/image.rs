@@ -7,7 +7,7 @@ use super::Container;
 pub struct Cause {
     /// Parts of the messages of the kubelet, containerd and CRI-O, in lower case.
     signs: &'static [&'static str],
-    /// Whether it affects all images of the registry. The text then follows the registry's name.
+    /// Whether the fault affects all images of the registry. The text then follows the registry's name.
     pub is_shared: bool,
     pub text: &'static str,
     pub advice: &'static str,

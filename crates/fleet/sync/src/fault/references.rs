@@ -17,9 +17,9 @@ pub fn required<'a>(pod: &'a Value, kind: &str) -> impl Iterator<Item = &'a str>
         volumes.flat_map(|it| items(&it["projected"]["sources"])).map(move |it| &it[volume]);
     let containers =
         items(&pod["spec"]["initContainers"]).iter().chain(items(&pod["spec"]["containers"]));
-    let variables = containers.flat_map(move |it| {
-        let single = items(&it["env"]).iter().map(move |it| &it["valueFrom"][key]);
-        items(&it["envFrom"]).iter().map(move |it| &it[whole]).chain(single)
+    let variables = containers.flat_map(move |container| {
+        let single = items(&container["env"]).iter().map(move |it| &it["valueFrom"][key]);
+        items(&container["envFrom"]).iter().map(move |it| &it[whole]).chain(single)
     });
     let references = mounted.chain(projected.chain(variables).map(|it| (it, "name")));
     let names = references

@@ -99,9 +99,9 @@ impl Sign {
 
     /// Returns the fault of a workload from the signs of its pods.
     pub fn fault<'a>(signs: impl Iterator<Item = &'a Self>, now: Timestamp) -> Option<Fault> {
-        let order = |it: &'a Self| {
-            let Cause { rank, is_vague, message, reason, .. } = &*it.cause;
-            (!it.is_lasting(now), rank, is_vague, message, reason)
+        let order = |sign: &'a Self| {
+            let Cause { rank, is_vague, message, reason, .. } = &*sign.cause;
+            (!sign.is_lasting(now), rank, is_vague, message, reason)
         };
         let (may_pass, _, _, message, reason) =
             signs.filter(|it| it.is_shown(now)).map(order).min()?;

@@ -24,7 +24,7 @@ const RECOVERY: SignedDuration = SignedDuration::from_secs(30);
 
 #[derive(Clone, Copy)]
 pub enum Kind<'a> {
-    /// It holds the condition `PodScheduled`.
+    /// The value is the pod's condition `PodScheduled`.
     Unschedulable(&'a Value),
     ImagePull(Container<'a>),
     CannotStart(Container<'a>),
@@ -131,9 +131,10 @@ fn unready(pod: &Value) -> Option<Symptom<'_>> {
     let ready =
         condition_in(&pod["status"], condition::READY).filter(|it| it["status"] == "False")?;
     // A startup probe has its own deadline. A container that has completed is never ready.
-    let is_excused = |it: Container| {
-        let has_completed = it.status["state"]["terminated"]["exitCode"] == 0;
-        it.is_running() && it.status["started"] == false || has_completed && it.list == "containers"
+    let is_excused = |container: Container| {
+        let has_completed = container.status["state"]["terminated"]["exitCode"] == 0;
+        container.is_running() && container.status["started"] == false
+            || has_completed && container.list == "containers"
     };
     if Container::all(pod).any(is_excused) {
         return None;

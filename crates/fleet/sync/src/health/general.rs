@@ -81,19 +81,19 @@ pub fn general(object: &Value) -> Option<Health> {
     flag.into_iter().chain(phases).chain(conditions.rev()).max_by_key(|it| it.state)
 }
 
-fn by_condition(it: &Value, generation: i64) -> Option<Health> {
-    let (kind, is_true) = (text(it, "/type"), it["status"] == "True");
+fn by_condition(found: &Value, generation: i64) -> Option<Health> {
+    let (kind, is_true) = (text(found, "/type"), found["status"] == "True");
     if BAD.contains(&kind) {
-        return is_true.then(|| Health::new(State::Failed, describe(it)));
+        return is_true.then(|| Health::new(State::Failed, describe(found)));
     }
-    GOOD.contains(&kind).then(|| match (is_stale(it, generation), is_true) {
+    GOOD.contains(&kind).then(|| match (is_stale(found, generation), is_true) {
         (true, _) => Health::unobserved(),
         (false, true) => Health::current(),
         // A user has paused a resource of Crossplane.
-        (false, false) if it["reason"] == "ReconcilePaused" => {
+        (false, false) if found["reason"] == "ReconcilePaused" => {
             Health::new(State::Pending, "paused")
         }
-        (false, false) => Health::new(State::InProgress, describe(it)),
+        (false, false) => Health::new(State::InProgress, describe(found)),
     })
 }
 
@@ -120,14 +120,14 @@ pub(crate) fn is_bad_sign(kind: &str) -> bool {
 }
 
 /// The `observedGeneration` of a status or a condition. Argo Rollouts writes the number as text.
-pub(crate) fn observed_generation(it: &Value) -> Option<i64> {
-    let observed = &it["observedGeneration"];
+pub(crate) fn observed_generation(holder: &Value) -> Option<i64> {
+    let observed = &holder["observedGeneration"];
     observed.as_i64().or_else(|| observed.as_str()?.parse().ok())
 }
 
 /// Whether a status or a condition is about another generation.
-pub fn is_stale(it: &Value, generation: i64) -> bool {
-    observed_generation(it).is_some_and(|it| it != generation)
+pub fn is_stale(holder: &Value, generation: i64) -> bool {
+    observed_generation(holder).is_some_and(|it| it != generation)
 }
 
 /// All conditions of a status, also those in its lists, such as the `parents` of a route.
@@ -140,10 +140,10 @@ pub fn all_conditions(status: &Value) -> impl Iterator<Item = &Value> {
 /// Explains an unhealthy status by its phase and its most telling message. May be empty.
 pub fn cause(status: &Value) -> String {
     let phase = PHASE_FIELDS.iter().find_map(|it| Some(format!("{it} {}", status[*it].as_str()?)));
-    let is_bad = |it: &&Value| match text(it, "/type") {
-        "ResolvedRefs" => it["status"] != "True",
-        kind if GOOD.contains(&kind) => it["status"] != "True",
-        kind => is_bad_sign(kind) && it["status"] == "True",
+    let is_bad = |entry: &&Value| match text(entry, "/type") {
+        "ResolvedRefs" => entry["status"] != "True",
+        kind if GOOD.contains(&kind) => entry["status"] != "True",
+        kind => is_bad_sign(kind) && entry["status"] == "True",
     };
     let ready = condition_in(status, condition::READY).filter(is_bad);
     let message = status["message"].as_str().filter(|it| !it.is_empty()).map(str::to_owned);

@@ -93,10 +93,10 @@ pub fn listed(names: &[impl Display]) -> String {
 /// Lists a count for each cluster, such as `member1 2/2, member2 0/2`. A list that is cut starts
 /// with the clusters that lack pods.
 fn by_cluster(template: &Template<'_>, reports: &[Report<'_>], field: &str) -> String {
-    let texts = reports.iter().map(|it| {
-        let have = it.status.and_then(|status| status[field].as_u64()).unwrap_or(0);
-        let want = desired_replicas(template, it);
-        (MAX_CLUSTERS < reports.len() && want <= have, format!("{} {have}/{want}", it.cluster))
+    let texts = reports.iter().map(|report| {
+        let have = report.status.and_then(|status| status[field].as_u64()).unwrap_or(0);
+        let want = desired_replicas(template, report);
+        (MAX_CLUSTERS < reports.len() && want <= have, format!("{} {have}/{want}", report.cluster))
     });
     let mut texts: Vec<_> = texts.collect();
     texts.sort_by_key(|it| it.0);
@@ -117,8 +117,9 @@ pub(super) fn of_deployment(
         let message = "runs on no cluster";
         return push(status, "Available", false, "MinimumReplicasUnavailable", message);
     }
-    let has = |it: &&Report<'_>, kind: &str| {
-        it.status
+    let has = |report: &&Report<'_>, kind: &str| {
+        report
+            .status
             .and_then(|status| condition_in(status, kind))
             .is_some_and(|found| found["status"] == "True")
     };
@@ -139,8 +140,8 @@ pub(super) fn of_deployment(
         available["reason"] = json!("ClusterSilent");
     }
 
-    let late = |it: &&Report<'_>| {
-        let found = it.status.and_then(|status| condition_in(status, "Progressing"));
+    let late = |report: &&Report<'_>| {
+        let found = report.status.and_then(|status| condition_in(status, "Progressing"));
         found.is_some_and(|condition| condition["reason"] == "ProgressDeadlineExceeded")
     };
     let stuck: Vec<&str> = reports.iter().filter(late).map(|it| it.cluster).collect();

@@ -28,8 +28,9 @@ pub(super) fn furthest_behind(
     // which stays the same when clusters are added.
     let (worst, status) = reported.rev().max_by_key(|(it, _)| (!it.is_silent, it.state))?;
     let mut status = status.clone();
-    let mute =
-        reports.iter().find(|it| it.is_silent || it.status.is_none_or(|it| !has_fields(&it)));
+    let mute = reports
+        .iter()
+        .find(|report| report.is_silent || report.status.is_none_or(|it| !has_fields(&it)));
     let is_current = mute.is_none() && reports.iter().all(|it| it.observed && !it.is_stale());
     let has_generation = observed_generation(&status).is_some();
     translate(&mut status, template.generation - i64::from(!is_current));
@@ -91,37 +92,37 @@ fn conditions(status: &mut Value) -> impl Iterator<Item = &mut Value> {
 }
 
 /// Replaces the `observedGeneration` of a status or a condition, if it has one.
-fn translate(it: &mut Value, generation: i64) {
-    if observed_generation(it).is_some() {
-        let is_text = it["observedGeneration"].is_string();
-        it["observedGeneration"] =
+fn translate(part: &mut Value, generation: i64) {
+    if observed_generation(part).is_some() {
+        let is_text = part["observedGeneration"].is_string();
+        part["observedGeneration"] =
             if is_text { json!(generation.to_string()) } else { json!(generation) };
     }
 }
 
 /// Makes a good condition unknown, since a cluster does not report it.
-fn doubt(it: &mut Value, cluster: &str) {
-    if it["status"] == "True" && !is_bad_sign(text(it, "/type")) {
-        it["status"] = json!("Unknown");
-        it["reason"] = json!(NOT_REPORTED);
-        it["message"] = json!(format!("cluster {cluster} does not report it"));
+fn doubt(found: &mut Value, cluster: &str) {
+    if found["status"] == "True" && !is_bad_sign(text(found, "/type")) {
+        found["status"] = json!("Unknown");
+        found["reason"] = json!(NOT_REPORTED);
+        found["message"] = json!(format!("cluster {cluster} does not report it"));
     }
 }
 
 /// Replaces a good condition by that of a cluster where it is not true. Returns whether it is stale
 /// on any cluster.
-fn combine(it: &mut Value, reports: &[Report<'_>]) -> bool {
-    let kind = text(it, "/type").to_owned();
+fn combine(part: &mut Value, reports: &[Report<'_>]) -> bool {
+    let kind = text(part, "/type").to_owned();
     let mut is_any_stale = false;
     for report in reports {
         let own = report.status.and_then(|status| condition_in(status, &kind));
         let is_own_stale = own.is_some_and(|own| is_stale(own, report.generation));
         is_any_stale |= is_own_stale;
         match own {
-            _ if it["status"] != "True" || is_bad_sign(&kind) => {}
-            Some(own) if own["status"] != "True" => it.clone_from(own),
-            Some(_) if !is_own_stale || observed_generation(it).is_some() => {}
-            _ => doubt(it, report.cluster),
+            _ if part["status"] != "True" || is_bad_sign(&kind) => {}
+            Some(own) if own["status"] != "True" => part.clone_from(own),
+            Some(_) if !is_own_stale || observed_generation(part).is_some() => {}
+            _ => doubt(part, report.cluster),
         }
     }
     is_any_stale

@@ -29,8 +29,8 @@ pub(super) fn job(
         status.insert(field.to_owned(), json!(sum(reports, field)));
     }
     let with = |kind: &str| -> Vec<&str> {
-        let holds = |it: &&Report<'_>| {
-            let found = it.status.and_then(|status| condition_in(status, kind));
+        let holds = |report: &&Report<'_>| {
+            let found = report.status.and_then(|status| condition_in(status, kind));
             found.is_some_and(|condition| condition["status"] == "True")
         };
         reports.iter().filter(holds).map(|it| it.cluster).collect()
@@ -49,7 +49,8 @@ pub(super) fn job(
         conditions::push(status, "Complete", true, "Completed", &message);
     } else {
         let absent = reports.iter().filter(|it| it.is_silent || it.is_lost());
-        let open = absent.filter(|it| !it.status.is_some_and(|it| super::has_ended("Job", it)));
+        let open =
+            absent.filter(|report| !report.status.is_some_and(|it| super::has_ended("Job", it)));
         guard::wait_for(&open.map(|it| it.cluster).collect::<Vec<_>>(), status);
     }
 }

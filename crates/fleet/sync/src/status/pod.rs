@@ -24,7 +24,7 @@ pub(super) fn pod(
     status: &mut Map<String, Value>,
 ) {
     let pending = json!({"phase": "Pending"});
-    let statuses = reports.iter().map(|it| it.status.filter(|it| it["phase"].is_string()));
+    let statuses = reports.iter().map(|report| report.status.filter(|it| it["phase"].is_string()));
     let worst = statuses.map(|it| it.unwrap_or(&pending)).min_by_key(|it| progress(it));
     let worst = worst.unwrap_or(&pending);
     status.extend(select(template.status, &["qosClass"]));
@@ -34,17 +34,18 @@ pub(super) fn pod(
     }
     let conditions = items(worst, "/conditions");
     if !conditions.is_empty() {
-        let failed = reports.iter().find(|it| it.status.is_some_and(|it| it["phase"] == "Failed"));
-        let conditions = conditions.iter().map(|it| match failed {
-            Some(copy) if it["type"] == condition::READY && it["status"] == "True" => json!({
+        let failed =
+            reports.iter().find(|report| report.status.is_some_and(|it| it["phase"] == "Failed"));
+        let conditions = conditions.iter().map(|entry| match failed {
+            Some(copy) if entry["type"] == condition::READY && entry["status"] == "True" => json!({
                 "type": condition::READY, "status": "False", "reason": "PodFailed",
                 "message": format!("the copy on {} has failed", copy.cluster)}),
-            None if it["type"] == condition::READY && reports.iter().any(|it| it.is_silent) => {
+            None if entry["type"] == condition::READY && reports.iter().any(|it| it.is_silent) => {
                 json!({
                 "type": condition::READY, "status": "Unknown", "reason": "ClusterSilent",
                 "message": "a cluster does not answer"})
             }
-            _ => select(it, &CONDITION_FIELDS).into(),
+            _ => select(entry, &CONDITION_FIELDS).into(),
         });
         status.insert("conditions".to_owned(), conditions.collect());
     }

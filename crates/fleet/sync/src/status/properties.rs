@@ -17,45 +17,45 @@ fn count(object: &Value, pointer: &str) -> i64 {
 }
 
 /// The test of `kubectl rollout status`.
-fn is_rolled_out(it: &Value) -> bool {
-    let of = |field: &str| count(it, &format!("/status/{field}"));
-    let (want, updated) = (count(it, "/spec/replicas"), of("updatedReplicas"));
-    let is_done = match text(it, "/kind") {
+fn is_rolled_out(object: &Value) -> bool {
+    let of = |field: &str| count(object, &format!("/status/{field}"));
+    let (want, updated) = (count(object, "/spec/replicas"), of("updatedReplicas"));
+    let is_done = match text(object, "/kind") {
         "Deployment" => want.max(of("replicas")) <= updated && updated <= of("availableReplicas"),
         "StatefulSet" => {
-            let partition = count(it, "/spec/updateStrategy/rollingUpdate/partition");
+            let partition = count(object, "/spec/updateStrategy/rollingUpdate/partition");
             want <= of("readyReplicas") && want - partition <= updated
         }
         _ => {
             of("desiredNumberScheduled") <= of("updatedNumberScheduled").min(of("numberAvailable"))
         }
     };
-    count(it, "/metadata/generation") <= of("observedGeneration") && is_done
+    count(object, "/metadata/generation") <= of("observedGeneration") && is_done
 }
 
 /// The test of `kubectl wait --for=condition=KIND`.
-fn has_condition(it: &Value, kind: &str) -> bool {
-    condition_in(&it["status"], kind).is_some_and(|found| {
+fn has_condition(object: &Value, kind: &str) -> bool {
+    condition_in(&object["status"], kind).is_some_and(|found| {
         let observed = number(found, "/observedGeneration");
-        let observed = observed.or(number(it, "/status/observedGeneration"));
+        let observed = observed.or(number(object, "/status/observedGeneration"));
         found["status"] == "True"
-            && observed.is_none_or(|observed| count(it, "/metadata/generation") <= observed)
+            && observed.is_none_or(|observed| count(object, "/metadata/generation") <= observed)
     })
 }
 
 /// The test of Helm's wait, which is that of kstatus.
-fn is_current(it: &Value) -> bool {
-    let is = |kind| condition_in(&it["status"], kind).map(|it| it["status"] == "True");
-    match text(it, "/kind") {
+fn is_current(object: &Value) -> bool {
+    let is = |kind| condition_in(&object["status"], kind).map(|it| it["status"] == "True");
+    match text(object, "/kind") {
         _ if is("Reconciling") == Some(true) => false,
-        "Job" => is("Failed") != Some(true) && !text(it, "/status/startTime").is_empty(),
+        "Job" => is("Failed") != Some(true) && !text(object, "/status/startTime").is_empty(),
         "Widget" => {
-            let generation = count(it, "/metadata/generation");
-            number(it, "/status/observedGeneration").is_none_or(|it| it == generation)
+            let generation = count(object, "/metadata/generation");
+            number(object, "/status/observedGeneration").is_none_or(|it| it == generation)
                 && is("Ready") != Some(false)
                 && is("Stalled") != Some(true)
         }
-        _ => health(it, Timestamp::UNIX_EPOCH).state == State::Current,
+        _ => health(object, Timestamp::UNIX_EPOCH).state == State::Current,
     }
 }
 
@@ -88,14 +88,14 @@ fn member() -> impl Strategy<Value = Member> {
     )
 }
 
-fn status_of(kind: &str, it: &Member, want: u32, marks: (bool, bool)) -> Value {
-    let (missing, old, unready) = it.trouble;
-    let observed = GENERATIONS.1 - i64::from(it.is_stale);
+fn status_of(kind: &str, member: &Member, want: u32, marks: (bool, bool)) -> Value {
+    let (missing, old, unready) = member.trouble;
+    let observed = GENERATIONS.1 - i64::from(member.is_stale);
     let updated = want.saturating_sub(missing);
     let ready = (updated + old).saturating_sub(unready);
     let is = |kind: &str, holds: bool| json!({"type": kind, "status": if holds { "True" } else { "False" }});
     match kind {
-        "Job" if it.is_stale => json!({}),
+        "Job" if member.is_stale => json!({}),
         "Job" => json!({"startTime": "t",
             "conditions": [is("Failed", 0 < old), is("Complete", old + unready == 0)]}),
         "DaemonSet" => json!({"observedGeneration": observed, "desiredNumberScheduled": want,
@@ -105,8 +105,8 @@ fn status_of(kind: &str, it: &Member, want: u32, marks: (bool, bool)) -> Value {
             let all =
                 [is("Ready", unready == 0), is("Bound", missing == 0), is("Stalled", 0 < old)];
             let mut all: Vec<Value> = all.into_iter().skip(usize::from(missing == 2)).collect();
-            for it in all.iter_mut().filter(|_| marks.1) {
-                it["observedGeneration"] = json!(observed);
+            for member in all.iter_mut().filter(|_| marks.1) {
+                member["observedGeneration"] = json!(observed);
             }
             json!({"observedGeneration": marks.0.then_some(observed), "conditions": all})
         }
@@ -131,14 +131,14 @@ fn object(kind: &str, generation: i64, (replicas, partition): (u32, u32), status
 /// Returns the template with its new status. Its old status was green.
 fn on_hub(mut hub: Value, divided: bool, members: &[Member], copies: &[Value]) -> Value {
     let is_counted = matches!(text(&hub, "/kind"), "Deployment" | "StatefulSet");
-    let reports = members.iter().zip(copies).map(|(it, copy)| Report {
+    let reports = members.iter().zip(copies).map(|(member, copy)| Report {
         cluster: "a",
-        replicas: Some(it.share).filter(|_| is_counted),
-        actual_replicas: it.overridden.filter(|_| is_counted),
+        replicas: Some(member.share).filter(|_| is_counted),
+        actual_replicas: member.overridden.filter(|_| is_counted),
         status: Some(&copy["status"]).filter(|it| !it.is_null()),
         generation: GENERATIONS.1,
         observed: true,
-        is_silent: it.is_silent,
+        is_silent: member.is_silent,
         state: match text(copy, "/kind") {
             "Widget" => general(copy).map_or(State::Current, |it| it.state),
             _ => health(copy, Timestamp::UNIX_EPOCH).state,
@@ -170,9 +170,9 @@ proptest! {
         let first = members[0].share;
         members.iter_mut().filter(|_| !divided).for_each(|it| it.share = first);
         let replicas = if divided { members.iter().map(|it| it.share).sum() } else { first };
-        let copies = members.iter().map(|it| {
-            let want = it.overridden.unwrap_or(it.share);
-            let status = it.has_status.then(|| status_of(kind, it, want, marks));
+        let copies = members.iter().map(|member| {
+            let want = member.overridden.unwrap_or(member.share);
+            let status = member.has_status.then(|| status_of(kind, member, want, marks));
             object(kind, GENERATIONS.1, (want, partition), &status.unwrap_or_default())
         });
         let copies: Vec<Value> = copies.collect();

@@ -60,9 +60,9 @@ impl Notes {
     /// Records the decision on a request for `user`, whom `caller` may impersonate. `allowed` is
     /// the reason, or `None` if the request is forbidden.
     pub fn decided(&self, caller: &User, user: &User, allowed: Option<String>) {
-        self.edit(|it| {
-            it.impersonated = (caller != user).then(|| user.into());
-            it.decision = Some(allowed.map_or(Decision::Forbidden, Decision::Allowed));
+        self.edit(|draft| {
+            draft.impersonated = (caller != user).then(|| user.into());
+            draft.decision = Some(allowed.map_or(Decision::Forbidden, Decision::Allowed));
         });
     }
 
@@ -161,10 +161,10 @@ impl AuditedRequest {
             return;
         }
         let mut noted = Noted::default();
-        self.notes.edit(|it| {
-            noted.impersonated.clone_from(&it.impersonated);
-            noted.decision.clone_from(&it.decision);
-            noted.object = it.object.take();
+        self.notes.edit(|draft| {
+            noted.impersonated.clone_from(&draft.impersonated);
+            noted.decision.clone_from(&draft.decision);
+            noted.object = draft.object.take();
         });
         if let Some(object) = noted.object {
             self.event.request_object = Some(self.to_log(object));

@@ -83,9 +83,9 @@ impl Revoked {
 }
 
 fn revoked_until(store: &dyn Store, user: &str, uid: &str) -> Option<Timestamp> {
-    let until = |it: Value| {
-        let until = it["data"][UNTIL].as_str().and_then(|it| it.parse().ok());
-        until.or_else(|| meta(&it, "creationTimestamp").parse().ok())
+    let until = |config_map: Value| {
+        let until = config_map["data"][UNTIL].as_str().and_then(|it| it.parse().ok());
+        until.or_else(|| meta(&config_map, "creationTimestamp").parse().ok())
     };
     let holder = (!uid.is_empty()).then(|| Revoked::Holder { user: user.into(), uid: uid.into() });
     holder

@@ -147,7 +147,8 @@ impl Authorizer for Rbac {
             Subject::Group(name) => user.is_in(name),
         });
         let mut grants = own.flat_map(|(key, names)| index.grants_of(key, names));
-        user.is_master() || grants.any(|it| it.rules.is_some_and(|it| it.iter().any(is_wanted)))
+        user.is_master()
+            || grants.any(|grant| grant.rules.is_some_and(|it| it.iter().any(is_wanted)))
     }
 
     fn role_allows(&self, role: &str, info: &RequestInfo) -> bool {

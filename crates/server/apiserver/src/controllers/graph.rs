@@ -47,12 +47,12 @@ impl Item {
             deleting: meta["deletionTimestamp"].is_string(),
             finalizers: list("finalizers").filter_map(Value::as_str).map(str::to_owned).collect(),
             owners: list("ownerReferences")
-                .map(|it| OwnerRef {
-                    uid: text(it, "uid"),
-                    api_version: text(it, "apiVersion"),
-                    kind: text(it, "kind"),
-                    name: text(it, "name"),
-                    blocks: it["blockOwnerDeletion"] == true,
+                .map(|reference| OwnerRef {
+                    uid: text(reference, "uid"),
+                    api_version: text(reference, "apiVersion"),
+                    kind: text(reference, "kind"),
+                    name: text(reference, "name"),
+                    blocks: reference["blockOwnerDeletion"] == true,
                 })
                 .collect(),
         }

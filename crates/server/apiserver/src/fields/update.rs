@@ -77,7 +77,7 @@ fn disown(owned: &mut Owned, changes: &Changes) {
 fn live_or_new(live: &Value, new: &Value, write: &Write) -> Owners {
     let given = &new["metadata"]["managedFields"];
     if write.subresource.is_empty() {
-        let reset = given.as_array().is_some_and(|it| match it.as_slice() {
+        let reset = given.as_array().is_some_and(|entries| match entries.as_slice() {
             [Value::Object(only)] => only.values().all(is_blank),
             _ => false,
         });

@@ -221,8 +221,8 @@ fn in_order(
     let mut out = Vec::with_capacity(named.len() + others.len());
     let mut named = named.into_iter().peekable();
     for other in others {
-        let before = |it: &Value| match (place_in(live, &other), place_in(live, it)) {
-            (Some(other), Some(it)) => other < it,
+        let before = |element: &Value| match (place_in(live, &other), place_in(live, element)) {
+            (Some(other), Some(element)) => other < element,
             _ => false,
         };
         while let Some(next) = named.next_if(|it| !before(it)) {

@@ -87,7 +87,7 @@ pub fn certificate_info(certificate_pem: &str) -> Result<CertificateInfo, PkiErr
 pub(crate) fn uris(certificate: &X509Certificate<'_>) -> Vec<String> {
     let names = certificate.subject_alternative_name().ok().flatten();
     let names = names.iter().flat_map(|it| &it.value.general_names);
-    let uris = names.filter_map(|it| match it {
+    let uris = names.filter_map(|general_name| match general_name {
         GeneralName::URI(uri) => Some((*uri).to_owned()),
         _ => None,
     });

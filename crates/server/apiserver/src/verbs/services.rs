@@ -43,7 +43,7 @@ struct UsedFields {
     address: bool,
     node_ports: bool,
     balancer: bool,
-    /// Whether it is reachable from outside the cluster.
+    /// Whether the Service is reachable from outside the cluster.
     external_traffic: bool,
 }
 

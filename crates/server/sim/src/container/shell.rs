@@ -114,8 +114,8 @@ fn parse(script: &str) -> Result<Vec<Command>, String> {
     Ok(commands)
 }
 
-fn ends_word(it: char) -> bool {
-    it.is_whitespace() || matches!(it, ';' | '&' | '|')
+fn ends_word(letter: char) -> bool {
+    letter.is_whitespace() || matches!(letter, ';' | '&' | '|')
 }
 
 fn word(chars: &mut Peekable<Chars<'_>>) -> Result<String, String> {

@@ -43,43 +43,43 @@ impl Cache {
     }
 
     /// Stores an object, unless the cache has a newer version of it. Returns the affected keys.
-    pub fn upsert(&mut self, kind: Kind, mut it: Value) -> Vec<Key> {
-        let key = Key::of(kind, &it);
+    pub fn upsert(&mut self, kind: Kind, mut stored: Value) -> Vec<Key> {
+        let key = Key::of(kind, &stored);
         let known = self.objects.get(&key);
-        let same = known.is_some_and(|known| object::uid(known) == object::uid(&it));
-        if same && known.map_or(0, version) >= version(&it) {
+        let same = known.is_some_and(|known| object::uid(known) == object::uid(&stored));
+        if same && known.map_or(0, version) >= version(&stored) {
             return Vec::new();
         }
         let before = if same { known.cloned() } else { None };
         // No controller needs it, and it is the larger half of many objects.
-        if let Some(metadata) = it["metadata"].as_object_mut() {
+        if let Some(metadata) = stored["metadata"].as_object_mut() {
             metadata.remove("managedFields");
         }
-        if self.deleted.contains(object::uid(&it)) && !object::is_deleting(&it) {
-            it["metadata"]["deletionTimestamp"] = LONG_AGO.into();
+        if self.deleted.contains(object::uid(&stored)) && !object::is_deleting(&stored) {
+            stored["metadata"]["deletionTimestamp"] = LONG_AGO.into();
         }
-        let mut affected = self.affected_keys(kind, &it);
+        let mut affected = self.affected_keys(kind, &stored);
         // The change may take the object from its previous controller.
         affected.extend(before.iter().flat_map(|it| self.affected_keys(kind, it)));
         self.unlink(&key);
-        if let Some(by) = controller_of(&it) {
+        if let Some(by) = controller_of(&stored) {
             self.owned.entry(object::text(by, "/uid").to_owned()).or_default().insert(key.clone());
         } else {
             self.orphans.insert(key.clone());
         }
-        self.objects.insert(key, it);
+        self.objects.insert(key, stored);
         affected
     }
 
-    pub fn remove(&mut self, kind: Kind, it: &Value) -> Vec<Key> {
-        let key = Key::of(kind, it);
-        self.deleted.remove(object::uid(it));
+    pub fn remove(&mut self, kind: Kind, stored: &Value) -> Vec<Key> {
+        let key = Key::of(kind, stored);
+        self.deleted.remove(object::uid(stored));
         // A new object of the same name may have replaced it.
-        if self.objects.get(&key).is_some_and(|known| object::uid(known) == object::uid(it)) {
+        if self.objects.get(&key).is_some_and(|known| object::uid(known) == object::uid(stored)) {
             self.unlink(&key);
             self.objects.remove(&key);
         }
-        self.affected_keys(kind, it)
+        self.affected_keys(kind, stored)
     }
 
     fn unlink(&mut self, key: &Key) {
@@ -145,10 +145,10 @@ impl Cache {
     }
 
     /// Returns the keys of the object, its controller, and all objects that select or count it.
-    fn affected_keys(&self, kind: Kind, it: &Value) -> Vec<Key> {
-        let mut keys = vec![Key::of(kind, it)];
-        let namespace = object::namespace(it);
-        match controller_of(it) {
+    fn affected_keys(&self, kind: Kind, stored: &Value) -> Vec<Key> {
+        let mut keys = vec![Key::of(kind, stored)];
+        let namespace = object::namespace(stored);
+        match controller_of(stored) {
             Some(by) => {
                 if let Some(kind) = by["kind"].as_str().and_then(Kind::named) {
                     keys.push(Key::new(kind, namespace, object::text(by, "/name")));
@@ -159,10 +159,10 @@ impl Cache {
         match kind {
             Kind::Pod => {
                 keys.extend(self.keys(Kind::Service, namespace));
-                let claims = claims_of(it)
+                let claims = claims_of(stored)
                     .map(|name| Key::new(Kind::PersistentVolumeClaim, namespace, &name));
                 keys.extend(claims);
-                let node = Key::new(Kind::Node, "", object::text(it, "/spec/nodeName"));
+                let node = Key::new(Kind::Node, "", object::text(stored, "/spec/nodeName"));
                 if !node.name.is_empty() && !self.objects.contains_key(&node) {
                     keys.push(node);
                 }
@@ -171,11 +171,11 @@ impl Cache {
                 keys.extend(self.all(Kind::DaemonSet).map(|it| Key::of(Kind::DaemonSet, it)));
             }
             Kind::ServiceAccount => keys.push(Key::new(Kind::Namespace, "", namespace)),
-            // Its service may be gone.
-            Kind::Endpoints => keys.push(Key::new(Kind::Service, namespace, object::name(it))),
+            // The Service of these Endpoints may be gone.
+            Kind::Endpoints => keys.push(Key::new(Kind::Service, namespace, object::name(stored))),
             Kind::PersistentVolumeClaim => {
                 keys.extend(self.keys(Kind::StatefulSet, namespace));
-                let volume = object::text(it, "/spec/volumeName");
+                let volume = object::text(stored, "/spec/volumeName");
                 if !volume.is_empty() {
                     keys.push(Key::new(Kind::PersistentVolume, "", volume));
                 }
@@ -232,12 +232,12 @@ pub(super) fn claims_of(pod: &Value) -> impl Iterator<Item = String> {
 const LONG_AGO: &str = "1970-01-01T00:00:00Z";
 
 /// Returns the owner reference of the object's controller.
-pub(super) fn controller_of(it: &Value) -> Option<&Value> {
-    it["metadata"]["ownerReferences"].as_array()?.iter().find(|it| it["controller"] == true)
+pub(super) fn controller_of(owned: &Value) -> Option<&Value> {
+    owned["metadata"]["ownerReferences"].as_array()?.iter().find(|it| it["controller"] == true)
 }
 
-fn version(it: &Value) -> u64 {
-    object::resource_version(it).parse().unwrap_or(0)
+fn version(stored: &Value) -> u64 {
+    object::resource_version(stored).parse().unwrap_or(0)
 }
 
 #[cfg(test)]

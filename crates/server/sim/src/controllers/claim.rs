@@ -65,18 +65,18 @@ fn selector(owner: &Value) -> Option<Selector> {
     Selector::from_value(selector).ok()
 }
 
-fn other_owners(it: &Value, owner: &Value) -> Vec<Value> {
-    let owners = it["metadata"]["ownerReferences"].as_array().into_iter().flatten();
+fn other_owners(owned: &Value, owner: &Value) -> Vec<Value> {
+    let owners = owned["metadata"]["ownerReferences"].as_array().into_iter().flatten();
     owners.filter(|it| it["uid"] != owner["metadata"]["uid"]).cloned().collect()
 }
 
 /// Sets the object's owners. With the uid, the patch cannot reach a newer object of the same name.
-fn with_owners(kind: Kind, it: &Value, owners: Vec<Value>) -> Effect {
+fn with_owners(kind: Kind, owned: &Value, owners: Vec<Value>) -> Effect {
     let owners = if owners.is_empty() { Value::Null } else { owners.into() };
     Effect::Patch {
-        key: Key::of(kind, it),
+        key: Key::of(kind, owned),
         subresource: None,
-        patch: json!({"metadata": {"uid": object::uid(it), "ownerReferences": owners}}),
+        patch: json!({"metadata": {"uid": object::uid(owned), "ownerReferences": owners}}),
     }
 }
 

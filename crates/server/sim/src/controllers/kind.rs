@@ -88,8 +88,8 @@ impl Key {
         Self { kind, namespace: namespace.to_owned(), name: name.to_owned() }
     }
 
-    pub fn of(kind: Kind, it: &Value) -> Self {
-        Self::new(kind, object::namespace(it), object::name(it))
+    pub fn of(kind: Kind, item: &Value) -> Self {
+        Self::new(kind, object::namespace(item), object::name(item))
     }
 }
 

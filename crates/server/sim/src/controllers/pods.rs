@@ -53,13 +53,13 @@ pub(super) fn phase(pod: &Value) -> &str {
     pod["status"]["phase"].as_str().unwrap_or_default()
 }
 
-pub(super) fn number(it: &Value, path: &str) -> i64 {
-    it.pointer(path).and_then(Value::as_i64).unwrap_or(0)
+pub(super) fn number(item: &Value, path: &str) -> i64 {
+    item.pointer(path).and_then(Value::as_i64).unwrap_or(0)
 }
 
 /// Returns the desired replicas, by default 1.
-pub(super) fn replicas(it: &Value) -> i64 {
-    it.pointer("/spec/replicas").and_then(Value::as_i64).unwrap_or(1)
+pub(super) fn replicas(workload: &Value) -> i64 {
+    workload.pointer("/spec/replicas").and_then(Value::as_i64).unwrap_or(1)
 }
 
 /// Returns a pod from the template, controlled by `owner`. Without a name it gets a generated one.
@@ -90,12 +90,12 @@ pub(super) fn controller_ref(owner: &Value) -> Value {
 }
 
 /// Returns a patch of the object's status if a field differs. `Null` removes a field.
-pub(super) fn status_patch(key: &Key, it: &Value, status: &Value) -> Option<Effect> {
+pub(super) fn status_patch(key: &Key, current: &Value, status: &Value) -> Option<Effect> {
     let fields = status.as_object()?;
     let same = fields.iter().all(|(key, value)| {
-        it["status"].get(key).unwrap_or(&Value::Null) == value
+        current["status"].get(key).unwrap_or(&Value::Null) == value
             // The API server does not store zeros.
-            || (*value == 0 && it["status"].get(key).is_none())
+            || (*value == 0 && current["status"].get(key).is_none())
     });
     (!same).then(|| Effect::Patch {
         key: key.clone(),
@@ -107,11 +107,11 @@ pub(super) fn status_patch(key: &Key, it: &Value, status: &Value) -> Option<Effe
 /// Returns a condition. It keeps the transition time of the object's condition of this type if
 /// the status is the same.
 pub(super) fn new_condition(
-    it: &Value,
+    holder: &Value,
     (kind, value, reason, message): (&str, &str, &str, &str),
     now: Timestamp,
 ) -> Value {
-    let before = condition(it, kind).filter(|it| it["status"] == value);
+    let before = condition(holder, kind).filter(|it| it["status"] == value);
     let since = before.map(|it| it["lastTransitionTime"].clone());
     let since = since.unwrap_or_else(|| crate::time::seconds(now).into());
     json!({"type": kind, "status": value, "reason": reason, "message": message,
@@ -126,14 +126,14 @@ pub(super) fn to_delete(mut pods: Vec<&Value>, count: usize) -> Vec<Effect> {
     for pod in &pods {
         *pods_by_node.entry(node(pod)).or_default() += 1;
     }
-    pods.sort_by_cached_key(|it| {
-        let cost = object::annotation(it, DELETION_COST).and_then(|cost| cost.parse::<i64>().ok());
-        let neighbours = pods_by_node.get(&node(it)).copied().unwrap_or(0);
-        let created = object::text(it, "/metadata/creationTimestamp").to_owned();
+    pods.sort_by_cached_key(|pod| {
+        let cost = object::annotation(pod, DELETION_COST).and_then(|cost| cost.parse::<i64>().ok());
+        let neighbours = pods_by_node.get(&node(pod)).copied().unwrap_or(0);
+        let created = object::text(pod, "/metadata/creationTimestamp").to_owned();
         (
-            !node(it).is_empty(),
-            phase(it) == "Running",
-            is_ready(it),
+            !node(pod).is_empty(),
+            phase(pod) == "Running",
+            is_ready(pod),
             cost.unwrap_or(0),
             Reverse(neighbours),
             Reverse(created),

@@ -29,8 +29,8 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
     let ready = count(active.iter().copied().filter(|it| is_ready(it)));
     let available = count(active.iter().copied().filter(|it| is_available(it, set, now)));
     let template_labels = &set["spec"]["template"]["metadata"]["labels"];
-    let is_labelled = |it: &&Value| {
-        let labels = &it["metadata"]["labels"];
+    let is_labelled = |pod: &&Value| {
+        let labels = &pod["metadata"]["labels"];
         template_labels.as_object().into_iter().flatten().all(|(key, value)| labels[key] == *value)
     };
     let status = json!({

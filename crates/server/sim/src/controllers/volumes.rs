@@ -81,8 +81,8 @@ pub(super) fn volume(cache: &Cache, key: &Key) -> Vec<Effect> {
     vec![Effect::Patch { key: key.clone(), subresource: Some("status"), patch }]
 }
 
-fn class_name(it: &Value) -> &str {
-    object::text(it, "/spec/storageClassName")
+fn class_name(holder: &Value) -> &str {
+    object::text(holder, "/spec/storageClassName")
 }
 
 fn default_class(cache: &Cache) -> Option<&Value> {
@@ -113,12 +113,12 @@ fn fitting<'a>(cache: &'a Cache, claim: &Value) -> Option<&'a Value> {
     let size = |it: &&Value| amount(&it["spec"]["capacity"]["storage"]).unwrap_or_default();
     let modes = |it: &Value| it["spec"]["accessModes"].as_array().cloned().unwrap_or_default();
     let needed_modes = modes(claim);
-    let volumes = cache.all(Kind::PersistentVolume).filter(|it| {
-        !object::is_deleting(it)
-            && it["spec"]["claimRef"].is_null()
-            && class_name(it) == class_name(claim)
-            && needed_modes.iter().all(|mode| modes(it).contains(mode))
-            && requested <= size(it)
+    let volumes = cache.all(Kind::PersistentVolume).filter(|volume| {
+        !object::is_deleting(volume)
+            && volume["spec"]["claimRef"].is_null()
+            && class_name(volume) == class_name(claim)
+            && needed_modes.iter().all(|mode| modes(volume).contains(mode))
+            && requested <= size(volume)
     });
     volumes.min_by_key(size)
 }

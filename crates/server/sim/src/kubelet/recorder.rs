@@ -11,7 +11,7 @@ use crate::{events::Event, kinds};
 /// Further events are dropped, as client-go does.
 const QUEUE: usize = 1000;
 
-/// Its task ends after the last clone is dropped.
+/// The recorder's task ends after the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Recorder {
     queue: mpsc::Sender<Value>,

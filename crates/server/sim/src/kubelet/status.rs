@@ -104,11 +104,11 @@ fn containers(pod: &Value, field: &str, state: &Value, ready: bool) -> Value {
         if field == "containers" { "containerStatuses" } else { "initContainerStatuses" };
     containers
         .enumerate()
-        .map(|(index, it)| {
+        .map(|(index, container)| {
             let before = &pod["status"][statuses][index];
-            let name = object::text(it, "/name");
-            let image = object::text(it, "/image");
-            let is_sidecar = field == "initContainers" && it["restartPolicy"] == "Always";
+            let name = object::text(container, "/name");
+            let image = object::text(container, "/image");
+            let is_sidecar = field == "initContainers" && container["restartPolicy"] == "Always";
             let state = if is_sidecar {
                 json!({"running": {"startedAt": state["terminated"]["startedAt"]}})
             } else {

@@ -43,9 +43,9 @@ impl Metrics<'_> {
     async fn running_pods(&self, namespace: &str, selector: &str) -> Result<Vec<Value>, Failure> {
         let pods = self.config.client.list(&kinds::pods(), namespace, selector).await;
         let mut pods = pods.map_err(|it| failure(&it))?;
-        pods.retain(|it| {
-            let node = object::text(it, "/spec/nodeName");
-            it["status"]["phase"] == "Running" && self.nodes.is_running(node, &self.config.faults)
+        pods.retain(|pod| {
+            let node = object::text(pod, "/spec/nodeName");
+            pod["status"]["phase"] == "Running" && self.nodes.is_running(node, &self.config.faults)
         });
         Ok(pods)
     }

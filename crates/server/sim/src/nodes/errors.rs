@@ -43,9 +43,9 @@ impl GroupError {
 pub(super) fn check_template(group: &Value) -> Result<(), GroupError> {
     let capacity = group.pointer("/spec/template/capacity").and_then(Value::as_object);
     let mut entries = capacity.into_iter().flatten();
-    let invalid = entries.find(|(_, it)| match it.as_str() {
+    let invalid = entries.find(|(_, quantity)| match quantity.as_str() {
         Some(text) => text.parse::<Quantity>().map_or(true, Quantity::is_negative),
-        None => !it.is_u64(),
+        None => !quantity.is_u64(),
     });
     invalid.map_or(Ok(()), |(resource, value)| {
         Err(GroupError::Template { resource: resource.clone(), value: value.to_string() })

@@ -37,9 +37,9 @@ impl Heartbeats {
     pub fn sync<'a>(&mut self, nodes: impl Iterator<Item = &'a str>, now: Instant) {
         let mut known = std::mem::take(&mut self.0);
         self.0 = nodes
-            .map(|it| {
-                let next = known.remove(it).unwrap_or(NextHeartbeat { due: now, count: 0 });
-                (it.to_owned(), next)
+            .map(|node| {
+                let next = known.remove(node).unwrap_or(NextHeartbeat { due: now, count: 0 });
+                (node.to_owned(), next)
             })
             .collect();
     }

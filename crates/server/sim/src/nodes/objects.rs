@@ -23,9 +23,9 @@ pub(super) fn definition(row: &Row) -> Value {
     let columns: Vec<Value> = row
         .columns
         .iter()
-        .map(|it| {
-            json!({"name": it.name, "type": it.kind.as_str(), "jsonPath": it.path,
-                "priority": it.priority})
+        .map(|column| {
+            json!({"name": column.name, "type": column.kind.as_str(), "jsonPath": column.path,
+                "priority": column.priority})
         })
         .collect();
     let mut version = json!({

@@ -128,10 +128,10 @@ impl State {
         let nodes = self.nodes.iter().flat_map(BTreeMap::values);
         nodes
             .filter(|it| object::label(it, NODE_GROUP_LABEL) == Some(group))
-            .map(|it| ObservedNode {
-                name: object::name(it).to_owned(),
-                ready: is_ready(it),
-                deletable: object::annotation(it, DELETE_NODE) == Some("true"),
+            .map(|node| ObservedNode {
+                name: object::name(node).to_owned(),
+                ready: is_ready(node),
+                deletable: object::annotation(node, DELETE_NODE) == Some("true"),
             })
             .collect()
     }

@@ -122,9 +122,9 @@ impl Keys {
         if self.rules.iter().all(|it| !it.encrypts) {
             return 0;
         }
-        let rules = self.rules.iter().map(|it| {
-            let writer = it.writer().map(|key| (key, key.fingerprint()));
-            format!("{:?} {writer:?}\n", it.resources)
+        let rules = self.rules.iter().map(|rule| {
+            let writer = rule.writer().map(|key| (key, key.fingerprint()));
+            format!("{:?} {writer:?}\n", rule.resources)
         });
         let digest = digest(&SHA256, rules.collect::<String>().as_bytes());
         let first = digest.as_ref().first_chunk().expect("SHA-256 has 32 bytes");

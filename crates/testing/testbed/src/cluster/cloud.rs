@@ -18,8 +18,9 @@ const NODE: &str = "/metadata/annotations/volume.kubernetes.io~1selected-node";
 pub(super) fn assign_addresses(api: &Api, addresses: Addresses) -> anyhow::Result<()> {
     let services = api.list("/api/v1/services?resourceVersion=0")?;
     let all = (1..u8::MAX).map(|host| addresses.load_balancer(host).to_string());
-    let mut free =
-        all.filter(|ip| !services.iter().any(|it| text(it, ADDRESS).is_ok_and(|it| it == ip)));
+    let mut free = all.filter(|ip| {
+        !services.iter().any(|service| text(service, ADDRESS).is_ok_and(|it| it == ip))
+    });
     let waits = |it: &&Value| it["spec"]["type"] == "LoadBalancer" && it.pointer(ADDRESS).is_none();
     for service in services.iter().filter(waits) {
         let namespace = text(service, "/metadata/namespace")?;

@@ -95,9 +95,9 @@ impl Moto {
             self.address
         );
         let mut response = String::new();
-        let sent = TcpStream::connect(self.address).and_then(|mut it| {
-            it.write_all(request.as_bytes())?;
-            it.read_to_string(&mut response)
+        let sent = TcpStream::connect(self.address).and_then(|mut stream| {
+            stream.write_all(request.as_bytes())?;
+            stream.read_to_string(&mut response)
         });
         let is_ok = sent.is_ok() && response.split(' ').nth(1) == Some("200");
         assert!(is_ok, "{method} /{target}: {sent:?} {response}");

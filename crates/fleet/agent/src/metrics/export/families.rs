@@ -17,7 +17,7 @@ pub(super) struct Families<'a, 'e> {
     pub samples: &'a [(Option<&'a str>, &'a Sample)],
 }
 
-/// One part of the samples that have it.
+/// One part of each agent's sample. Samples without that part are left out.
 pub(super) struct Parts<'a, 'e, T> {
     out: &'a mut DescriptorEncoder<'e>,
     parts: Vec<(Option<&'a str>, &'a T)>,

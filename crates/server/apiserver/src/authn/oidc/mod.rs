@@ -128,9 +128,9 @@ async fn follow(issuer: Issuer, publish: watch::Sender<Fetched>, refresh: Arc<No
             }
         }
         let pause = if keys.is_ok() { REFRESH_AFTER } else { RETRY_AFTER };
-        publish.send_modify(|it| {
-            let keys = keys.unwrap_or_else(|_| std::mem::take(&mut it.keys));
-            *it = Fetched { keys, started, error };
+        publish.send_modify(|fetched| {
+            let keys = keys.unwrap_or_else(|_| std::mem::take(&mut fetched.keys));
+            *fetched = Fetched { keys, started, error };
         });
         sleep(MIN_PAUSE).await;
         let _ = timeout(pause, refresh.notified()).await;

@@ -14,7 +14,7 @@ pub(crate) enum OwnerState {
     WaitsForDependents,
     /// No object of that kind and name has that uid. Verified against the store.
     Absent,
-    /// Its kind is not served, or a cluster-wide object refers to a namespaced owner.
+    /// The owner's kind is not served, or a cluster-wide object refers to a namespaced owner.
     Unknown,
 }
 
@@ -75,9 +75,9 @@ fn orphan(seen: &Observed) -> Vec<Effect> {
     let mut effects: Vec<Effect> = seen
         .dependents
         .iter()
-        .map(|it| Effect::DropOwners {
-            from: it.key.clone(),
-            uid: it.uid.clone(),
+        .map(|dependent| Effect::DropOwners {
+            from: dependent.key.clone(),
+            uid: dependent.uid.clone(),
             owners: BTreeSet::from([item.uid.clone()]),
         })
         .collect();

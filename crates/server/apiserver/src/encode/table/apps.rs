@@ -143,11 +143,12 @@ static CONTROLLER_REVISION: Printer = Printer {
         let owner = owners.iter().find(|it| it["controller"] == true);
         let controller = owner.map_or_else(
             || "<none>".to_owned(),
-            |it| {
-                let kind = text(it, "kind").to_lowercase();
-                let group = text(it, "apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
+            |reference| {
+                let kind = text(reference, "kind").to_lowercase();
+                let group =
+                    text(reference, "apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
                 let dot = if group.is_empty() { "" } else { "." };
-                format!("{kind}{dot}{group}/{}", text(it, "name"))
+                format!("{kind}{dot}{group}/{}", text(reference, "name"))
             },
         );
         vec![name(object), controller.into(), object["revision"].clone(), age(object, now)]

@@ -34,18 +34,18 @@ static DEFINITION: Printer = Printer {
     ],
     cells: |object, _| {
         let spec = &object["spec"];
-        let version = |it: &Value| {
+        let version = |entry: &Value| {
             let mut marks = Vec::new();
-            if it["storage"] == true {
+            if entry["storage"] == true {
                 marks.push("storage");
             }
-            if it["served"] == false {
+            if entry["served"] == false {
                 marks.push("unserved");
             }
-            if it["deprecated"] == true {
+            if entry["deprecated"] == true {
                 marks.push("deprecated");
             }
-            let name = text(it, "name");
+            let name = text(entry, "name");
             if marks.is_empty() { name.to_owned() } else { format!("{name}({})", marks.join(",")) }
         };
         let versions: Vec<String> = items(spec, "versions").iter().map(version).collect();

@@ -48,8 +48,8 @@ fn follow<'a>(step: &Step, value: &'a Value) -> Vec<&'a Value> {
             _ => Vec::new(),
         },
         Step::Where(path, equal, wanted) => {
-            let picks = |it: &&Value| {
-                let found = path.iter().try_fold(*it, |at, step| at.get(step));
+            let picks = |item: &&Value| {
+                let found = path.iter().try_fold(*item, |at, step| at.get(step));
                 found.is_some_and(|found| (found == wanted) == *equal)
             };
             value.as_array().into_iter().flatten().filter(picks).collect()

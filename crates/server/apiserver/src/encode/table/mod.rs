@@ -140,9 +140,15 @@ impl<'a> Tables<'a> {
             return [("Name", "string", 0), ("Created At", "date", 0)].iter().map(plain).collect();
         }
         let name = plain(&("Name", "string", 0));
-        let own = self.custom.iter().map(|it| {
-            let it = it.column;
-            definition(&it.name, &it.column_type, &it.format, &it.description, it.priority)
+        let own = self.custom.iter().map(|custom_column| {
+            let custom_column = custom_column.column;
+            definition(
+                &custom_column.name,
+                &custom_column.column_type,
+                &custom_column.format,
+                &custom_column.description,
+                custom_column.priority,
+            )
         });
         std::iter::once(name).chain(own).collect()
     }

@@ -93,9 +93,9 @@ static SLICE: Printer = Printer {
         ("Age", "string", 0),
     ],
     cells: |object, now| {
-        let port = |it: &Value| match it["port"].as_i64() {
+        let port = |entry: &Value| match entry["port"].as_i64() {
             Some(port) => port.to_string(),
-            None => or(text(it, "name"), "*").to_owned(),
+            None => or(text(entry, "name"), "*").to_owned(),
         };
         let ports: Vec<String> = items(object, "ports").iter().map(port).collect();
         let points = items(object, "endpoints").iter().flat_map(|it| items(it, "addresses"));
@@ -137,9 +137,9 @@ static CIDR: Printer = Printer {
 
 /// `80:30080/TCP,53/UDP`.
 pub fn service_ports(spec: &Value) -> String {
-    let port = |it: &Value| {
-        let (number, node) = (count(it, "port"), count(it, "nodePort"));
-        let protocol = or(text(it, "protocol"), "TCP");
+    let port = |entry: &Value| {
+        let (number, node) = (count(entry, "port"), count(entry, "nodePort"));
+        let protocol = or(text(entry, "protocol"), "TCP");
         match node {
             0 => format!("{number}/{protocol}"),
             node => format!("{number}:{node}/{protocol}"),

@@ -91,13 +91,14 @@ impl Walk {
 
     fn list(&mut self, ty: Type, list: &[Value], old: Option<&Value>, path: &Path) {
         let before = old.and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-        let identity = |it: &Value| match ty.list_kind() {
+        let identity = |element: &Value| match ty.list_kind() {
             ListKind::Map(keys) => {
-                let keys =
-                    keys.iter().filter_map(|key| Some((key.to_string(), it.get(&**key)?.clone())));
+                let keys = keys
+                    .iter()
+                    .filter_map(|key| Some((key.to_string(), element.get(&**key)?.clone())));
                 Some(Value::Object(keys.collect()))
             }
-            ListKind::Set => Some(it.clone()),
+            ListKind::Set => Some(element.clone()),
             ListKind::Atomic => None,
         };
         let mut seen = std::collections::BTreeSet::new();

@@ -22,12 +22,12 @@ pub fn fits(format: &str, text: &str) -> bool {
         }),
         "hostname" => {
             text.len() <= 255
-                && text.trim_end_matches('.').split('.').all(|it| {
-                    !it.is_empty()
-                        && it.len() <= 63
-                        && it.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-                        && !it.starts_with('-')
-                        && !it.ends_with('-')
+                && text.trim_end_matches('.').split('.').all(|part| {
+                    !part.is_empty()
+                        && part.len() <= 63
+                        && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+                        && !part.starts_with('-')
+                        && !part.ends_with('-')
                 })
         }
         "uri" | "url" => text.parse::<http::Uri>().is_ok_and(|it| it.scheme().is_some()),

@@ -51,10 +51,11 @@ pub fn matches(selector: &Value, labels: &Value) -> bool {
     let label = |key: &str| labels.get(key).and_then(Value::as_str);
     let exact = entries(selector, "matchLabels").all(|(key, value)| label(key) == value.as_str());
     exact
-        && items(selector, "matchExpressions").iter().all(|it| {
-            let value = label(text(it, "key"));
-            let listed = || items(it, "values").iter().any(|listed| listed.as_str() == value);
-            match text(it, "operator") {
+        && items(selector, "matchExpressions").iter().all(|expression| {
+            let value = label(text(expression, "key"));
+            let listed =
+                || items(expression, "values").iter().any(|listed| listed.as_str() == value);
+            match text(expression, "operator") {
                 "In" => value.is_some() && listed(),
                 "NotIn" => value.is_none() || !listed(),
                 "Exists" => value.is_some(),

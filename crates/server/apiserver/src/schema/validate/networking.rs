@@ -149,9 +149,9 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
     }
 }
 
-fn policy_port(it: &Value, path: &Path, causes: &mut Causes) {
-    causes.one_of(it, path, "protocol", &["TCP", "UDP", "SCTP"]);
-    let (port, last) = (&it["port"], &it["endPort"]);
+fn policy_port(entry: &Value, path: &Path, causes: &mut Causes) {
+    causes.one_of(entry, path, "protocol", &["TCP", "UDP", "SCTP"]);
+    let (port, last) = (&entry["port"], &entry["endPort"]);
     if !port.is_null() {
         containers::port(port, &path.field("port"), causes);
     }

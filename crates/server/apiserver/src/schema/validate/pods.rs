@@ -18,7 +18,7 @@ const DNS: [&str; 4] = ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "N
 /// The object that contains a pod spec.
 #[derive(Clone, Debug, Default)]
 pub struct PodContext<'a> {
-    /// Whether it is a pod, not a template.
+    /// Whether the spec is that of a pod, and not of a template.
     pub is_pod: bool,
     /// Names of the volumes that a StatefulSet adds to each pod for its claims.
     pub claims: BTreeSet<&'a str>,
@@ -40,13 +40,13 @@ pub fn template(template: &Value, context: &PodContext, path: &Path, causes: &mu
 /// Validates the template of a workload that keeps its pods running.
 pub fn kept_running(
     kind: &str,
-    it: &Value,
+    pod_template: &Value,
     context: &PodContext,
     path: &Path,
     causes: &mut Causes,
 ) {
-    template(it, context, path, causes);
-    let (spec, path) = (&it["spec"], path.field("spec"));
+    template(pod_template, context, path, causes);
+    let (spec, path) = (&pod_template["spec"], path.field("spec"));
     causes.one_of(spec, &path, "restartPolicy", &["Always"]);
     if has(spec, "activeDeadlineSeconds") {
         let why = format!("activeDeadlineSeconds in {kind} is not Supported");

@@ -125,10 +125,10 @@ fn start(cron: &Value, active: &[&Value], at: Timestamp) -> Vec<Effect> {
 fn status(cron: &Value, jobs: &[&Value], active: &[&Value]) -> Value {
     let active: Vec<Value> = active
         .iter()
-        .map(|it| {
-            json!({"apiVersion": "batch/v1", "kind": "Job", "name": object::name(it),
-                "namespace": object::namespace(it), "uid": object::uid(it),
-                "resourceVersion": object::resource_version(it)})
+        .map(|job| {
+            json!({"apiVersion": "batch/v1", "kind": "Job", "name": object::name(job),
+                "namespace": object::namespace(job), "uid": object::uid(job),
+                "resourceVersion": object::resource_version(job)})
         })
         .collect();
     let completed = jobs.iter().filter_map(|it| it["status"]["completionTime"].as_str());

@@ -29,12 +29,12 @@ pub(super) fn rolling(deployment: &Value, new: Option<&Value>, old: &[&Value]) -
     let mut surplus = (all_available - (desired - unavailable)).max(0);
     let old = old
         .iter()
-        .map(|it| {
+        .map(|old_set| {
             // Deleting unavailable pods does not reduce availability.
-            let unavailable = (replicas(it) - available(it)).max(0);
-            let deleted = (replicas(it) - unavailable).min(surplus);
+            let unavailable = (replicas(old_set) - available(old_set)).max(0);
+            let deleted = (replicas(old_set) - unavailable).min(surplus);
             surplus -= deleted;
-            replicas(it) - unavailable - deleted
+            replicas(old_set) - unavailable - deleted
         })
         .collect();
     Rollout { new: new_target, old }

@@ -27,8 +27,8 @@ pub(super) fn has_template(set: &Value, deployment: &Value) -> bool {
     template == deployment["spec"]["template"]
 }
 
-pub(super) fn revision(it: &Value) -> u64 {
-    object::annotation(it, DEPLOYMENT_REVISION).and_then(|it| it.parse().ok()).unwrap_or(0)
+pub(super) fn revision(holder: &Value) -> u64 {
+    object::annotation(holder, DEPLOYMENT_REVISION).and_then(|it| it.parse().ok()).unwrap_or(0)
 }
 
 /// Returns the revision of the new set, which is higher than that of every old set.
@@ -129,10 +129,10 @@ pub(super) fn record_revision(deployment: &Value, revision: u64) -> Option<Effec
 /// Deletes the oldest empty sets beyond `revisionHistoryLimit`.
 pub(super) fn trim(deployment: &Value, old: &[&Value]) -> Vec<Effect> {
     let limit = deployment["spec"]["revisionHistoryLimit"].as_u64().unwrap_or(10);
-    let is_empty = |it: &&&Value| {
-        replicas(it) == 0
-            && it["status"]["replicas"].as_i64().unwrap_or(0) == 0
-            && it["status"]["observedGeneration"] == it["metadata"]["generation"]
+    let is_empty = |replica_set: &&&Value| {
+        replicas(replica_set) == 0
+            && replica_set["status"]["replicas"].as_i64().unwrap_or(0) == 0
+            && replica_set["status"]["observedGeneration"] == replica_set["metadata"]["generation"]
     };
     let mut empty: Vec<&&Value> = old.iter().filter(is_empty).collect();
     empty.sort_by_key(|it| revision(it));

@@ -97,15 +97,16 @@ fn labels(service: &Value) -> Map<String, Value> {
     labels
 }
 
-fn endpoint(service: &Value, it: &Backend<'_>) -> Value {
-    let ready = it.ready && !it.terminating || service["spec"]["publishNotReadyAddresses"] == true;
+fn endpoint(service: &Value, backend: &Backend<'_>) -> Value {
+    let ready = backend.ready && !backend.terminating
+        || service["spec"]["publishNotReadyAddresses"] == true;
     let mut endpoint = json!({
-        "addresses": [it.address],
-        "conditions": {"ready": ready, "serving": it.ready, "terminating": it.terminating},
-        "nodeName": it.pod["spec"]["nodeName"], "targetRef": super::reference(it.pod),
+        "addresses": [backend.address],
+        "conditions": {"ready": ready, "serving": backend.ready, "terminating": backend.terminating},
+        "nodeName": backend.pod["spec"]["nodeName"], "targetRef": super::reference(backend.pod),
     });
-    let subdomain = it.pod["spec"]["subdomain"].as_str();
-    if let Some(hostname) = it.pod["spec"]["hostname"].as_str()
+    let subdomain = backend.pod["spec"]["subdomain"].as_str();
+    if let Some(hostname) = backend.pod["spec"]["hostname"].as_str()
         && subdomain == Some(object::name(service))
     {
         endpoint["hostname"] = hostname.into();

@@ -88,15 +88,15 @@ fn current_revision(set: &Value, revisions: &Revisions<'_>) -> String {
 fn observe<'a>(set: &Value, pods: &[&'a Value], newest: &str, now: Timestamp) -> Observed<'a> {
     let strategy = &set["spec"]["updateStrategy"];
     let start = number(set, "/spec/ordinals/start");
-    let pods = pods.iter().filter_map(|it| {
-        let name = object::name(it);
+    let pods = pods.iter().filter_map(|owned| {
+        let name = object::name(owned);
         let pod = ObservedPod {
             name,
-            updated: object::label(it, revision::LABEL) == Some(newest),
-            healthy: is_active(it) && is_ready(it),
-            available: is_active(it) && is_available(it, set, now),
-            terminating: object::is_deleting(it),
-            finished: is_finished(it),
+            updated: object::label(owned, revision::LABEL) == Some(newest),
+            healthy: is_active(owned) && is_ready(owned),
+            available: is_active(owned) && is_available(owned, set, now),
+            terminating: object::is_deleting(owned),
+            finished: is_finished(owned),
         };
         Some((pod::ordinal_of(set, name)?, pod))
     });

@@ -48,9 +48,9 @@ pub(super) fn pod(set: &Value, template: &Value, ordinal: i64, revision: &str) -
     let claimed: BTreeSet<&str> = templates(set).map(object::name).collect();
     let mut volumes = pod["spec"]["volumes"].as_array().cloned().unwrap_or_default();
     volumes.retain(|it| !claimed.contains(object::text(it, "/name")));
-    volumes.extend(templates(set).map(|it| {
-        json!({"name": object::name(it),
-            "persistentVolumeClaim": {"claimName": claim_name(it, &name)}})
+    volumes.extend(templates(set).map(|claim_template| {
+        json!({"name": object::name(claim_template),
+            "persistentVolumeClaim": {"claimName": claim_name(claim_template, &name)}})
     }));
     if !volumes.is_empty() {
         pod["spec"]["volumes"] = volumes.into();

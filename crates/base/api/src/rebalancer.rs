@@ -1,4 +1,4 @@
-//! Karmada's `WorkloadRebalancer`: a request to place workloads anew, once.
+//! Karmada's `WorkloadRebalancer`: a request to place workloads again, once.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ pub type WorkloadRebalancer = Object<RebalancerSpec, RebalancerStatus>;
 #[serde(rename_all = "camelCase", default)]
 #[schema(required(&["workloads"]))]
 pub struct RebalancerSpec {
-    /// Workloads to place anew.
+    /// Workloads to place again.
     #[schema(with(|about| list(about, workload()).at_least_one()))]
     pub workloads: Vec<ObjectReference>,
     /// Time from finishTime until the hub deletes this object. By default it stays.
@@ -71,7 +71,7 @@ pub(crate) fn rows() -> Vec<Row> {
         namespaced: false,
         has_status: true,
         read_only: false,
-        schema: root("Places workloads anew, once.", fields).required(&["spec"]).build(),
+        schema: root("Places workloads again, once.", fields).required(&["spec"]).build(),
         columns: vec![Column::age()],
     }]
 }

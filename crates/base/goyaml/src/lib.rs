@@ -1,7 +1,7 @@
 //! Reads and writes YAML as Go's library does, where its exact text matters.
 //!
 //! Flux substitutes variables in the text of an object, so the quotes in that text decide the type
-//! of a value. SOPS writes a decrypted file anew, and kustomize puts a hash of it into the name of
+//! of a value. SOPS writes a decrypted file again, and kustomize puts a hash of it into the name of
 //! a Secret. All other YAML is read by `kogge_model::yaml`.
 //!
 //! Reading order: [`Node`], `plain` (the meaning of unquoted text), `read`, `write` with `quoting`.

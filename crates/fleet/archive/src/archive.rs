@@ -55,7 +55,7 @@ impl Bounds {
 pub struct Stats {
     pub clusters: BTreeMap<String, Usage>,
     pub written_events: u64,
-    /// Events that found no room while they waited for the disk.
+    /// Events that found no space while they waited for the disk.
     pub dropped_events: u64,
     /// Bytes that were deleted before they expired.
     pub evicted_bytes: u64,

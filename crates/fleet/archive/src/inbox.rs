@@ -35,7 +35,7 @@ impl Mark {
 pub(crate) struct Inbox {
     queues: BTreeMap<String, Queue>,
     bytes: usize,
-    /// The number of Events that found no room.
+    /// The number of Events that found no space.
     pub dropped: u64,
 }
 
@@ -164,11 +164,11 @@ impl Source {
         lock(&self.inbox).add(&self.cluster, event);
     }
 
-    /// Whether Events were dropped, and a new list would find room for them now.
+    /// Whether Events were dropped, and a new list would find space for them now.
     pub fn needs_list(&self) -> bool {
         let mut inbox = lock(&self.inbox);
-        let has_room = inbox.bytes < MAX_BYTES / 2;
+        let has_space = inbox.bytes < MAX_BYTES / 2;
         let queue = inbox.queue(&self.cluster);
-        has_room && queue.has_gap && queue.bytes < MAX_BYTES / 8
+        has_space && queue.has_gap && queue.bytes < MAX_BYTES / 8
     }
 }

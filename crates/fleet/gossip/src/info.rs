@@ -342,8 +342,8 @@ mod tests {
 
     #[test]
     fn changes_are_urgent_except_for_capacity() {
-        let room = |ready| Capacity { ready, ..full().capacity };
-        let info = |ready| MemberInfo { capacity: room(ready), ..full() };
+        let with_ready = |ready| Capacity { ready, ..full().capacity };
+        let info = |ready| MemberInfo { capacity: with_ready(ready), ..full() };
         assert!(!info(120).urgent(&info(119)));
         assert!(info(118).urgent(&info(119)));
         assert!(MemberInfo { health: Health::Down, ..full() }.urgent(&full()));

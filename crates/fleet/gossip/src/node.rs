@@ -122,7 +122,7 @@ impl Node {
             counters: Counters::default(),
         };
         let added = node.table.add(&node.name, hash);
-        node.me = added.expect("an empty table has room");
+        node.me = added.expect("an empty table has space");
         node.restore(snapshot);
         if !node.removed {
             node.begin_incarnation();

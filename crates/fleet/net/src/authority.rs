@@ -211,8 +211,8 @@ impl Authority {
         let is_due = expires.as_second() < (now + life / 3).as_second()
             || issued.trust != trust
             || issued.credential != self.credential(name, uid, &key, now);
-        let anew = || Ok(Issued { trust, ..self.issue(name, uid, &key, life, now)? });
-        is_due.then(anew).transpose()
+        let renewed = || Ok(Issued { trust, ..self.issue(name, uid, &key, life, now)? });
+        is_due.then(renewed).transpose()
     }
 
     /// Signs a fence, which removes a member or admits it again. Returns its gossip record.

@@ -246,7 +246,7 @@ mod tests {
         let (near, mut far) = tokio::io::duplex(1_024);
         far.write_all(bytes)
             .now_or_never()
-            .expect("there is room")
+            .expect("there is space")
             .expect("the other end is there");
         drop(far);
         let mut near: SideStream = Box::pin(near);

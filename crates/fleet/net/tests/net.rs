@@ -193,15 +193,15 @@ async fn old_keys_are_refused_once_a_name_has_a_new_one() {
     let old = start(&authority, "m1", &[&hub]).await;
     sees(&hub, "m1", State::Alive).await;
     sees(&old, "hub", State::Alive).await;
-    let anew = member(&authority, "m1");
-    let fence = Fence { serial: 1, incarnation: 1 << 40, key: Some(anew.key.public()) };
+    let renewed = member(&authority, "m1");
+    let fence = Fence { serial: 1, incarnation: 1 << 40, key: Some(renewed.key.public()) };
     hub.publish_fence(authority.sign_fence(&name("m1"), &fence, now())).await;
     cannot_request(&old, "hub").await;
-    let new = Gossip::start(options(anew.clone(), &[&hub])).await.unwrap();
+    let new = Gossip::start(options(renewed.clone(), &[&hub])).await.unwrap();
     sees(&new, "hub", State::Alive).await;
     sees(&hub, "m1", State::Alive).await;
     cannot_request(&old, "hub").await;
-    assert!(hub.info(&anew.name).await.unwrap().credential.starts_with(&anew.key.public()));
+    assert!(hub.info(&renewed.name).await.unwrap().credential.starts_with(&renewed.key.public()));
 }
 
 /// Checks that requests from one member to the other fail, and go on failing.
@@ -324,8 +324,8 @@ async fn the_fleet_key_is_rotated_while_members_run() {
     let fourth = Gossip::start(options(d, &[&third])).await.unwrap();
     all_alive(&[&first, &second, &third, &fourth]).await;
     first.publish_fence(old).await;
-    let anew = Fence { serial: 2, ..fence };
-    first.publish_fence(authority.sign_fence(&name("gone"), &anew, signs)).await;
+    let renewed = Fence { serial: 2, ..fence };
+    first.publish_fence(authority.sign_fence(&name("gone"), &renewed, signs)).await;
     wait_until_async(SOON, "the fence of the new key has arrived", async || {
         let fences = fourth.fences().await;
         fences.iter().any(|it| authority.has_signed(it, signs)).then_some(())

@@ -68,7 +68,7 @@ fn measure(title: &str, strategies: u32) {
     let index = PolicyIndex::new((0..POLICIES).map(|i| policy(i, strategies)).collect());
     let labels: Vec<BTreeMap<String, String>> =
         (0..POLICIES).map(|i| [("app".to_owned(), format!("app-{i}"))].into()).collect();
-    let room = |it: &Cluster| u32::try_from(it.name.len()).unwrap_or(0) * 10;
+    let free = |it: &Cluster| u32::try_from(it.name.len()).unwrap_or(0) * 10;
     let previous = BTreeMap::new();
     #[expect(clippy::disallowed_methods, reason = "a benchmark measures time")]
     let start = std::time::Instant::now();
@@ -90,7 +90,7 @@ fn measure(title: &str, strategies: u32) {
             template: &template,
             placement: &policy.spec.placement,
             clusters: &clusters,
-            room: &room,
+            free: &free,
             previous: &previous,
             previous_group: None,
             mode: Mode::Steady,

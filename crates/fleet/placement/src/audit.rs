@@ -161,7 +161,7 @@ fn unused_overflow(placement: &Placement) -> Vec<Finding> {
     let mut found = Vec::new();
     for (i, it) in groups.filter(|(_, it)| !it.overflow_affinities.is_empty()) {
         let field = format!("spec.placement.clusterAffinities[{i}].overflowAffinities");
-        if !placement.is_divided_by_room() {
+        if !placement.is_divided_by_capacity() {
             let message = "has no effect unless replicas are Aggregated or have a dynamicWeight";
             found.push(Finding::new(field, message));
         } else if it.affinity == ClusterAffinity::default() {
@@ -234,7 +234,7 @@ pub fn fits_any(placement: &Placement, clusters: &[Cluster]) -> bool {
     let is_selected = |cluster: &&Cluster| {
         let groups = &placement.cluster_affinities;
         let mut overflow = groups.iter().flat_map(|it| &it.overflow_affinities);
-        if placement.is_divided_by_room() && overflow.any(|it| matches(&it.affinity, cluster)) {
+        if placement.is_divided_by_capacity() && overflow.any(|it| matches(&it.affinity, cluster)) {
             return true;
         }
         match &placement.cluster_affinity {

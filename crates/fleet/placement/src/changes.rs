@@ -37,8 +37,8 @@ pub fn is_affected_by_labels(placement: &Placement, before: &Cluster, now: &Clus
 }
 
 /// Whether a decision depends on the free capacity of clusters.
-pub fn needs_room(placement: &Placement) -> bool {
-    placement.is_divided_by_room() || !placement.spread_constraints.is_empty()
+pub fn needs_capacity(placement: &Placement) -> bool {
+    placement.is_divided_by_capacity() || !placement.spread_constraints.is_empty()
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 
 use kogge_api::policy::{ClusterAffinity, OverflowAffinity, Placement, StaticWeight, Strategy};
 
-use self::messages::{summary, too_little_room, unmet_spread};
+use self::messages::{summary, too_little_capacity, unmet_spread};
 use crate::cluster::Cluster;
 pub use crate::divide::Mode;
 use crate::divide::{by_tier, by_weight};
@@ -25,7 +25,7 @@ pub struct Request<'a> {
     pub placement: &'a Placement,
     pub clusters: &'a [Cluster],
     /// The number of further replicas that a cluster can take. `u32::MAX` if unknown.
-    pub room: &'a dyn Fn(&Cluster) -> u32,
+    pub free: &'a dyn Fn(&Cluster) -> u32,
     /// The replicas of the last decision, by cluster.
     pub previous: &'a BTreeMap<String, u32>,
     /// The group of `clusterAffinities` in use. An earlier group is used again if `mode` is
@@ -114,7 +114,7 @@ pub fn decide(request: &Request<'_>) -> Decision {
     let mut failed = None;
     let (earlier, rest) = groups.split_at(first.unwrap_or(0));
     let may_overflow =
-        request.template.replicas.is_some() && request.placement.is_divided_by_room();
+        request.template.replicas.is_some() && request.placement.is_divided_by_capacity();
     let loses_cluster = || request.remaining_targets().len() < request.previous.len();
     for group in rest.iter().chain(earlier.iter().filter(|_| loses_cluster())) {
         let overflow = if may_overflow { &group.overflow_affinities[..] } else { &[] };
@@ -153,7 +153,7 @@ fn decide_in(
     }
     sort(&mut candidates);
     let has_same_rules = request.mode == Mode::SameRules;
-    // Fixed weights ignore free room and spread constraints, also for kinds without replicas.
+    // Fixed weights ignore free capacity and spread constraints, also for kinds without replicas.
     let chosen = match strategy {
         Strategy::Static(_) => Ok(candidates.clone()),
         _ => spread::select(
@@ -215,20 +215,21 @@ fn candidates<'a>(
             omitted.insert(cluster.name.clone(), why);
             continue;
         }
-        // Unknown room counts as just enough for the template, so it gives a cluster no advantage.
-        let room = match (request.room)(cluster) {
+        // Unknown capacity counts as just enough for the template, so it gives a cluster no
+        // advantage.
+        let free = match (request.free)(cluster) {
             // The cluster keeps its replicas and gets no more.
             _ if !takes_new(cluster, tolerations) => 0,
-            // Karmada ranks clusters by name if the template needs no room.
+            // Karmada ranks clusters by name if the template needs no capacity.
             _ if most == 0 => 0,
             u32::MAX => most,
-            room => room,
+            free => free,
         };
         candidates.push(Candidate {
             name: &cluster.name,
             cluster,
             tier,
-            room: u64::from(room),
+            free: u64::from(free),
             previous_replicas,
         });
     }
@@ -265,7 +266,7 @@ fn divide(
     } else {
         let aggregated = strategy == Strategy::Aggregated;
         by_tier(u64::from(wanted), chosen, aggregated, request.mode, tie)
-            .map_err(|it| too_little_room(it.wanted, "more ", it.room))?
+            .map_err(|it| too_little_capacity(it.wanted, "more ", it.free))?
     };
     let last_tier = chosen
         .iter()
@@ -276,7 +277,7 @@ fn divide(
         let why = match strategy {
             Strategy::Static(_) => Omitted::NoWeight,
             _ if last_tier.unwrap_or(0) < it.tier => Omitted::OverflowNotNeeded,
-            _ if it.room == 0 => Omitted::NoRoom,
+            _ if it.free == 0 => Omitted::NoCapacity,
             _ => Omitted::NoShare,
         };
         omitted.insert(it.name.to_owned(), why);

@@ -18,17 +18,17 @@ pub enum Mode {
     Fresh,
 }
 
-/// The clusters have too little room for the replicas, so none is placed.
+/// The clusters have too little capacity for the replicas, so none is placed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TooLittleRoom {
+pub struct TooLittleCapacity {
     pub wanted: u64,
-    pub room: u64,
+    pub free: u64,
 }
 
 type Assignment = BTreeMap<String, u64>;
 
-/// Divides by fixed weights and ignores free room. Clusters without a weight get no replicas. If no
-/// cluster has one, all count alike.
+/// Divides by fixed weights and ignores free capacity. Clusters without a weight get no replicas.
+/// If no cluster has one, all count alike.
 pub(crate) fn by_weight(replicas: u64, weights: &[(&str, u64)], tie: Tie) -> Assignment {
     let is_unweighted = weights.iter().all(|it| it.1 == 0);
     let parties: Vec<Party<'_>> = weights
@@ -39,41 +39,41 @@ pub(crate) fn by_weight(replicas: u64, weights: &[(&str, u64)], tie: Tie) -> Ass
     seats(replicas, &parties, tie)
 }
 
-/// Fills the tiers of overflow affinities in order, and divides by room inside each.
+/// Fills the tiers of overflow affinities in order, and divides by capacity inside each.
 pub(crate) fn by_tier(
     replicas: u64,
     candidates: &[Candidate<'_>],
     aggregated: bool,
     mode: Mode,
     tie: Tie,
-) -> Result<Assignment, TooLittleRoom> {
-    let room = |all: &[Candidate<'_>]| all.iter().map(capacity).sum::<u64>();
-    // If the replicas do not fit, the error counts the room of all tiers.
-    if candidates.iter().all(|it| it.tier == 0) || room(candidates) < replicas {
-        return by_room(replicas, candidates, aggregated, mode, tie);
+) -> Result<Assignment, TooLittleCapacity> {
+    let free = |all: &[Candidate<'_>]| all.iter().map(capacity).sum::<u64>();
+    // If the replicas do not fit, the error counts the capacity of all tiers.
+    if candidates.iter().all(|it| it.tier == 0) || free(candidates) < replicas {
+        return by_capacity(replicas, candidates, aggregated, mode, tie);
     }
     let mut sorted = candidates.to_vec();
     sorted.sort_by_key(|it| it.tier);
     let (mut all, mut left) = (Assignment::new(), replicas);
     for tier in sorted.chunk_by(|a, b| a.tier == b.tier) {
-        let share = left.min(room(tier));
+        let share = left.min(free(tier));
         if 0 < share {
-            all.extend(by_room(share, tier, aggregated, mode, tie)?);
+            all.extend(by_capacity(share, tier, aggregated, mode, tie)?);
             left -= share;
         }
     }
     Ok(all)
 }
 
-/// Divides in proportion to free room or, if `aggregated`, over as few clusters as possible.
+/// Divides in proportion to free capacity or, if `aggregated`, over as few clusters as possible.
 /// Candidates are in order of preference.
-fn by_room(
+fn by_capacity(
     replicas: u64,
     candidates: &[Candidate<'_>],
     aggregated: bool,
     mode: Mode,
     tie: Tie,
-) -> Result<Assignment, TooLittleRoom> {
+) -> Result<Assignment, TooLittleCapacity> {
     let previous = |it: &Candidate<'_>| it.previous_replicas.unwrap_or(0);
     let assigned: u64 = candidates.iter().map(previous).sum();
     let kept: Assignment = candidates
@@ -98,11 +98,11 @@ fn by_room(
             parties.sort_by_key(|it| it.0.name);
             (replicas, parties, Assignment::new())
         }
-        _ => (replicas - assigned, votes_by(|it| it.room), kept),
+        _ => (replicas - assigned, votes_by(|it| it.free), kept),
     };
-    let room: u64 = parties.iter().map(|it| it.0.votes).sum();
-    if room < target {
-        return Err(TooLittleRoom { wanted: target, room });
+    let free: u64 = parties.iter().map(|it| it.0.votes).sum();
+    if free < target {
+        return Err(TooLittleCapacity { wanted: target, free });
     }
     let parties = if aggregated { fewest(target, parties) } else { parties };
     let parties: Vec<Party<'_>> = parties.into_iter().map(|it| it.0).collect();
@@ -113,8 +113,8 @@ fn by_room(
     Ok(all)
 }
 
-/// Returns the fewest clusters with enough room. Clusters that already have replicas come first,
-/// except in a rebalance. Then come the largest.
+/// Returns the fewest clusters with enough capacity. Clusters that already have replicas come
+/// first, except in a rebalance. Then come the largest.
 fn fewest(target: u64, mut parties: Vec<(Party<'_>, bool)>) -> Vec<(Party<'_>, bool)> {
     parties.sort_by_key(|(party, is_running)| (!is_running, std::cmp::Reverse(party.votes)));
     let mut sum = 0;

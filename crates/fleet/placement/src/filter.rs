@@ -28,8 +28,8 @@ pub enum Omitted {
     MovedOff(String),
     /// The policy gives weight to other clusters only.
     NoWeight,
-    /// The cluster has no room for a replica of this template.
-    NoRoom,
+    /// The cluster has no capacity for a replica of this template.
+    NoCapacity,
     /// The other clusters got all replicas.
     NoShare,
     /// The other clusters already have all replicas, and nothing requires a new division. Static
@@ -44,7 +44,7 @@ pub enum Omitted {
     NoSpreadValue(String),
     /// The cluster belongs to a group that was not chosen, such as `region (eu)`.
     OtherSpreadGroup(String),
-    /// The cluster matches only an overflow affinity, and earlier clusters have enough room.
+    /// The cluster matches only an overflow affinity, and earlier clusters have enough capacity.
     OverflowNotNeeded,
     /// A workload of the same affinity group does not run on the cluster.
     LacksPeer {
@@ -74,7 +74,7 @@ impl Omitted {
             Self::LacksPeer { .. } => "did not match the workload affinity",
             Self::RunsPeer { .. } => "did not match the workload anti-affinity",
             Self::NoWeight => "had no weight",
-            Self::NoRoom => "had no room",
+            Self::NoCapacity => "had no capacity",
             Self::NoShare => "got no share",
             Self::NotNeeded { .. } | Self::OverflowNotNeeded => "not needed",
             Self::SpreadEnough | Self::OtherSpreadGroup(_) => "beyond the spread constraint",
@@ -111,7 +111,7 @@ impl fmt::Display for Omitted {
                 write!(f, "it runs {peer} of the anti-affinity group {group}")
             }
             Self::NoWeight => f.write_str("the policy's weights give it no replicas"),
-            Self::NoRoom => f.write_str("it has no room for a replica"),
+            Self::NoCapacity => f.write_str("it has no capacity for a replica"),
             Self::NoShare => f.write_str("the other clusters got all replicas"),
             Self::NotNeeded { by_capacity: false } => f.write_str(
                 "the other clusters already run all replicas; they are divided again when the \
@@ -126,7 +126,7 @@ impl fmt::Display for Omitted {
                 write!(f, "the policy's spread constraints did not choose its {group}")
             }
             Self::OverflowNotNeeded => {
-                f.write_str("it is an overflow cluster, and earlier clusters have enough room")
+                f.write_str("it is an overflow cluster, and earlier clusters have enough capacity")
             }
             Self::SpreadEnough => {
                 f.write_str("the policy's spread constraint allows fewer clusters")

@@ -195,7 +195,7 @@ fn workloads_leave_a_dead_cluster_and_never_run_twice() {
         assert!(status.contains(args), "{args} is not in\n{status}");
     }
 
-    fleet.wires[0].mend();
+    fleet.wires[0].repair();
     hub.wait(&condition("member2", "Ready"), "ClusterReady");
     for name in ["web", "one"] {
         hub.member("member2").wait_gone(&["get", "deploy", name, "-n", "shop"]);
@@ -253,7 +253,7 @@ fn loss_of_most_clusters_moves_nothing_without_approval() {
     fleet.wait_places("web-deployment", "member1=6");
 
     for wire in &fleet.wires {
-        wire.mend();
+        wire.repair();
     }
     for name in ["member2", "member3"] {
         hub.wait(&condition(name, "Ready"), "ClusterReady");
@@ -292,7 +292,7 @@ fn isolated_hub_moves_nothing() {
     assert_eq!(fleet.places("web-deployment"), before);
 
     for wire in &fleet.wires {
-        wire.mend();
+        wire.repair();
     }
     wait_until(SOON, "no cluster is held", || {
         status().contains("0 of 3 clusters have failed, and no workload moves").then_some(())

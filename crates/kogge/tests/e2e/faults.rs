@@ -43,7 +43,7 @@ fn unreachable_member_keeps_its_workloads_and_catches_up() {
     fleet.ok(&["create", "configmap", "new", "-n", "my-project", "--from-literal=a=b"]);
     fleet.member("member1").wait(&["get", "configmap", "new", "-n", "my-project"], "new");
 
-    wire.mend();
+    wire.repair();
     fleet.wait(&ready("member2"), "ClusterReady");
     let image = ["-o", "jsonpath={.spec.template.spec.containers[0].image}"];
     fleet.member("member2").wait(&[&WEB[..], &image].concat(), "nginx:1.29");
@@ -55,7 +55,7 @@ fn unreachable_member_keeps_its_workloads_and_catches_up() {
     wire.fall_silent();
     fleet.wait(&ready("member2"), "did not answer within");
     fleet.member("member2").ok(&["delete", "service", "web", "-n", "my-project"]);
-    wire.mend();
+    wire.repair();
     fleet.wait(&ready("member2"), "ClusterReady");
     fleet.member("member2").wait(&["get", "service", "web", "-n", "my-project"], "web");
 

@@ -214,8 +214,8 @@ fn links_and_processes(fleet: &mut Fleet, cast: &Cast) {
     let mut died = [cast.killed.clone(), cast.stopped.clone()];
     died.sort();
     assert_eq!(called, died, "{:#?}", fleet.news());
-    fleet.network.mend(one_way).expect("a rule");
-    fleet.network.mend(no_udp).expect("a rule");
+    fleet.network.repair(one_way).expect("a rule");
+    fleet.network.repair(no_udp).expect("a rule");
     fleet.reconnect(&fleet.hub.host, &fleet.member(&cast.cut_off).host);
     fleet.wait_all_alive();
 }

@@ -175,7 +175,7 @@ fn direct_route_is_restored() {
     let Some(far) = FarCluster::or_skip("direct") else { return };
     far.gate.cut();
     far.wait_connected("ThroughMember");
-    far.gate.mend();
+    far.gate.repair();
     far.wait_connected("Direct");
     far.scale(1);
     far.member.kubectl.wait(&far.deployment(), "1/1");

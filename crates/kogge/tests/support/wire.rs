@@ -59,7 +59,7 @@ impl Wire {
         self.state.store(SILENT, Ordering::SeqCst);
     }
 
-    pub fn mend(&self) {
+    pub fn repair(&self) {
         self.state.store(OPEN, Ordering::SeqCst);
     }
 }

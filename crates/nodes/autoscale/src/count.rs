@@ -1,4 +1,4 @@
-//! Counts the nodes and pods that matter to an autoscaler, and the room for further pods.
+//! Counts the nodes and pods that matter to an autoscaler, and the capacity for further pods.
 
 use crate::plan::{DRAINING_ANNOTATION, Group, Observed};
 use kogge_model::{
@@ -70,15 +70,15 @@ pub fn is_draining(node: &Node) -> bool {
 }
 
 /// Returns how many pods with the requests `average` fit on the nodes if these are empty.
-pub(crate) fn total_room<'a>(
+pub(crate) fn pod_capacity<'a>(
     nodes: impl IntoIterator<Item = &'a Node>,
     average: &Resources,
 ) -> usize {
-    nodes.into_iter().map(|n| room_of(n, average)).fold(0, usize::saturating_add)
+    nodes.into_iter().map(|n| capacity_of(n, average)).fold(0, usize::saturating_add)
 }
 
 /// Returns how many such pods fit on one empty node.
-pub(crate) fn room_of(node: &Node, average: &Resources) -> usize {
+pub(crate) fn capacity_of(node: &Node, average: &Resources) -> usize {
     let mut all = node.allocatable.clone();
     if all.get(&ResourceName::Pods) == 0 {
         // A template without a capacity for pods has no limit.

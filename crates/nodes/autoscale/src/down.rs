@@ -1,7 +1,7 @@
 //! Finds unneeded nodes, and drains and removes one at a time.
 
 use crate::count::{
-    Counted, group_of, is_being_deleted, is_draining, pending, selects, total_room,
+    Counted, group_of, is_being_deleted, is_draining, pending, pod_capacity, selects,
 };
 use crate::plan::{Effect, Observed, Plan};
 use jiff::SignedDuration;
@@ -90,8 +90,8 @@ pub(crate) fn unneeded(observed: &Observed, counted: &Counted, node: &Node) -> R
             "the cluster has no more than minAvailable nodes".to_owned(),
         );
     }
-    if total_room(others(), &counted.average) < observed.spec.min_pods {
-        let text = "the other nodes have no room for minPods pods".to_owned();
+    if pod_capacity(others(), &counted.average) < observed.spec.min_pods {
+        let text = "the other nodes have no capacity for minPods pods".to_owned();
         return kept("MinPodsRoom", text);
     }
     if node.annotations.get(SCALE_DOWN_DISABLED).is_some_and(|v| v == "true") {

@@ -16,7 +16,7 @@ pub struct Spec {
     pub min_available: usize,
     /// `None` means no limit.
     pub max_available: Option<usize>,
-    /// The cluster always keeps room for this many pods.
+    /// The cluster always keeps capacity for this many pods.
     pub min_pods: usize,
     /// While the cluster has more pods than this, pending ones get no nodes.
     pub max_pods: Option<usize>,

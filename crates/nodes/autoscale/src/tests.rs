@@ -118,7 +118,7 @@ fn nodes_are_added_for_the_minimum_and_for_pending_pods() {
 }
 
 #[test]
-fn cluster_keeps_room_for_min_pods() {
+fn cluster_keeps_capacity_for_min_pods() {
     let mut observed = world(1, 0, 1, 1, 10, 10);
     // 8 pods of 128 MiB fit on a node of 1 GiB.
     observed.spec.min_pods = 17;

@@ -1,6 +1,6 @@
-//! Adds nodes for `minAvailable`, for the room of `minPods`, and for pending pods.
+//! Adds nodes for `minAvailable`, for the capacity of `minPods`, and for pending pods.
 
-use crate::count::{Counted, pending, room_of, selects, total_room};
+use crate::count::{Counted, capacity_of, pending, pod_capacity, selects};
 use crate::plan::{Effect, Group, Observed, Plan};
 use kogge_api::reason;
 use kogge_model::Pod;
@@ -11,11 +11,11 @@ use std::sync::Arc;
 /// Adds the missing nodes to the plan, from the cheapest group first. Returns their number.
 pub(crate) fn scale_up(observed: &Observed, counted: &Counted, plan: &mut Plan) -> usize {
     let current = counted.nodes.len();
-    let mut room =
+    let mut allowed =
         observed.spec.max_available.map_or(usize::MAX, |max| max.saturating_sub(current));
     let mut nodes_lacking = observed.spec.min_available.saturating_sub(current);
     let mut pods_lacking =
-        observed.spec.min_pods.saturating_sub(total_room(&counted.nodes, &counted.average));
+        observed.spec.min_pods.saturating_sub(pod_capacity(&counted.nodes, &counted.average));
     let over = observed.spec.max_pods.filter(|max| counted.pods > *max);
     if let Some(max) = over {
         // Without the number of pods, the message stays the same and is reported once.
@@ -29,9 +29,9 @@ pub(crate) fn scale_up(observed: &Observed, counted: &Counted, plan: &mut Plan) 
     let mut packed = pack(&waiting, snapshot, None, 0);
     let mut added = 0;
     for g in available_groups(observed) {
-        let limit = g.max.saturating_sub(g.target).min(room);
+        let limit = g.max.saturating_sub(g.target).min(allowed);
         packed = pack(&packed.remaining, packed.snapshot, Some(&g.template), limit);
-        let each = room_of(&g.template, &counted.average);
+        let each = capacity_of(&g.template, &counted.average);
         let for_pods = if each == 0 { 0 } else { pods_lacking.div_ceil(each) };
         let by = packed.nodes.max(nodes_lacking).max(for_pods).min(limit);
         if by > 0 {
@@ -39,14 +39,14 @@ pub(crate) fn scale_up(observed: &Observed, counted: &Counted, plan: &mut Plan) 
             plan.reasons.push(("TriggeredScaleUp", format!("node group {} grows by {by}", g.name)));
         }
         added += by;
-        room -= by;
+        allowed -= by;
         nodes_lacking = nodes_lacking.saturating_sub(by);
         pods_lacking = pods_lacking.saturating_sub(by.saturating_mul(each));
     }
     if 0 < nodes_lacking {
         let fewest = observed.spec.min_available;
         let text =
-            format!("minAvailable {fewest} is not reached: {}", growth_limit(observed, room));
+            format!("minAvailable {fewest} is not reached: {}", growth_limit(observed, allowed));
         plan.reasons.push((reason::MIN_AVAILABLE_NOT_REACHED, text));
     }
     plan.served = if over.is_some() { Vec::new() } else { served(observed, &packed.remaining) };
@@ -92,8 +92,8 @@ fn selected_groups(observed: &Observed) -> impl Iterator<Item = &Group> {
 }
 
 /// Returns why no more nodes are added. The text has no changing numbers, so it is reported once.
-fn growth_limit(observed: &Observed, room: usize) -> String {
-    if let (0, Some(most)) = (room, observed.spec.max_available) {
+fn growth_limit(observed: &Observed, allowed: usize) -> String {
+    if let (0, Some(most)) = (allowed, observed.spec.max_available) {
         return format!("maxAvailable is {most}");
     }
     if observed.groups.is_empty() {

@@ -193,15 +193,15 @@ pub fn choose(pod: &Pod, snapshot: &Snapshot) -> Option<usize> {
         let share =
             |free: i64, all: i64, ask: i64| i128::from(free - ask) * 1000 / i128::from(all.max(1));
         let (free, all, ask) = (&info.free, &info.node.allocatable, &pod.spec.requests);
-        let room = share(free.milli_cpu(), all.milli_cpu(), ask.milli_cpu())
+        let capacity = share(free.milli_cpu(), all.milli_cpu(), ask.milli_cpu())
             + share(free.memory(), all.memory(), ask.memory());
-        (kin, -room, info.node.name.clone())
+        (kin, -capacity, info.node.name.clone())
     })
 }
 
 /// Returns how many more copies of `pod` fit, summed over all nodes. Each node is checked alone, so
 /// copies on other nodes do not count for spreading.
-pub fn room(pod: &Pod, snapshot: &Snapshot) -> i64 {
+pub fn capacity(pod: &Pod, snapshot: &Snapshot) -> i64 {
     let able = (0..snapshot.nodes.len()).filter(|at| fits(pod, snapshot, *at).is_ok());
     let one_per_node = !pod.spec.host_ports.is_empty()
         || pod

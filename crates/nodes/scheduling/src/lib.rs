@@ -15,6 +15,6 @@ mod fit;
 mod pack;
 mod snapshot;
 
-pub use fit::{Reason, choose, fits, room, summary};
+pub use fit::{Reason, capacity, choose, fits, summary};
 pub use pack::{Group, Packing, group, pack};
 pub use snapshot::{NodeInfo, Snapshot};

@@ -102,8 +102,9 @@ fn size(pod: &Pod, node: &Node) -> i128 {
 /// affect each other are placed in one step.
 fn fill(snapshot: &mut Snapshot, at: usize, pod: &Arc<Pod>, want: usize) -> usize {
     let spec = &pod.spec;
-    let room = usize::try_from(snapshot.nodes[at].free.capacity_for(&spec.requests)).unwrap_or(0);
-    if want == 0 || room == 0 || fits(pod, snapshot, at).is_err() {
+    let capacity =
+        usize::try_from(snapshot.nodes[at].free.capacity_for(&spec.requests)).unwrap_or(0);
+    if want == 0 || capacity == 0 || fits(pod, snapshot, at).is_err() {
         return 0;
     }
     let are_independent = spec.host_ports.is_empty()
@@ -111,7 +112,7 @@ fn fill(snapshot: &mut Snapshot, at: usize, pod: &Arc<Pod>, want: usize) -> usiz
         && spec.pod_anti_affinity.is_empty()
         && spec.spread.is_empty();
     if are_independent {
-        let n = want.min(room);
+        let n = want.min(capacity);
         let info: &mut NodeInfo = Arc::make_mut(&mut snapshot.nodes[at]);
         info.free.subtract(&spec.requests.times(i64::try_from(n).unwrap_or(i64::MAX)));
         info.pods.extend(std::iter::repeat_n(pod.clone(), n));
@@ -160,6 +161,6 @@ mod tests {
         assert_eq!((packing.nodes, packing.placed, packing.remaining.len()), (1, 1, 1));
         let one = Snapshot::new(vec![node()], &[]);
         assert_eq!(crate::summary(&pods[0], &one), "0/1 nodes are available: 1 Insufficient cpu.");
-        assert_eq!(crate::room(&pods[1], &one), 2);
+        assert_eq!(crate::capacity(&pods[1], &one), 2);
     }
 }

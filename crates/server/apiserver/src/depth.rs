@@ -1,7 +1,7 @@
 //! Limits the nesting of stored objects.
 //!
 //! Programs process objects recursively, and JSON parsers, including kogge's, stop at 128 levels.
-//! The limit leaves room for the levels that a list or a watch event adds. The deepest public
+//! The limit leaves space for the levels that a list or a watch event adds. The deepest public
 //! CustomResourceDefinitions (Argo Workflows) have 37 levels.
 
 use serde_json::{Map, Value, value::RawValue};
@@ -42,8 +42,8 @@ pub(crate) fn fault(object: &Value) -> Option<Cause> {
                 .into_iter()
                 .map(|(key, it)| (format!("metadata.{key}"), it, LIMIT + MANAGED_FIELDS_LEVELS)),
         );
-    let mut faults = checked.filter_map(|(start, value, room)| {
-        let steps = below(value, room)?;
+    let mut faults = checked.filter_map(|(start, value, levels_left)| {
+        let steps = below(value, levels_left)?;
         Some(cause(steps, &start))
     });
     faults.next()

@@ -1,4 +1,4 @@
-{{/* The name of all objects. It leaves room for their suffixes. */}}
+{{/* The name of all objects. It leaves space for their suffixes. */}}
 {{- define "kogge-agent.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name) -}}
 {{- default $name .Values.fullnameOverride | trunc 52 | trimSuffix "-" -}}

@@ -33,7 +33,7 @@ pub struct ClusterAutoscalerSpec {
     /// With `None` only the node groups limit it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_available: Option<u32>,
-    /// Each cluster keeps room for this many pods.
+    /// Each cluster keeps capacity for this many pods.
     #[schema(default(0))]
     pub min_pods: u32,
     /// While a cluster has more pods than this, pending ones get no nodes.

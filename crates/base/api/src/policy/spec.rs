@@ -271,7 +271,7 @@ pub enum Strategy<'a> {
     Duplicated,
     /// By fixed weights. With an empty list all clusters count alike.
     Static(&'a [StaticWeight]),
-    /// In proportion to free room.
+    /// In proportion to free capacity.
     Dynamic,
     /// On as few clusters as possible.
     Aggregated,
@@ -294,7 +294,7 @@ impl Placement {
         self.strategy() != Strategy::Duplicated
     }
 
-    pub fn is_divided_by_room(&self) -> bool {
+    pub fn is_divided_by_capacity(&self) -> bool {
         matches!(self.strategy(), Strategy::Dynamic | Strategy::Aggregated)
     }
 }

@@ -47,7 +47,7 @@ pub struct BindingSpec {
     /// Abort or Overwrite, if the object exists on a cluster and is not managed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub conflict_resolution: String,
-    /// Time of the last request to place it anew.
+    /// Time of the last request to place it again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reschedule_triggered_at: Option<Timestamp>,
     /// Moves off failed clusters.
@@ -280,7 +280,7 @@ pub(super) fn row(
         has_status: true,
         read_only: true,
         schema: root(
-            "Clusters of one object, and their reports about it. Written by the hub.",
+            "Records where an object is placed, and its status on each cluster. Written by the hub.",
             [("spec", BindingSpec::schema()), ("status", BindingStatus::schema())],
         )
         .required(&["spec"])

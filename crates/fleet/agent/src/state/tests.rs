@@ -167,7 +167,7 @@ async fn an_accepted_deletion_is_not_repeated() {
 }
 
 #[tokio::test]
-async fn the_deletion_guard_counts_anew_after_each_deletion() {
+async fn the_deletion_guard_counts_again_after_each_deletion() {
     let mut state = state(client(), BTreeSet::new());
     let named = |n: usize| {
         let mut object = owned(5);

@@ -14,14 +14,14 @@ pub(super) fn unmet_spread(too_few: TooFew, needed: Option<u64>) -> (Reason, Str
         format!("the spread constraint needs {want} {things}, {have} {is} available")
     };
     let why = match too_few {
-        TooFew::Room { want, have } => {
-            return (Reason::Unschedulable, too_little_room(want, "", have));
+        TooFew::Capacity { want, have } => {
+            return (Reason::Unschedulable, too_little_capacity(want, "", have));
         }
         TooFew::Clusters { want, have } => needs(want, "clusters", have),
         TooFew::Groups { key, want, have } => needs(want, &format!("values of {key}"), have),
         TooFew::Combinations => {
-            let room = if needed.is_some() { " and has room for the replicas" } else { "" };
-            format!("no set of clusters meets all spread constraints{room}")
+            let free = if needed.is_some() { " and has capacity for the replicas" } else { "" };
+            format!("no set of clusters meets all spread constraints{free}")
         }
         TooFew::Steps => "the spread constraints have too many combinations to check; remove a \
                           constraint or select fewer clusters"
@@ -30,10 +30,10 @@ pub(super) fn unmet_spread(too_few: TooFew, needed: Option<u64>) -> (Reason, Str
     (Reason::NoClusterFit, why)
 }
 
-/// Returns `2 more replicas do not fit: the clusters have room for 1`.
-pub(super) fn too_little_room(wanted: u64, more: &str, room: u64) -> String {
+/// Returns `2 more replicas do not fit: the clusters have capacity for 1`.
+pub(super) fn too_little_capacity(wanted: u64, more: &str, free: u64) -> String {
     let replicas = if wanted == 1 { "replica does" } else { "replicas do" };
-    format!("{wanted} {more}{replicas} not fit: the clusters have room for {room}")
+    format!("{wanted} {more}{replicas} not fit: the clusters have capacity for {free}")
 }
 
 /// `0/3 clusters are available: 2 did not match the cluster affinity, 1 not ready`

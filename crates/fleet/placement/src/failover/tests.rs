@@ -69,7 +69,7 @@ fn unhealthy_for(seconds: i64) -> Placed {
     }
 }
 
-/// Plans moves at noon, with room on every other cluster.
+/// Plans moves at noon, with capacity on every other cluster.
 fn plan_at_noon(fleet: &Fleet, placed: &[Placed]) -> Moves {
     plan(NOON, fleet, placed, &[], &|_, _| Ok(()), &Settings::default())
 }

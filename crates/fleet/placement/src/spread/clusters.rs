@@ -12,7 +12,7 @@ pub(crate) struct Candidate<'a> {
     /// 0 for the group's own affinity, 1 for its first overflow affinity, and so on.
     pub tier: usize,
     /// The number of further replicas that the cluster can take.
-    pub room: u64,
+    pub free: u64,
     /// The replicas of the last decision. `None` if the template is new on the cluster.
     pub previous_replicas: Option<u64>,
 }
@@ -20,7 +20,7 @@ pub(crate) struct Candidate<'a> {
 impl Candidate<'_> {
     /// The number of replicas that the cluster can run in all.
     pub fn capacity(&self) -> u64 {
-        self.room + self.previous_replicas.unwrap_or(0)
+        self.free + self.previous_replicas.unwrap_or(0)
     }
 }
 
@@ -39,7 +39,7 @@ pub(crate) enum TooFew {
         want: usize,
         have: usize,
     },
-    Room {
+    Capacity {
         want: u64,
         have: u64,
     },
@@ -73,13 +73,13 @@ pub(super) fn select<'a>(
         if constraint.max_groups == 0 { sorted.len() } else { constraint.max_groups as usize };
     let (taken, rest) = sorted.split_at(most.min(sorted.len()));
     match needed {
-        Some(needed) => make_room(taken.to_vec(), rest.to_vec(), needed),
+        Some(needed) => add_capacity(taken.to_vec(), rest.to_vec(), needed),
         None => Ok(taken.to_vec()),
     }
 }
 
 /// Replaces chosen clusters by larger ones until the replicas fit, the least preferred first.
-fn make_room<'a>(
+fn add_capacity<'a>(
     mut taken: Vec<Candidate<'a>>,
     mut rest: Vec<Candidate<'a>>,
     needed: u64,
@@ -96,7 +96,7 @@ fn make_room<'a>(
         }
     }
     let have = sum(&taken);
-    if have < needed { Err(TooFew::Room { want: needed, have }) } else { Ok(taken) }
+    if have < needed { Err(TooFew::Capacity { want: needed, have }) } else { Ok(taken) }
 }
 
 #[cfg(test)]
@@ -104,17 +104,17 @@ mod tests {
     use super::*;
 
     #[track_caller]
-    fn check(min: u32, max: u32, rooms: &[(&str, u64)], needed: Option<u64>, want: &str) {
+    fn check(min: u32, max: u32, capacities: &[(&str, u64)], needed: Option<u64>, want: &str) {
         let constraint =
             SpreadConstraint { min_groups: min, max_groups: max, ..SpreadConstraint::default() };
         let cluster = &Cluster::default();
-        let mut candidates: Vec<Candidate<'_>> = rooms
+        let mut candidates: Vec<Candidate<'_>> = capacities
             .iter()
-            .map(|(name, room)| Candidate {
+            .map(|(name, free)| Candidate {
                 name,
                 cluster,
                 tier: 0,
-                room: *room,
+                free: *free,
                 previous_replicas: None,
             })
             .collect();
@@ -128,22 +128,22 @@ mod tests {
 
     #[test]
     fn constraint_bounds_the_number_of_clusters() {
-        let rooms = [("a", 1), ("b", 5), ("c", 3)];
-        check(0, 0, &rooms, Some(9), "b c a");
-        check(0, 2, &rooms, Some(8), "b c");
-        check(0, 1, &rooms, None, "b");
-        check(0, 2, &rooms, Some(9), "Room { want: 9, have: 8 }");
-        check(4, 5, &rooms, None, "Clusters { want: 4, have: 3 }");
+        let capacities = [("a", 1), ("b", 5), ("c", 3)];
+        check(0, 0, &capacities, Some(9), "b c a");
+        check(0, 2, &capacities, Some(8), "b c");
+        check(0, 1, &capacities, None, "b");
+        check(0, 2, &capacities, Some(9), "Capacity { want: 9, have: 8 }");
+        check(4, 5, &capacities, None, "Clusters { want: 4, have: 3 }");
     }
 
     #[test]
     fn larger_cluster_replaces_the_least_preferred_one() {
         let cluster = &Cluster::default();
-        let at = |name, room, previous_replicas| Candidate {
+        let at = |name, free, previous_replicas| Candidate {
             name,
             cluster,
             tier: 0,
-            room,
+            free,
             previous_replicas,
         };
         let mut all = [at("old", 0, Some(1)), at("older", 0, Some(2)), at("new", 9, None)];

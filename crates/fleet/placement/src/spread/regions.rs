@@ -71,16 +71,16 @@ mod tests {
 
     /// The first `running` clusters run the template. Two regions are required.
     #[track_caller]
-    fn check((replicas, is_divided): (u64, bool), rooms: &[u64], running: usize, want: u64) {
+    fn check((replicas, is_divided): (u64, bool), capacities: &[u64], running: usize, want: u64) {
         let cluster = &Cluster::default();
-        let candidate = |(i, &room)| Candidate {
+        let candidate = |(i, &free)| Candidate {
             name: "",
             cluster,
             tier: 0,
-            room,
+            free,
             previous_replicas: (i < running).then_some(0),
         };
-        let candidates: Vec<_> = rooms.iter().enumerate().map(candidate).collect();
+        let candidates: Vec<_> = capacities.iter().enumerate().map(candidate).collect();
         let two = Bounds { min: 2, max: 2 };
         assert_eq!(
             score(&candidates, &Demand { regions: two, clusters: two, replicas, is_divided }),
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn duplicated_score_counts_clusters_with_room_for_all_replicas() {
+    fn duplicated_score_counts_clusters_with_capacity_for_all_replicas() {
         check((20, false), &[30; 5], 2, 5_040);
         check((20, false), &[30, 30, 30, 10, 10], 5, 3_100);
         check((20, false), &[30, 30, 30, 10, 10], 2, 3_066);
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn divided_score_counts_room_up_to_the_share_of_a_region() {
+    fn divided_score_counts_capacity_up_to_the_share_of_a_region() {
         check((100, true), &[30, 30, 30, 10, 10], 2, 50_100);
         check((100, true), &[100; 5], 0, 50_000);
         check((100, true), &[10, 10, 10, 10, 5], 2, 45_040);

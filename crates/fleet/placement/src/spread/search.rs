@@ -111,13 +111,13 @@ impl<'s, 'a> Search<'s, 'a> {
     /// Adds `open` candidates until all minimums are met. Adds none if that is impossible.
     fn meet_minimums(&mut self, mut open: Vec<usize>) -> Result<bool, TooFew> {
         let capacity = self.chosen.iter().map(|&it| self.sorted[it].capacity()).sum();
-        let missing_room = self.needed.saturating_sub(capacity);
+        let missing_capacity = self.needed.saturating_sub(capacity);
         let unmet = self.topologies.iter().position(|it| it.used < it.bounds.min);
-        if unmet.is_none() && missing_room == 0 && self.clusters.min <= self.chosen.len() {
+        if unmet.is_none() && missing_capacity == 0 && self.clusters.min <= self.chosen.len() {
             return Ok(true);
         }
         open.retain(|&it| self.may_add(it));
-        while self.may_reach(&open, missing_room) {
+        while self.may_reach(&open, missing_capacity) {
             let steps = open.len() * self.topologies.len();
             self.steps_left = self.steps_left.checked_sub(steps).ok_or(TooFew::Steps)?;
             let helps = |&it: &usize| {
@@ -141,9 +141,9 @@ impl<'s, 'a> Search<'s, 'a> {
     }
 
     /// Whether the `open` candidates can meet each minimum, taken alone.
-    fn may_reach(&self, open: &[usize], missing_room: u64) -> bool {
+    fn may_reach(&self, open: &[usize], missing_capacity: u64) -> bool {
         let slots = open.len().min(self.clusters.max - self.chosen.len());
-        let most_room = || {
+        let most_capacity = || {
             let mut capacities: Vec<u64> =
                 open.iter().map(|&it| self.sorted[it].capacity()).collect();
             capacities.sort_by_key(|it| Reverse(*it));
@@ -152,17 +152,17 @@ impl<'s, 'a> Search<'s, 'a> {
         let missing = self.clusters.min.saturating_sub(self.chosen.len());
         let may_hold = |usage: &Usage| {
             usage.may_hold(open, missing as u64, |_| 1)
-                && usage.may_hold(open, missing_room, |at| self.sorted[at].capacity())
+                && usage.may_hold(open, missing_capacity, |at| self.sorted[at].capacity())
         };
         missing <= slots
             && self.topologies.iter().all(|it| it.may_reach(open, slots) && may_hold(it))
-            && (missing_room == 0 || missing_room <= most_room())
+            && (missing_capacity == 0 || missing_capacity <= most_capacity())
     }
 
     /// Whether a candidate would lead to the same dead end as `tried`.
     fn is_no_better(&self, candidate: usize, tried: usize) -> bool {
-        let room = |it: usize| self.sorted[it].capacity().min(self.needed);
-        room(candidate) <= room(tried)
+        let free = |it: usize| self.sorted[it].capacity().min(self.needed);
+        free(candidate) <= free(tried)
             && self.topologies.iter().all(|it| it.groups[candidate] == it.groups[tried])
     }
 

@@ -75,7 +75,7 @@ pub fn refusal(message: &str) -> &str {
     message.split_once(" is forbidden: ").map_or(message, |it| it.1)
 }
 
-/// Cuts off the scheduler's attempts to make room, which repeat the reasons.
+/// Cuts off the scheduler's attempts to make space, which repeat the reasons.
 pub fn filter_results(message: &str) -> &str {
     let attempts = [" no new claims", " still not schedulable", " preemption:"];
     &message[..attempts.iter().filter_map(|it| message.find(it)).min().unwrap_or(message.len())]

@@ -65,7 +65,7 @@ fn replicas_overflow_from_a_full_cluster() {
     let nodes = |cluster| hub.member(cluster).line("get nodes -o name").ok().lines().count();
     // The hub counts the autoscaler's nodes as room until the agents report again.
     hub.line("-n shop scale deploy/web --replicas=1000").ok();
-    shop.reports(&format!("have room for {},", nodes("member1") + nodes("member2")));
+    shop.reports(&format!("have capacity for {},", nodes("member1") + nodes("member2")));
     hub.line(&format!("-n shop scale deploy/web --replicas={}", nodes("member1") + 1)).ok();
     shop.runs("member2", 1);
     hub.line("-n shop rollout status deploy/web --timeout=1m").ok();

@@ -103,7 +103,7 @@ fn endpoints_survive_restarts_and_leave_with_a_dead_cluster() {
     hub.kubectl.line("annotate cluster member1 kogge.dev/dead-after=1s").ok();
     two.shows("-n shop get endpointslices -o jsonpath={.items}", "[]");
     hub.kubectl.shows("-n shop get serviceimports", "member1 is dead");
-    wire.mend();
+    wire.repair();
     wait_copied("shop", one, two, 2);
 }
 

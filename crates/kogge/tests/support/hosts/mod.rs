@@ -177,7 +177,7 @@ impl Fleet {
 
     pub fn reconnect(&self, a: &Host, b: &Host) {
         for (from, to) in [(a, b), (b, a)] {
-            self.network.mend(Fault::OneWay(from.address(), to.address())).unwrap();
+            self.network.repair(Fault::OneWay(from.address(), to.address())).unwrap();
         }
     }
 }

@@ -38,7 +38,7 @@ impl Gate {
     }
 
     /// Accepts new connections again. The silent ones stay silent.
-    pub fn mend(&self) {
+    pub fn repair(&self) {
         self.is_cut.send_replace(false);
     }
 }

@@ -151,7 +151,7 @@ fn webhooks_and_stored_versions() {
 }
 
 #[test]
-fn drain_needs_room_and_a_second_replica() {
+fn drain_needs_capacity_and_a_second_replica() {
     let pod = |node: &str, cpu: u8| {
         format!(
             "---\n{{apiVersion: v1, kind: Pod, metadata: {{name: {node}, ownerReferences: \

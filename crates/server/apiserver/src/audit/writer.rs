@@ -92,9 +92,9 @@ impl Writer {
         let bytes = line.len();
         let before = self.shared.waiting_bytes.fetch_add(bytes, Relaxed);
         // An empty queue accepts a line of any size.
-        let has_room = before == 0 || before + bytes <= MAX_QUEUED_BYTES;
+        let has_space = before == 0 || before + bytes <= MAX_QUEUED_BYTES;
         let send = locks::lock(&self.send);
-        if !has_room || send.as_ref().is_none_or(|it| it.try_send(line).is_err()) {
+        if !has_space || send.as_ref().is_none_or(|it| it.try_send(line).is_err()) {
             self.shared.waiting_bytes.fetch_sub(bytes, Relaxed);
             self.shared.all_lost.fetch_add(1, Relaxed);
             if self.shared.lost.fetch_add(1, Relaxed) == 0 {

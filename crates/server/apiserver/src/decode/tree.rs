@@ -17,7 +17,7 @@ const MAX_PATH: usize = 60;
 pub struct Tree<'a> {
     path: Path<'a>,
     /// The number of further levels of maps and lists that are allowed.
-    room: usize,
+    levels_left: usize,
     duplicates: &'a RefCell<Vec<String>>,
 }
 
@@ -43,12 +43,12 @@ impl fmt::Display for Path<'_> {
 
 impl<'a> Tree<'a> {
     pub fn new(duplicates: &'a RefCell<Vec<String>>) -> Self {
-        Self { path: Path::Root, room: depth::REQUEST_LIMIT, duplicates }
+        Self { path: Path::Root, levels_left: depth::REQUEST_LIMIT, duplicates }
     }
 
     /// Starts a map or list. Returns the number of levels that are allowed in it.
     fn begin<E: Error>(&self) -> Result<usize, E> {
-        self.room.checked_sub(1).ok_or_else(|| {
+        self.levels_left.checked_sub(1).ok_or_else(|| {
             let path: String = self.path.to_string().chars().take(MAX_PATH).collect();
             let limit = depth::LIMIT;
             E::custom(format!("{path}...: an object may be at most {limit} levels deep"))
@@ -109,11 +109,15 @@ impl<'de> Visitor<'de> for Tree<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
-        let room = self.begin()?;
+        let levels_left = self.begin()?;
         let mut list = Vec::new();
         loop {
             let path = Path::Index(&self.path, list.len());
-            match access.next_element_seed(Tree { path, room, duplicates: self.duplicates })? {
+            match access.next_element_seed(Tree {
+                path,
+                levels_left,
+                duplicates: self.duplicates,
+            })? {
                 Some(value) => list.push(value),
                 None => return Ok(Value::Array(list)),
             }
@@ -121,11 +125,12 @@ impl<'de> Visitor<'de> for Tree<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
-        let room = self.begin()?;
+        let levels_left = self.begin()?;
         let mut map = Map::new();
         while let Some(key) = access.next_key::<String>()? {
             let path = Path::Key(&self.path, &key);
-            let value = access.next_value_seed(Tree { path, room, duplicates: self.duplicates })?;
+            let value =
+                access.next_value_seed(Tree { path, levels_left, duplicates: self.duplicates })?;
             if map.contains_key(&key) {
                 let mut known = self.duplicates.borrow_mut();
                 if known.len() < MAX_DUPLICATES {

@@ -22,7 +22,7 @@ pub(super) enum GroupError {
 }
 
 impl GroupError {
-    /// Returns `None` for errors that only a change of the group can mend.
+    /// Returns `None` for errors that only a change of the group can fix.
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Template { .. } | Self::Request(Error { fault: Fault::Invalid(_), .. }) => None,

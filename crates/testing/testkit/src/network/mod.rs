@@ -131,7 +131,7 @@ impl Network {
     }
 
     /// Ends a fault.
-    pub fn mend(&self, fault: Fault) -> io::Result<()> {
+    pub fn repair(&self, fault: Fault) -> io::Result<()> {
         self.rules("del", fault)
     }
 
@@ -254,16 +254,16 @@ mod tests {
         {
             network.block(fault).unwrap();
             assert!(!reaches(&a, at(&b)), "{fault:?}");
-            network.mend(fault).unwrap();
+            network.repair(fault).unwrap();
         }
         network.block(Fault::OneWay(b.address(), a.address())).unwrap();
         udp_in(&a, &b, None);
         assert_eq!(udp(&b, &a, None), None);
-        network.mend(Fault::OneWay(b.address(), a.address())).unwrap();
+        network.repair(Fault::OneWay(b.address(), a.address())).unwrap();
         network.block(Fault::Udp(a.address())).unwrap();
         assert!(reaches(&a, at(&b)));
         assert_eq!((udp(&a, &b, None), udp(&b, &a, None)), (None, None));
-        network.mend(Fault::Udp(a.address())).unwrap();
+        network.repair(Fault::Udp(a.address())).unwrap();
         udp_in(&b, &a, None);
     }
 

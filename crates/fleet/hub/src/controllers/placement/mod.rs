@@ -258,8 +258,8 @@ pub(crate) fn observe_with(
     };
     let quota = policies.quotas().room(key);
     let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
-    let needs_room = sole_policy.is_none_or(|it| changes::needs_room(&it.spec.placement));
-    let counted = clusters.iter().filter(|_| needs_room);
+    let needs_capacity = sole_policy.is_none_or(|it| changes::needs_capacity(&it.spec.placement));
+    let counted = clusters.iter().filter(|_| needs_capacity);
     let available_replicas = counted.map(|it| (it.name.clone(), available(it))).collect();
     let peers = policies.peers.of(&key.namespace);
     Observed { template, policy, quota, passed_over, clusters, available_replicas, binding, peers }

@@ -7,7 +7,7 @@ use kogge_engine::{bindings, cache::without_status};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{
     Cluster, Decision, Mode, Policy, Reason, Request, Target,
-    changes::{has_same_rules, needs_room},
+    changes::{has_same_rules, needs_capacity},
     decide as plan_placement,
     filter::Omitted,
     workload_affinity::Peer,
@@ -192,7 +192,7 @@ fn plan(
         template: &planned,
         placement: earlier.as_ref().unwrap_or(placement),
         clusters,
-        room: &|it| seen.available_replicas.get(&it.name).copied().unwrap_or(u32::MAX),
+        free: &|it| seen.available_replicas.get(&it.name).copied().unwrap_or(u32::MAX),
         previous: &previous,
         previous_group: group(binding),
         mode,
@@ -214,7 +214,7 @@ fn plan(
 fn counts_as_replica(template: &Value, placement: &Placement, mode: Mode, copies: usize) -> bool {
     let has_earlier_copies = mode == Mode::SameRules && 1 < copies;
     kogge_sync::pod::is_pod(template)
-        && if placement.is_divided() { !has_earlier_copies } else { needs_room(placement) }
+        && if placement.is_divided() { !has_earlier_copies } else { needs_capacity(placement) }
 }
 
 fn peers<'a>(seen: &'a Observed, template: &Value, placement: &Placement) -> Vec<&'a Peer> {

@@ -29,7 +29,7 @@ fn has_newer_fields(placement: &Placement) -> bool {
 /// The `maxGroups` of a constraint without a field and a label. Earlier releases failed on it.
 fn unnamed_limit(placement: &Placement) -> Option<usize> {
     let it = placement.spread_constraints.iter().find(|it| it.is_by_cluster())?;
-    let is_static = placement.is_divided() && !placement.is_divided_by_room();
+    let is_static = placement.is_divided() && !placement.is_divided_by_capacity();
     let applies = it.spread_by_field.is_empty() && 0 < it.max_groups && !is_static;
     applies.then_some(it.max_groups as usize)
 }

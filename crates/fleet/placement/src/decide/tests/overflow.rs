@@ -18,7 +18,7 @@ fn tiers_fill_in_order() {
     tiers(dynamic(), [2, 10, 0]).had(&[("a", 3)]).check(8, "a=5 b=3");
     tiers(aggregated(), [2, 2, 99]).check(5, "a=2 b=2 c=1");
     let omitted = tiers(dynamic(), [0, 9, 9]).decide(Some(5)).omitted;
-    assert_eq!([&omitted["a"], &omitted["c"]], [&Omitted::NoRoom, &Omitted::OverflowNotNeeded]);
+    assert_eq!([&omitted["a"], &omitted["c"]], [&Omitted::NoCapacity, &Omitted::OverflowNotNeeded]);
 }
 
 #[test]
@@ -30,7 +30,7 @@ fn replicas_return_only_after_scaling_or_a_rebalance() {
 }
 
 #[test]
-fn only_replicas_that_are_divided_by_room_overflow() {
+fn only_replicas_that_are_divided_by_capacity_overflow() {
     tiers(dynamic(), [0, 9, 9]).check(None, "a");
     tiers(json!({}), [0, 9, 9]).check(2, "a=2");
 }

@@ -18,8 +18,8 @@ fn constrained(mut placement: Value, rules: &[Rule]) -> Value {
 
 /// Each topology of a cluster has the first two letters of its name. `bare` has none.
 fn fleet(placement: Value, rules: &[Rule]) -> Case {
-    let rooms = [("bare", 99), ("cn1", 5), ("eu1", 30), ("eu2", 40), ("us1", 20), ("us2", 10)];
-    let mut case = Case::new(&constrained(placement, rules), &rooms);
+    let capacities = [("bare", 99), ("cn1", 5), ("eu1", 30), ("eu2", 40), ("us1", 20), ("us2", 10)];
+    let mut case = Case::new(&constrained(placement, rules), &capacities);
     for it in &mut case.clusters[1..] {
         it.region = it.name[..2].to_owned();
         it.provider.clone_from(&it.region);
@@ -29,12 +29,12 @@ fn fleet(placement: Value, rules: &[Rule]) -> Case {
     case
 }
 
-/// Clusters by their region, zone and room.
+/// Clusters by their region, zone and capacity.
 fn numbered(placement: Value, rules: &[Rule], clusters: &[(u32, u32, u32)]) -> Case {
     let mut case = Case::new(&constrained(placement, rules), &[]);
-    for (i, (region, zone, room)) in clusters.iter().enumerate() {
+    for (i, (region, zone, free)) in clusters.iter().enumerate() {
         let (name, region, zones) = (i.to_string(), region.to_string(), vec![zone.to_string()]);
-        case.rooms.insert(name.clone(), *room);
+        case.capacities.insert(name.clone(), *free);
         case.clusters.push(Cluster { name, region, zones, ready: true, ..Cluster::default() });
     }
     case

@@ -11,7 +11,7 @@ fn grouped(term: &str, peers: &[&str]) -> Case {
         fits_nowhere: false,
     };
     let placement = json!({"workloadAffinity": {term: {"groupByLabelKey": "app"}}});
-    Case { peers: peers.iter().map(peer).collect(), ..Case::new(&placement, &ROOMS) }
+    Case { peers: peers.iter().map(peer).collect(), ..Case::new(&placement, &CAPACITIES) }
 }
 
 #[test]

@@ -57,10 +57,10 @@ fn templates_with_volumes_move_only_with_cluster_failover() {
 fn template_without_another_cluster_is_tried_again_after_ten_seconds() {
     let fleet = assess_at_noon(&clusters_with_first_dead(3));
     let full =
-        |_: &Placed, departed: &BTreeSet<String>| Err(format!("no room without {departed:?}"));
+        |_: &Placed, departed: &BTreeSet<String>| Err(format!("no capacity without {departed:?}"));
     let got = plan(NOON, &fleet, &[placed_on(&["c0"])], &[], &full, &Settings::default());
     let message = got.report.values().next().map(ToString::to_string).unwrap();
-    assert_eq!(message, "cannot move to another cluster: no room without {\"c0\"}");
+    assert_eq!(message, "cannot move to another cluster: no capacity without {\"c0\"}");
     assert!(got.evictions.is_empty() && got.next_check == Some(NOON + 10 * SECOND));
 }
 

@@ -77,7 +77,7 @@ fn faults_of_objects_and_clusters_fire(fleet: &Fleet, prometheus: &mut Prometheu
     ]);
     prometheus.wait_data(r#"count(ALERTS{alertname="KoggeObjectsNotApplied"}) == 2"#);
     prometheus.wait_data(r#"kogge_federation_members{federation="second",state!=""} == 1"#);
-    fleet.to_agent.mend();
+    fleet.to_agent.repair();
     fleet.to_hub.cut();
     fleet.create_a_workload_without_a_policy();
     fleet.lose_member(3);

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::{
-    ProtoError, Room, WireError, scalar,
+    Budget, ProtoError, WireError, scalar,
     wire::{Reader, Wire},
 };
 use crate::schema::{Format, NamedField, Shape, Type, normalize::is_empty};
@@ -15,11 +15,11 @@ const MAX_DEPTH: usize = 128;
 pub(super) fn read(
     ty: Type,
     bytes: &[u8],
-    room: Room<'_>,
+    budget: Budget<'_>,
 ) -> Result<Map<String, Value>, ProtoError> {
-    room.count(1)?;
+    budget.count(1)?;
     let mut object = Map::new();
-    read_into(&mut object, ty, bytes, 0, room)?;
+    read_into(&mut object, ty, bytes, 0, budget)?;
     // Typed clients write all scalar fields, including those that JSON omits.
     for field in ty.fields() {
         if field.omit_empty && object.get(field.name).is_some_and(is_empty) {
@@ -36,9 +36,9 @@ fn read_into(
     ty: Type,
     bytes: &[u8],
     prefix: u32,
-    room: Room<'_>,
+    budget: Budget<'_>,
 ) -> Result<(), ProtoError> {
-    if room.depth > MAX_DEPTH {
+    if budget.depth > MAX_DEPTH {
         return Err(WireError::Depth.into());
     }
     let mut reader = Reader::new(bytes);
@@ -48,12 +48,12 @@ fn read_into(
             continue;
         };
         if let Some(field) = ty.fields().find(|it| it.path == path) {
-            value_into(object, field, wire, room).map_err(|error| at(field.name, error))?;
+            value_into(object, field, wire, budget).map_err(|error| at(field.name, error))?;
         } else if prefix < 1024
             && let Wire::Bytes(inner) = wire
             && ty.fields().any(|it| it.path >> 10 == path || it.path >> 20 == path)
         {
-            read_into(object, ty, inner, path, room.deeper())?;
+            read_into(object, ty, inner, path, budget.deeper())?;
         }
     }
     Ok(())
@@ -74,7 +74,7 @@ fn value_into(
     object: &mut Map<String, Value>,
     field: NamedField,
     wire: Wire,
-    room: Room<'_>,
+    budget: Budget<'_>,
 ) -> Result<(), ProtoError> {
     let entry = object.entry(field.name);
     let item = field.ty.item();
@@ -82,18 +82,18 @@ fn value_into(
         (Shape::List, Some(item)) => {
             let list = entry.or_insert_with(|| Value::Array(Vec::new()));
             if let Value::Array(list) = list {
-                append(list, item, wire, room)?;
+                append(list, item, wire, budget)?;
             }
         }
         (Shape::Map, Some(item)) => {
-            let (key, value) = map_entry(item, wire.bytes()?, room)?;
+            let (key, value) = map_entry(item, wire.bytes()?, budget)?;
             let map = entry.or_insert_with(|| Value::Object(Map::new()));
             if let Value::Object(map) = map {
                 map.insert(key, value);
             }
         }
         _ => {
-            let value = single(field.ty, wire, room)?;
+            let value = single(field.ty, wire, budget)?;
             // An empty timestamp message means that there is no time.
             if !value.is_null() {
                 *entry.or_insert(Value::Null) = value;
@@ -103,60 +103,65 @@ fn value_into(
     Ok(())
 }
 
-fn append(list: &mut Vec<Value>, item: Type, wire: Wire, room: Room<'_>) -> Result<(), ProtoError> {
+fn append(
+    list: &mut Vec<Value>,
+    item: Type,
+    wire: Wire,
+    budget: Budget<'_>,
+) -> Result<(), ProtoError> {
     let numbers = matches!(item.format(), Format::Int32 | Format::Int64);
     let Wire::Bytes(packed) = wire else {
-        list.push(single(item, wire, room)?);
+        list.push(single(item, wire, budget)?);
         return Ok(());
     };
     if !numbers {
-        list.push(single(item, wire, room)?);
+        list.push(single(item, wire, budget)?);
         return Ok(());
     }
     let mut reader = Reader::new(packed);
     while !reader.is_empty() {
-        list.push(single(item, Wire::Varint(reader.varint()?), room)?);
+        list.push(single(item, Wire::Varint(reader.varint()?), budget)?);
     }
     Ok(())
 }
 
-fn map_entry(item: Type, bytes: &[u8], room: Room<'_>) -> Result<(String, Value), ProtoError> {
+fn map_entry(item: Type, bytes: &[u8], budget: Budget<'_>) -> Result<(String, Value), ProtoError> {
     let mut key = String::new();
     let mut value = None;
     let mut reader = Reader::new(bytes);
     while let Some((number, wire)) = reader.next()? {
         match number {
             1 => key = wire.text()?,
-            2 => value = Some(map_value(item, wire, room)?),
+            2 => value = Some(map_value(item, wire, budget)?),
             _ => {}
         }
     }
     let value = match value {
         Some(value) => value,
-        None => map_value(item, Wire::Bytes(&[]), room).unwrap_or_default(),
+        None => map_value(item, Wire::Bytes(&[]), budget).unwrap_or_default(),
     };
     Ok((key, value))
 }
 
 /// Decodes the value of a map. Lists are wrapped in a message (`ExtraValue`).
-fn map_value(item: Type, wire: Wire, room: Room<'_>) -> Result<Value, ProtoError> {
+fn map_value(item: Type, wire: Wire, budget: Budget<'_>) -> Result<Value, ProtoError> {
     let (Shape::List, Some(inner)) = (item.shape(), item.item()) else {
-        return single(item, wire, room);
+        return single(item, wire, budget);
     };
     let mut list = Vec::new();
     let mut reader = Reader::new(wire.bytes()?);
     while let Some((number, wire)) = reader.next()? {
         if number == 1 {
-            append(&mut list, inner, wire, room)?;
+            append(&mut list, inner, wire, budget)?;
         }
     }
     Ok(Value::Array(list))
 }
 
-fn single(ty: Type, wire: Wire, room: Room<'_>) -> Result<Value, ProtoError> {
+fn single(ty: Type, wire: Wire, budget: Budget<'_>) -> Result<Value, ProtoError> {
     if ty.shape() == Shape::Object {
-        return Ok(Value::Object(read(ty, wire.bytes()?, room.deeper())?));
+        return Ok(Value::Object(read(ty, wire.bytes()?, budget.deeper())?));
     }
-    room.count(1)?;
-    scalar::read(ty, wire, room.deeper())
+    budget.count(1)?;
+    scalar::read(ty, wire, budget.deeper())
 }

@@ -41,14 +41,14 @@ pub enum ProtoError {
 
 /// The position of a value in a body, for the limits.
 #[derive(Clone, Copy)]
-struct Room<'a> {
+struct Budget<'a> {
     /// The number of messages around the value.
     depth: usize,
     /// The values of the whole body so far.
     values: &'a Cell<usize>,
 }
 
-impl Room<'_> {
+impl Budget<'_> {
     fn deeper(self) -> Self {
         Self { depth: self.depth + 1, ..self }
     }
@@ -60,13 +60,13 @@ impl Room<'_> {
 }
 
 pub fn read(bytes: &[u8]) -> Result<Decoded, Failure> {
-    let room = Room { depth: 0, values: &Cell::new(0) };
-    let value = envelope(bytes, room).map_err(|error| Failure::bad_request(error.to_string()))?;
+    let budget = Budget { depth: 0, values: &Cell::new(0) };
+    let value = envelope(bytes, budget).map_err(|error| Failure::bad_request(error.to_string()))?;
     Ok(Decoded { value, duplicates: Vec::new() })
 }
 
 /// Decodes an object with its envelope.
-fn envelope(bytes: &[u8], room: Room<'_>) -> Result<Value, ProtoError> {
+fn envelope(bytes: &[u8], budget: Budget<'_>) -> Result<Value, ProtoError> {
     let bytes = bytes.strip_prefix(MAGIC).ok_or(ProtoError::NoMagic)?;
     let (mut api_version, mut kind, mut raw) = (String::new(), String::new(), &[][..]);
     let mut reader = Reader::new(bytes);
@@ -95,7 +95,7 @@ fn envelope(bytes: &[u8], room: Room<'_>) -> Result<Value, ProtoError> {
     let Some(ty) = builtin().kind(&api_version, &kind) else {
         return Err(ProtoError::UnknownKind { api_version, kind });
     };
-    let mut object = message::read(ty, raw, room)?;
+    let mut object = message::read(ty, raw, budget)?;
     object.insert("apiVersion".into(), api_version.into());
     object.insert("kind".into(), kind.into());
     Ok(Value::Object(object))

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use serde_json::{Number, Value};
 
 use super::{
-    MAGIC, ProtoError, Room, WireError, envelope, message,
+    Budget, MAGIC, ProtoError, WireError, envelope, message,
     wire::{Reader, Wire},
 };
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
     schema::{Format, Shape, Type, builtin},
 };
 
-pub(super) fn read(ty: Type, wire: Wire, room: Room<'_>) -> Result<Value, ProtoError> {
+pub(super) fn read(ty: Type, wire: Wire, budget: Budget<'_>) -> Result<Value, ProtoError> {
     let value = match ty.format() {
         Format::Int32 | Format::Int64 => wire.varint()?.cast_signed().into(),
         Format::Double => match wire {
@@ -25,10 +25,10 @@ pub(super) fn read(ty: Type, wire: Wire, room: Room<'_>) -> Result<Value, ProtoE
         Format::MicroTime => time(wire.bytes()?, "%Y-%m-%dT%H:%M:%S%.6fZ")?,
         Format::Quantity => quantity(wire.bytes()?)?,
         Format::IntOrString => int_or_string(wire.bytes()?)?,
-        Format::Raw => raw(wire.bytes()?, room)?,
-        Format::FieldsV1 | Format::Json => json(wire.bytes()?, room)?,
+        Format::Raw => raw(wire.bytes()?, budget)?,
+        Format::FieldsV1 | Format::Json => json(wire.bytes()?, budget)?,
         Format::SchemaOrArray | Format::SchemaOrBool | Format::SchemaOrStrings => {
-            schema_or(ty.format(), wire.bytes()?, room)?
+            schema_or(ty.format(), wire.bytes()?, budget)?
         }
         Format::Plain if ty.shape() == Shape::Boolean => (wire.varint()? != 0).into(),
         Format::Plain if ty.shape() == Shape::String => wire.text()?.into(),
@@ -103,22 +103,22 @@ fn first(bytes: &[u8]) -> Result<&[u8], WireError> {
     Ok(found)
 }
 
-fn json(bytes: &[u8], room: Room<'_>) -> Result<Value, WireError> {
+fn json(bytes: &[u8], budget: Budget<'_>) -> Result<Value, WireError> {
     let raw = first(bytes)?;
     if raw.is_empty() {
         return Ok(Value::Null);
     }
-    room.count(count_values(raw))?;
+    budget.count(count_values(raw))?;
     serde_json::from_slice(raw).map_err(|_| WireError::Json)
 }
 
-fn raw(bytes: &[u8], room: Room<'_>) -> Result<Value, ProtoError> {
+fn raw(bytes: &[u8], budget: Budget<'_>) -> Result<Value, ProtoError> {
     let raw = first(bytes)?;
-    if raw.starts_with(MAGIC) { envelope(raw, room.deeper()) } else { Ok(json(bytes, room)?) }
+    if raw.starts_with(MAGIC) { envelope(raw, budget.deeper()) } else { Ok(json(bytes, budget)?) }
 }
 
 /// The union types of JSONSchemaProps: a schema, or a list, a boolean or names.
-fn schema_or(format: Format, bytes: &[u8], room: Room<'_>) -> Result<Value, ProtoError> {
+fn schema_or(format: Format, bytes: &[u8], budget: Budget<'_>) -> Result<Value, ProtoError> {
     let name = "apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
     let ty = builtin().message(name).ok_or(WireError::Type)?;
     let (mut schema, mut list, mut flag) = (None, Vec::new(), false);
@@ -127,10 +127,10 @@ fn schema_or(format: Format, bytes: &[u8], room: Room<'_>) -> Result<Value, Prot
         match (format, number) {
             (Format::SchemaOrBool, 1) => flag = wire.varint()? != 0,
             (Format::SchemaOrBool, 2) | (_, 1) => {
-                schema = Some(Value::Object(message::read(ty, wire.bytes()?, room.deeper())?));
+                schema = Some(Value::Object(message::read(ty, wire.bytes()?, budget.deeper())?));
             }
             (Format::SchemaOrArray, 2) => {
-                list.push(Value::Object(message::read(ty, wire.bytes()?, room.deeper())?));
+                list.push(Value::Object(message::read(ty, wire.bytes()?, budget.deeper())?));
             }
             (_, 2) => list.push(wire.text()?.into()),
             _ => {}

@@ -1,16 +1,18 @@
 //! `cargo xtask tidy`: rules that the compiler and clippy do not check.
 //!
 //! Each rule is a function from paths and texts to findings. This module reads the tracked files and
-//! prints the findings. `arrows` checks manifests, `circles` the imports between modules, `english` the
-//! comments, `fault_tests` docs/internals/fault-tests.md, `roadmap` the table of ROADMAP.md, and `text`
-//! sizes, names and bans.
+//! prints the findings. `arrows` checks manifests, `base` second copies of the base, `circles` the
+//! imports between modules, `english` the comments, `fault_tests` docs/internals/fault-tests.md,
+//! `roadmap` the table of ROADMAP.md, `text` sizes, names and bans, and `words` the vocabulary.
 
 mod arrows;
+mod base;
 mod circles;
 mod english;
 mod fault_tests;
 mod roadmap;
 mod text;
+mod words;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,7 +22,7 @@ use anyhow::Context as _;
 
 use crate::run;
 
-/// Check dependencies between crates, import circles, file sizes, names and the English of comments
+/// Check dependencies between crates, copies of the base, import circles, file sizes, names and the English of comments
 #[derive(clap::Args)]
 pub struct Args {}
 
@@ -60,6 +62,8 @@ fn find(files: &Files) -> Vec<Finding> {
     }
     fault_tests::check(files, &mut findings);
     roadmap::check(files, &mut findings);
+    base::check(files, &mut findings);
+    words::check(files, &mut findings);
     circles::check(files, &mut findings);
     english::check(files, &mut findings);
     findings.sort();

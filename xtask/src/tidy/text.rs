@@ -58,6 +58,15 @@ fn without_tests<'a>(path: &str, text: &'a str) -> &'a str {
     text.find("\n#[cfg(test)]\nmod tests {").map_or(text, |end| &text[..=end])
 }
 
+/// Returns the numbered lines of a Rust file that users run, without its tests and comments.
+pub fn product_lines<'a>(path: &str, text: &'a str) -> impl Iterator<Item = (usize, &'a str)> {
+    let is_rust = Path::new(path).extension().is_some_and(|it| it == "rs");
+    let is_fixture = ["fixture", "/properties.rs", "/testing/"].iter().any(|it| path.contains(it));
+    let is_product = is_rust && path.starts_with("crates/") && !is_fixture;
+    let own = if is_product { without_tests(path, text) } else { "" };
+    numbered(own).filter(|(_, line)| !line.trim_start().starts_with("//"))
+}
+
 fn is_test(path: &str) -> bool {
     path.contains("/tests/") || path.contains("/benches/") || path.ends_with("/tests.rs")
 }

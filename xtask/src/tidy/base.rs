@@ -14,7 +14,7 @@ const SPELLINGS: [(&str, &[&str]); 3] = [
 const KUBERNETES: &[&str] = &["crates/base/", "crates/server/apiserver/", "crates/server/sim/"];
 
 /// Pieces of code that show a copy, each with the part of `kogge_model` to call instead.
-const IDIOMS: [(&str, &str); 11] = [
+const IDIOMS: [(&str, &str); 12] = [
     (r#"{ "" } else { "s" }"#, "text::count"),
     ("} more\", ", "text::list"),
     ("and {more} more\"", "text::list"),
@@ -25,6 +25,7 @@ const IDIOMS: [(&str, &str); 11] = [
     ("split_once('*')", "glob"),
     ("parse::<Span>", "duration"),
     ("parse::<SignedDuration>", "duration"),
+    ("ersion.split_once('/').map_or(", "object::group_of"),
     ("/spec/jobTemplate/spec/template", "object::pod_template"),
 ];
 

@@ -32,7 +32,7 @@ pub fn check(files: &Files, findings: &mut Vec<Finding>) {
 
 /// A word that is a whole string is a key or a reason, which older releases have published.
 fn house_word(line: &str) -> Option<(&'static str, &'static str)> {
-    let is_key = |part: &str| part.chars().all(|letter| letter.is_alphanumeric());
+    let is_key = |part: &str| part.chars().all(char::is_alphanumeric);
     let parts = line.split('"').enumerate().filter(|(at, part)| at % 2 == 0 || !is_key(part));
     let mut spaced = String::new();
     for letter in parts.flat_map(|(_, part)| part.chars().chain([' '])) {

@@ -11,7 +11,10 @@ use kogge_client::{
     Client, Fault,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::{ObjectKey, Resource, object};
+use kogge_model::{
+    ObjectKey, Resource,
+    object::{self, group_of},
+};
 use serde_json::Value;
 use tokio::sync::watch as channel;
 
@@ -71,7 +74,7 @@ fn id(autoscaler: &Value) -> (String, String) {
 fn target(autoscaler: &Value) -> Option<ObjectKey> {
     let target = autoscaler.pointer("/spec/scaleTargetRef")?;
     let api_version = object::text(target, "/apiVersion");
-    let group = api_version.split_once('/').map_or("", |(group, _)| group);
+    let group = group_of(api_version);
     let (kind, name) = (object::text(target, "/kind"), object::text(target, "/name"));
     Some(ObjectKey::new(group, kind, object::namespace(autoscaler), name))
 }

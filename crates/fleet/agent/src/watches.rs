@@ -7,7 +7,7 @@ use kogge_client::{
     Client, Fault,
     watch::{Scope, WatchEvent},
 };
-use kogge_model::{Resource, well_known::MANAGED_LABEL};
+use kogge_model::{Resource, object::group_of, well_known::MANAGED_LABEL};
 use tokio::{sync::mpsc, task::AbortHandle};
 
 use crate::{Namespaces, inventory::Inventory};
@@ -64,7 +64,7 @@ impl Watches {
 
     /// Starts the watch of a kind if it is not running.
     pub fn ensure(&mut self, api_version: &str, kind: &str) -> GroupKind {
-        let group = api_version.split_once('/').map_or("", |(group, _)| group);
+        let group = group_of(api_version);
         let id: GroupKind = (group.to_owned(), kind.to_owned());
         if self.running.contains_key(&id) {
             return id;

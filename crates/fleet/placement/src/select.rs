@@ -12,6 +12,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use kogge_api::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
+use kogge_model::object::group_of;
 
 /// An object to place. `namespace` is empty for cluster-scoped kinds.
 #[derive(Clone, Copy, Debug)]
@@ -292,7 +293,7 @@ const HUB_GROUPS: [&str; 8] = [
 /// Whether `*` includes the template. It excludes the hub's own kinds, Events, and the `kube-*`
 /// namespaces with their objects.
 fn may_match_any(template: &Template<'_>) -> bool {
-    let group = template.api_version.split_once('/').map_or("", |(group, _)| group);
+    let group = group_of(template.api_version);
     let of_kubernetes = template.namespace.starts_with("kube-")
         || (template.kind == "Namespace" && template.name.starts_with("kube-"));
     let own = matches!(template.kind, "Event" | "Lease" | "ClusterAutoscaler");

@@ -3,6 +3,7 @@
 mod cron;
 mod hpa;
 
+use kogge_model::object::group_of;
 use serde::Deserialize;
 
 pub use self::{
@@ -36,7 +37,7 @@ pub struct ScaleTarget {
 
 impl ScaleTarget {
     pub fn group(&self) -> &str {
-        self.api_version.split_once('/').map_or("", |it| it.0)
+        group_of(&self.api_version)
     }
 
     pub fn is_hpa(&self) -> bool {

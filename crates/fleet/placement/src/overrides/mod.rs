@@ -118,7 +118,7 @@ fn select<'a>(
     policies: impl Iterator<Item = &'a OverridePolicy>,
     object: &Value,
 ) -> Vec<&'a OverridePolicy> {
-    let text = |path: &str| object.pointer(path).and_then(Value::as_str).unwrap_or_default();
+    let text = |path| kogge_model::object::text(object, path);
     let labels = BTreeMap::deserialize(&object["metadata"]["labels"]).unwrap_or_default();
     let template = Template {
         api_version: text("/apiVersion"),

@@ -11,7 +11,7 @@ use super::{
     Effect,
     cache::Cache,
     kind::{Key, Kind},
-    pods::{new_condition, number, replicas, status_patch},
+    pods::{new_condition, replicas, status_patch},
 };
 use crate::time::seconds;
 
@@ -38,7 +38,7 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Vec<Effect> {
     let current = replicas(target);
     let (desired, conditions) = scale(scaler, current);
     let mut status = with_conditions(scaler, &conditions, now);
-    status["currentReplicas"] = number(target, "/status/replicas").into();
+    status["currentReplicas"] = object::count(target, "/status/replicas").into();
     status["desiredReplicas"] = desired.into();
     let mut effects = Vec::new();
     if desired != current {

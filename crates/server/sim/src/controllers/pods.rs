@@ -24,7 +24,7 @@ pub(super) fn until_available(
     owner: &Value,
     now: Timestamp,
 ) -> Option<SignedDuration> {
-    let min_ready = SignedDuration::from_secs(number(owner, "/spec/minReadySeconds"));
+    let min_ready = SignedDuration::from_secs(object::count(owner, "/spec/minReadySeconds"));
     let ready = condition(pod, "Ready").filter(|it| it["status"] == "True")?;
     let since: Timestamp = ready["lastTransitionTime"].as_str()?.parse().ok()?;
     let remaining = min_ready - now.duration_since(since);
@@ -51,10 +51,6 @@ pub(super) fn is_finished(pod: &Value) -> bool {
 
 pub(super) fn phase(pod: &Value) -> &str {
     pod["status"]["phase"].as_str().unwrap_or_default()
-}
-
-pub(super) fn number(item: &Value, path: &str) -> i64 {
-    item.pointer(path).and_then(Value::as_i64).unwrap_or(0)
 }
 
 /// Returns the desired replicas, by default 1.

@@ -9,7 +9,7 @@ use super::{
     Effect,
     cache::Cache,
     kind::{Key, Kind},
-    pods::{controller_ref, hash, number},
+    pods::{controller_ref, hash},
 };
 
 /// Label of pods and revisions: the hash of their template.
@@ -28,12 +28,12 @@ pub(super) struct Revisions<'a> {
 /// Returns the revisions of `set`, with the effects that make its current template the newest one.
 pub(super) fn of<'a>(cache: &'a Cache, set: &'a Value) -> Revisions<'a> {
     let mut known: Vec<&Value> = cache.owned(Kind::ControllerRevision, set).collect();
-    known.sort_by_key(|it| number(it, "/revision"));
+    known.sort_by_key(|it| object::count(it, "/revision"));
     let data = data(set);
-    let next = known.last().map_or(0, |it| number(it, "/revision")) + 1;
+    let next = known.last().map_or(0, |it| object::count(it, "/revision")) + 1;
     let same = known.iter().rposition(|it| is_same(&it["data"], &data)).map(|at| known[at]);
     if let Some(it) = same {
-        let newest = number(it, "/revision") + 1 == next;
+        let newest = object::count(it, "/revision") + 1 == next;
         let renumber = || Effect::Patch {
             key: Key::of(Kind::ControllerRevision, it),
             subresource: None,
@@ -160,7 +160,7 @@ mod tests {
         assert_eq!(cache.all(Kind::ControllerRevision).count(), 2);
         let template = revisions.template(&revisions.name);
         assert_eq!(template, Some(set["spec"]["template"].clone()));
-        assert_eq!(number(revisions.known[1], "/revision"), 3);
+        assert_eq!(object::count(revisions.known[1], "/revision"), 3);
     }
 
     #[test]

@@ -8,6 +8,7 @@ pub(super) mod decide;
 #[cfg(test)]
 mod tests;
 
+use kogge_model::object::group_of;
 use serde_json::{Value, json};
 
 use self::decide::{Effect, FOREGROUND, Observed, OwnerState, Propagation};
@@ -37,7 +38,7 @@ fn state(
     registry: &Registry,
     server: &ApiServer,
 ) -> OwnerState {
-    let group = owner.api_version.rsplit_once('/').map_or("", |(group, _)| group);
+    let group = group_of(&owner.api_version);
     let kind = registry.stored().find(|it| it.group == group && it.kind == owner.kind);
     let Some(kind) = kind.filter(|it| !it.is_namespaced() || !item.key.namespace.is_empty()) else {
         return OwnerState::Unknown;

@@ -1,7 +1,7 @@
 //! The apps group.
 
 use jiff::Timestamp;
-use kogge_model::object::{count, items, text};
+use kogge_model::object::{count, group_of, items, text};
 use serde_json::Value;
 
 use super::{
@@ -145,8 +145,7 @@ static CONTROLLER_REVISION: Printer = Printer {
             || "<none>".to_owned(),
             |reference| {
                 let kind = text(reference, "kind").to_lowercase();
-                let group =
-                    text(reference, "apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
+                let group = group_of(text(reference, "apiVersion"));
                 let dot = if group.is_empty() { "" } else { "." };
                 format!("{kind}{dot}{group}/{}", text(reference, "name"))
             },

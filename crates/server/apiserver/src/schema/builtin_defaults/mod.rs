@@ -19,14 +19,14 @@ mod tests;
 mod volumes;
 
 use kogge_model::{
-    object::text,
+    object::{group_of, text},
     well_known::{DEFINITION_GROUP, RBAC_GROUP},
 };
 use serde_json::{Value, json};
 
 /// Sets the defaults of `kind`. Idempotent.
 pub fn apply(api_version: &str, kind: &str, object: &mut Value) {
-    let group = api_version.rsplit_once('/').map_or("", |it| it.0);
+    let group = group_of(api_version);
     match (group, kind) {
         ("", _) => core::apply(kind, object),
         ("apps", _) => apps::apply(kind, object),

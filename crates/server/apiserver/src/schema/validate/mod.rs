@@ -31,7 +31,7 @@ mod updates;
 mod volumes;
 mod workloads;
 
-use kogge_model::well_known::RBAC_GROUP;
+use kogge_model::{object::group_of, well_known::RBAC_GROUP};
 use serde_json::Value;
 
 use self::causes::Causes;
@@ -57,7 +57,7 @@ pub fn validate(kind: Kind, ty: Type, object: &Value, old: Option<&Value>) -> Ve
     if kind.custom {
         return custom::validate(ty, object, old);
     }
-    let group = kind.api_version.rsplit_once('/').map_or("", |it| it.0);
+    let group = group_of(kind.api_version);
     let mut found = faults(group, kind.kind, object);
     if let Some(old) = old {
         if !found.is_empty() {

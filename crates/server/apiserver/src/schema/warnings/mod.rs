@@ -8,7 +8,7 @@ mod pods;
 mod tests;
 mod volumes;
 
-use kogge_model::Quantity;
+use kogge_model::{Quantity, object::group_of};
 use serde_json::Value;
 
 use super::{intake::Kind, path::Path};
@@ -26,7 +26,7 @@ pub fn of(kind: Kind, object: &Value) -> Vec<String> {
     if kind.custom {
         return found;
     }
-    let group = kind.api_version.rsplit_once('/').map_or("", |it| it.0);
+    let group = group_of(kind.api_version);
     match (group, kind.kind) {
         ("", "Pod") => {
             host_name(object, "the Pod's hostname", &mut found);

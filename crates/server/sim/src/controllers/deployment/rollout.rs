@@ -1,9 +1,9 @@
 //! Decides on the replicas of each ReplicaSet of a Deployment. Pure.
 
-use kogge_model::IntOrPercent;
+use kogge_model::{IntOrPercent, object};
 use serde_json::Value;
 
-use crate::controllers::pods::{number, replicas};
+use crate::controllers::pods::replicas;
 
 /// The replicas of the new set and of each old one.
 #[derive(Debug, PartialEq, Eq)]
@@ -19,12 +19,12 @@ pub(super) fn rolling(deployment: &Value, new: Option<&Value>, old: &[&Value]) -
     let new_size = new.map_or(0, replicas);
     let (surge, unavailable) = bounds(deployment, desired);
     // Pods that a set has not deleted yet still count.
-    let existing = |it: &Value| replicas(it).max(number(it, "/status/replicas"));
+    let existing = |it: &Value| replicas(it).max(object::count(it, "/status/replicas"));
     let total: i64 = old.iter().chain(&new).map(|it| existing(it)).sum();
     let growth = (desired + surge - total).max(0);
     let new_target = if new_size < desired { desired.min(new_size + growth) } else { desired };
     // A status may still count pods that the set is about to delete.
-    let available = |it: &Value| number(it, "/status/availableReplicas").min(replicas(it));
+    let available = |it: &Value| object::count(it, "/status/availableReplicas").min(replicas(it));
     let all_available: i64 = old.iter().chain(&new).map(|it| available(it)).sum();
     let mut surplus = (all_available - (desired - unavailable)).max(0);
     let old = old

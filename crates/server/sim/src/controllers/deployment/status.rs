@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::rollout::bounds;
 use crate::{
-    controllers::pods::{self, number, replicas},
+    controllers::pods::{self, replicas},
     time::seconds,
 };
 
@@ -39,11 +39,11 @@ pub(super) fn summary(
     name: &str,
     now: Timestamp,
 ) -> Summary {
-    let sum = |path: &str| -> i64 { sets.iter().map(|it| number(it, path)).sum() };
+    let sum = |path: &str| -> i64 { sets.iter().map(|it| object::count(it, path)).sum() };
     let counts = Counts {
         desired: replicas(deployment),
         all: sum("/status/replicas"),
-        updated: new.map_or(0, |it| number(it, "/status/replicas")),
+        updated: new.map_or(0, |it| object::count(it, "/status/replicas")),
         ready: sum("/status/readyReplicas"),
         available: sum("/status/availableReplicas"),
     };
@@ -137,7 +137,7 @@ fn progress(
 
 /// Whether the rollout has progressed since the stored status.
 fn has_progressed(deployment: &Value, counts: Counts) -> bool {
-    let stored = |field: &str| number(deployment, &format!("/status/{field}"));
+    let stored = |field: &str| object::count(deployment, &format!("/status/{field}"));
     let old = stored("replicas") - stored("updatedReplicas");
     stored("updatedReplicas") < counts.updated
         || counts.all - counts.updated < old

@@ -10,7 +10,7 @@ use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::indexes::Indexes;
-use crate::controllers::pods::{number, phase};
+use crate::controllers::pods::phase;
 
 pub(super) const TRACKING: &str = "batch.kubernetes.io/job-tracking";
 
@@ -65,8 +65,8 @@ pub(super) fn tally(job: &Value, pods: &[&Value]) -> Tally {
     };
     let (listed_succeeded, listed_failed) = (stored("succeeded"), stored("failed"));
     let mut tally = Tally {
-        succeeded: number(job, "/status/succeeded"),
-        failed: number(job, "/status/failed"),
+        succeeded: object::count(job, "/status/succeeded"),
+        failed: object::count(job, "/status/failed"),
         indexes: super::is_indexed(job)
             .then(|| Indexes::parse(object::text(job, "/status/completedIndexes"))),
         ..Tally::default()

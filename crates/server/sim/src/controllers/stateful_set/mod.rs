@@ -19,9 +19,7 @@ use super::{
     cache::Cache,
     claim::claim,
     kind::{Key, Kind},
-    pods::{
-        count, is_active, is_available, is_finished, next_available, number, replicas, status_patch,
-    },
+    pods::{count, is_active, is_available, is_finished, next_available, replicas, status_patch},
     revision::{self, Revisions},
 };
 
@@ -87,7 +85,7 @@ fn current_revision(set: &Value, revisions: &Revisions<'_>) -> String {
 
 fn observe<'a>(set: &Value, pods: &[&'a Value], newest: &str, now: Timestamp) -> Observed<'a> {
     let strategy = &set["spec"]["updateStrategy"];
-    let start = number(set, "/spec/ordinals/start");
+    let start = object::count(set, "/spec/ordinals/start");
     let pods = pods.iter().filter_map(|owned| {
         let name = object::name(owned);
         let pod = ObservedPod {
@@ -104,7 +102,7 @@ fn observe<'a>(set: &Value, pods: &[&'a Value], newest: &str, now: Timestamp) ->
         desired: (start..start + replicas(set)).collect(),
         pods: pods.collect(),
         ordered: set["spec"]["podManagementPolicy"] != "Parallel",
-        partition: start + number(strategy, "/rollingUpdate/partition"),
+        partition: start + object::count(strategy, "/rollingUpdate/partition"),
         rolling: strategy["type"] != "OnDelete",
     }
 }

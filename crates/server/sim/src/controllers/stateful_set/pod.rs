@@ -9,7 +9,7 @@ use crate::controllers::{
     Effect,
     cache::Cache,
     kind::{Key, Kind},
-    pods::{controller_ref, from_template, number, replicas},
+    pods::{controller_ref, from_template, replicas},
     revision,
 };
 
@@ -92,7 +92,7 @@ fn retention<'a>(set: &'a Value, when: &str) -> &'a str {
 /// Deletes the claims of a pod that ends, if a smaller set has lost it and the retention policy is
 /// `whenScaled: Delete`. As in Kubernetes, claims without a pod stay.
 pub(super) fn surplus_claims(cache: &Cache, set: &Value, pod: &str) -> Vec<Effect> {
-    let start = number(set, "/spec/ordinals/start");
+    let start = object::count(set, "/spec/ordinals/start");
     let is_lost =
         ordinal_of(set, pod).is_some_and(|it| !(start..start + replicas(set)).contains(&it));
     templates(set)

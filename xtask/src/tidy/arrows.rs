@@ -45,7 +45,7 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("release", &["api", "client", "fetch", "git"]),
     ("agent", &["api", "files", "client", "metrics", "net"]),
     ("sim", &["api", "apiserver", "client", "store"]),
-    ("engine", &["apiserver", "client", "files", "metrics"]),
+    ("engine", &["api", "apiserver", "client", "files", "metrics"]),
     (
         "flux",
         &[

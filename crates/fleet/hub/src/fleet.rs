@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use kogge_agent::link::Outcome;
-use kogge_api::{policy::Placement, work::ResourceBinding};
+use kogge_api::policy::Placement;
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
-use kogge_engine::bindings;
 use kogge_flux::{Copies, Fleet};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
@@ -69,10 +68,7 @@ impl Fleet for HubState {
         let is_outdated = hub.rendered.is_outdated(key, template);
         let staging = hub.works.staging(key);
         // The status of a built-in kind, such as a Deployment, covers all its clusters.
-        let binding = hub.cache.value(&bindings::key_for(key));
-        let binding = binding.filter(|_| !is_aggregated(&key.group, &key.kind));
-        let binding: Option<ResourceBinding> =
-            binding.and_then(|it| serde_json::from_value(it).ok());
+        let binding = hub.cache.binding(key).filter(|_| !is_aggregated(&key.group, &key.kind));
         let copy = |cluster: &str| {
             let mut items = binding.iter().flat_map(|it| &it.status.aggregated_status);
             let item = items.find(|it| it.cluster_name == cluster).ok_or("no report yet")?;

@@ -1,9 +1,11 @@
 //! Decides which objects are templates, and maps templates and bindings to each other.
 
+use kogge_api::work::ObjectReference;
 use kogge_model::{
     ObjectKey,
     well_known::{self, CLUSTER_ADMINS, RBAC_GROUP, ROOT_CA},
 };
+use serde::Deserialize as _;
 use serde_json::Value;
 
 pub const GROUP: &str = "work.karmada.io";
@@ -97,10 +99,7 @@ fn shortened(name: String) -> String {
 
 /// The template of a binding.
 pub fn template_of(binding: &Value) -> Option<ObjectKey> {
-    let resource = binding.pointer("/spec/resource")?;
-    let text = |key: &str| resource.get(key).and_then(Value::as_str).unwrap_or("");
-    let group = text("apiVersion").split_once('/').map_or("", |(group, _)| group);
-    Some(ObjectKey::new(group, text("kind"), text("namespace"), text("name")))
+    Some(ObjectReference::deserialize(binding["spec"].get("resource")?).ok()?.key())
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use kogge_apiserver::{
     AdmissionRequest,
     status::{Cause, Failure},
 };
-use kogge_engine::{bindings, cache::Cache};
+use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, command, object};
 use kogge_placement::{
     Cluster, Policy, PolicyIndex,
@@ -205,7 +205,7 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
 
 /// The other policy that has placed an object and keeps it.
 fn holder(policy: &Policy, all: &PolicyIndex, object: &Value, cache: &Cache) -> Option<Policy> {
-    let binding = cache.value(&bindings::key_for(&ObjectKey::of(object)))?;
+    let binding = cache.binding(&ObjectKey::of(object))?;
     let claim = claim(&binding, object)?;
     let id = |it: &Policy| (it.namespace.clone(), it.name.clone());
     let holder = policies::follow(all, object, Some(claim)).0.filter(|it| id(it) != id(policy));

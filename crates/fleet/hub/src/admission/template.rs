@@ -2,7 +2,10 @@
 //! cluster.
 
 use kogge_agent::link::Propagation;
-use kogge_api::policy::{DELETION_PROTECTED, PROTECTED, unsupported_marks};
+use kogge_api::{
+    policy::{DELETION_PROTECTED, PROTECTED, unsupported_marks},
+    work::ResourceBinding,
+};
 use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
@@ -124,8 +127,8 @@ pub(super) fn advise(
         && key.kind != "Namespace"
         && policies.select(object).is_none()
     {
-        let binding = cache.value(&bindings::key_for(&key)).filter(|_| !is_new);
-        warnings.push(unselected(&key.kind, binding.as_ref()));
+        let binding = cache.binding(&key).filter(|_| !is_new);
+        warnings.push(unselected(&key.kind, binding));
     }
     warnings
 }
@@ -148,10 +151,8 @@ fn runs_nowhere(key: &ObjectKey) -> Option<String> {
     })
 }
 
-fn unselected(kind: &str, binding: Option<&Value>) -> String {
-    let clusters = binding.and_then(|it| it.pointer("/spec/clusters")?.as_array());
-    let names: Vec<&str> =
-        clusters.into_iter().flatten().filter_map(|it| it["name"].as_str()).collect();
+fn unselected(kind: &str, binding: Option<ResourceBinding>) -> String {
+    let names: Vec<String> = templates::clusters(binding.unwrap_or_default().spec).collect();
     if !names.is_empty() {
         let clusters = names.join(", ");
         return format!(
@@ -185,9 +186,12 @@ mod tests {
         assert!(unselected("Deployment", None).ends_with(nowhere));
         assert!(unselected("Secret", None).contains("unless a workload that names it"));
         let none = json!({"spec": {"clusters": []}});
-        assert!(unselected("Deployment", Some(&none)).ends_with(nowhere));
+        assert!(unselected("Deployment", kogge_api::read(&none).ok()).ends_with(nowhere));
         let two = json!({"spec": {"clusters": [{"name": "eu"}, {"name": "us"}]}});
-        assert!(unselected("Deployment", Some(&two)).contains("keeps running on eu, us"));
+        assert!(
+            unselected("Deployment", kogge_api::read(&two).ok())
+                .contains("keeps running on eu, us")
+        );
     }
 
     #[test]

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::{
     context::{Context, Shared},
-    state::{deletions, kinds::cluster_key},
+    state::{deletions, kinds::cluster_key, templates},
     works::deletions::Deletions,
 };
 
@@ -59,12 +59,9 @@ pub(crate) fn observe(hub: &Context, key: &ObjectKey, now: Option<&Object>, is_l
 }
 
 fn bound_clusters(hub: &Context, key: &ObjectKey) -> Vec<String> {
-    let binding = hub.cache.value(&bindings::key_for(key)).unwrap_or_default();
-    if binding["spec"]["preserveResourcesOnDeletion"] == true {
-        return Vec::new();
-    }
-    let clusters = object::items(&binding, "/spec/clusters").iter();
-    clusters.map(|it| object::text(it, "/name").to_owned()).collect()
+    let binding = hub.cache.binding(key).map(|it| it.spec);
+    let binding = binding.filter(|it| it.preserve_resources_on_deletion != Some(true));
+    binding.into_iter().flat_map(templates::clusters).collect()
 }
 
 /// Continues a stored deletion at the hub's start. A hub in recovery has an older store, whose

@@ -46,7 +46,7 @@ use crate::{
         ReportEvents, Reports, peer_health::FleetHealth, placement_status::PlacementStatuses,
     },
     routes,
-    state::{departures::Departures, kinds::CLUSTER_GROUP, policies::Policies},
+    state::{departures::Departures, kinds::cluster_key, policies::Policies},
     view::FleetView,
     works::{Works, WorksView},
 };
@@ -215,9 +215,7 @@ impl Hub {
     /// The state of a cluster whose agent runs in this process. Other agents publish their state
     /// themselves.
     pub fn pushed_state(&self, name: &str) -> Option<ClusterState> {
-        let clusters = self.context.cache.all(CLUSTER_GROUP, "Cluster");
-        let found = clusters.into_iter().find(|it| it.0.name == name)?;
-        let cluster: Cluster = serde_json::from_value(found.1.value()).ok()?;
+        let cluster: Cluster = self.context.cache.read(&cluster_key(name))?;
         self.reports.cluster(name).filter(|_| cluster.spec.sync_mode == SyncMode::Push)
     }
 

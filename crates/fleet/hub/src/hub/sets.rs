@@ -5,17 +5,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kogge_model::{
-    object,
-    well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT},
+use kogge_api::{
+    fleet::{self, SyncMode},
+    kind::CLUSTER,
 };
+use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
 use kogge_placement::{Cluster, cluster::Taint};
 
 use super::dispatch::Dispatch;
-use crate::{
-    controllers::deletions,
-    state::kinds::{CLUSTER_GROUP, cluster_key},
-};
+use crate::{controllers::deletions, state::kinds::cluster_key};
 
 /// The time that all clusters wait for the first agent that dials the hub.
 const FIRST_CONTACT: Duration = Duration::from_secs(5);
@@ -81,8 +79,8 @@ impl Dispatch {
     }
 
     pub fn has_dialling_agents(&self) -> bool {
-        let clusters = self.hub.cache.values(CLUSTER_GROUP, "Cluster");
-        clusters.iter().any(|it| object::text(it, "/spec/syncMode") == "Pull")
+        let clusters: Vec<fleet::Cluster> = self.hub.cache.read_all(CLUSTER);
+        clusters.iter().any(|it| it.spec.sync_mode == SyncMode::Pull)
     }
 
     /// Returns when an agent has dialled, if the fleet has agents that do.

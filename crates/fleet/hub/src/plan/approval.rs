@@ -1,7 +1,11 @@
 //! Makes an approval in the copy, and runs the controllers that act on it. A Kustomization needs
 //! only its annotation, since `git` runs it after each change.
 
-use kogge_api::{condition, fleet::Taint, rollout::API_VERSION};
+use kogge_api::{
+    condition,
+    fleet::{Cluster, Taint},
+    rollout::API_VERSION,
+};
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, runner::Controller as _};
 use kogge_model::{
@@ -150,9 +154,9 @@ fn follow_stages(sandbox: &mut Sandbox) {
 }
 
 async fn taint_as_leaving(hub: &Context, key: &ObjectKey) -> Result<(), Error> {
-    let cluster = hub.cache.value(key).unwrap_or_default();
+    let cluster: Cluster = hub.cache.read(key).unwrap_or_default();
     let leaving = Taint { key: LEAVING.into(), effect: "NoExecute".into(), ..Taint::default() };
-    let taints = [items(&cluster, "/spec/taints"), &[json!(leaving)]].concat();
+    let taints = [cluster.spec.taints, vec![leaving]].concat();
     merge(hub, key, &json!({"spec": {"taints": taints}})).await
 }
 

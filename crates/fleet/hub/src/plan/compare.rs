@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_agent::link::{Outcome, Work};
-use kogge_api::{flux::has_secrets, work::TargetCluster};
+use kogge_api::{
+    flux::has_secrets,
+    work::{ResourceBinding, TargetCluster},
+};
 use kogge_engine::{
     bindings,
     cache::{Object, without_status},
@@ -15,7 +18,6 @@ use kogge_model::{
 use kogge_plan::{Action, Change, Field, Move, Plan, Remark};
 use kogge_sync::ownership::may_hold_data;
 use kogge_sync::retention;
-use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{
@@ -27,11 +29,11 @@ use crate::{reports::notices::removal, state::templates, works::snapshot::Cluste
 
 pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, plan: &mut Plan) {
     for (key, old) in &sandbox.originals {
-        let (old, new) = (old.as_ref().map(Object::value), reader.copy.hub.cache.value(key));
+        let (old, cache) = (old.as_ref(), &reader.copy.hub.cache);
         if bindings::is_binding(key) {
-            let found = old.zip(new).and_then(|(old, new)| moved(&old, &new));
+            let found = old.and_then(|old| moved(old.read()?, cache.read(key)?));
             plan.moves.extend(found.filter(|it| reader.sees_placement(&it.object)));
-        } else if let Some(change) = on_hub(key, old, new) {
+        } else if let Some(change) = on_hub(key, old.map(Object::value), cache.value(key)) {
             let is_visible = reader.may("get", key);
             plan.incomplete |= !is_visible;
             plan.hub.extend(is_visible.then_some(change));
@@ -103,12 +105,14 @@ fn kept_claims(
     claims.iter().flatten().map(remark).collect()
 }
 
-fn moved(old: &Value, new: &Value) -> Option<Move> {
-    let targets = |binding: &Value| {
-        let all = Vec::<TargetCluster>::deserialize(&binding["spec"]["clusters"]);
-        all.unwrap_or_default().into_iter().map(|it| (it.name, it.replicas)).collect()
-    };
-    Move::between(&bindings::template_of(new)?, &targets(old), &targets(new))
+fn moved(old: ResourceBinding, new: ResourceBinding) -> Option<Move> {
+    let targets =
+        |all: Vec<TargetCluster>| all.into_iter().map(|it| (it.name, it.replicas)).collect();
+    Move::between(
+        &new.spec.resource.key(),
+        &targets(old.spec.clusters),
+        &targets(new.spec.clusters),
+    )
 }
 
 fn on_hub(key: &ObjectKey, old: Option<Value>, new: Option<Value>) -> Option<Change> {

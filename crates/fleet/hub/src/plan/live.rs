@@ -12,6 +12,7 @@ use kogge_agent::{
     IMPORTED_SLICE_LABEL,
     link::{Mode, Work},
 };
+use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::User;
 use kogge_client::Client;
 use kogge_model::{
@@ -59,9 +60,9 @@ pub(super) async fn describe(
 async fn read(hub: Shared, user: User, name: String) -> Result<Objects, String> {
     let api = hub.apis.get(&name).ok_or("it has left the fleet")?;
     api.connected().await.map_err(|it| it.message)?;
-    let cluster = hub.cache.value(&cluster_key(&name)).unwrap_or_default();
-    let client = match object::text(&cluster, "/spec/syncMode") {
-        "Push" => api.client().await.map_err(|it| it.message)?,
+    let cluster: Option<Cluster> = hub.cache.read(&cluster_key(&name));
+    let client = match cluster.map(|it| it.spec.sync_mode) {
+        Some(SyncMode::Push) => api.client().await.map_err(|it| it.message)?,
         _ => api.client_for(user),
     };
     match timeout(TIMEOUT, applied_objects(&client)).await {

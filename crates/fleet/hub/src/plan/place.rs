@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::fleet::{ApiEnablement, ApiResource};
+use kogge_api::fleet::{ApiEnablement, ApiResource, Cluster};
 use kogge_client::Error;
 use kogge_engine::{bindings, cache::Changed, runner::Controller};
 use kogge_model::{ObjectKey, object};
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::sandbox::Sandbox;
@@ -14,7 +13,10 @@ use crate::{
     context::Context,
     controllers::{placement::PlacementController, rebalancer::RebalancerController},
     reports::placement_status::PlacementStatuses,
-    state::kinds::{CLUSTER_API_VERSION, cluster_key},
+    state::{
+        kinds::{CLUSTER_API_VERSION, cluster_key},
+        templates,
+    },
 };
 
 pub(super) struct Placer {
@@ -48,7 +50,7 @@ impl Placer {
             }
             queue.extend(sandbox.take_staged_deletions());
             let Some(key) = queue.pop_first() else { continue };
-            sandbox.run(self.placement.reconcile(&key)).await?;
+            sandbox.run(Box::pin(self.placement.reconcile(&key))).await?;
             let has_changed = |it: &ObjectKey| sandbox.originals.contains_key(it);
             if key.is_definition() && (has_changed(&key) || has_changed(&bindings::key_for(&key))) {
                 sandbox.run(report_kind(&hub, &key)).await?;
@@ -70,11 +72,9 @@ pub(super) fn affected(controller: &impl Controller, changes: &[Changed]) -> BTr
 /// Adds a custom kind to the status of the clusters that get its definition, as their agents would.
 async fn report_kind(hub: &Context, key: &ObjectKey) -> Result<(), Error> {
     let definition = hub.cache.value(key).unwrap_or_default();
-    let binding = hub.cache.value(&bindings::key_for(key)).unwrap_or_default();
-    for target in binding["spec"]["clusters"].as_array().into_iter().flatten() {
-        let key = cluster_key(object::text(target, "/name"));
-        let cluster = hub.cache.value(&key).unwrap_or_default();
-        let mut apis = Vec::deserialize(&cluster["status"]["apiEnablements"]).unwrap_or_default();
+    for name in templates::clusters(hub.cache.binding(key).unwrap_or_default().spec) {
+        let key = cluster_key(&name);
+        let mut apis = hub.cache.read::<Cluster>(&key).unwrap_or_default().status.api_enablements;
         // A cluster without a list counts as serving every kind.
         if !apis.is_empty() {
             add_kind(&mut apis, &definition);

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::work::ResourceBinding;
 use kogge_engine::{bindings, cache::Object};
 use kogge_model::ObjectKey;
 use kogge_plan::{Action, Change, Plan, Remark, list};
 use kogge_sync::prune::too_many;
-use serde_json::Value;
 
 use super::{reader::Reader, render::Rendered, sandbox::Sandbox};
 use crate::{
@@ -143,11 +143,12 @@ fn definitions(plan: &Plan) -> Vec<Remark> {
 
 /// Names the exports and imports whose clusters change. The copy reads no EndpointSlices.
 fn endpoints(reader: &Reader, sandbox: &Sandbox) -> Vec<Remark> {
-    let clusters = |binding: Option<Value>| binding.unwrap_or_default()["spec"]["clusters"].clone();
+    let clusters = |binding: Option<ResourceBinding>| binding.map(|it| it.spec.clusters);
     let changed = sandbox.originals.iter().filter(|it| bindings::is_binding(it.0));
     let remarks = changed.filter_map(|(key, old)| {
-        let (old, new) = (old.as_ref().map(Object::value), reader.copy.hub.cache.value(key));
-        let template = bindings::template_of(new.as_ref().or(old.as_ref())?)?;
+        let old: Option<ResourceBinding> = old.as_ref().and_then(Object::read);
+        let new: Option<ResourceBinding> = reader.copy.hub.cache.read(key);
+        let template = new.as_ref().or(old.as_ref())?.spec.resource.key();
         let is_affected = is_export_or_import(&template) && clusters(old) != clusters(new);
         let message = "importers may gain or lose endpoints; the plan omits EndpointSlices";
         (is_affected && reader.sees_placement(&template)).then(|| Remark::new(&template, message))

@@ -93,7 +93,7 @@ fn decide(
 
 fn find_cluster(hub: &Context, name: &str) -> Option<Cluster> {
     let key = cluster_key(name);
-    serde_json::from_value(hub.cache.value(&key)?).ok()
+    hub.cache.read(&key)
 }
 
 fn is_adopted(cluster: &Cluster) -> bool {

@@ -1,17 +1,21 @@
 //! Ends credentials: revokes client certificates, and reports the rotation of the hub's CA.
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_api::{
+    fleet::{Cluster, SyncMode},
+    kind::CLUSTER,
+};
 use kogge_apiserver::{
     authn::revocation::Revoked,
     pki::{self, CurrentAuthority, PkiError},
 };
 use kogge_client::{Apply, Error};
-use kogge_model::{Resource, object, well_known::SYSTEM_NAMESPACE};
+use kogge_model::{Resource, well_known::SYSTEM_NAMESPACE};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::user_of;
-use crate::{context::Context, state::kinds::CLUSTER_GROUP};
+use crate::context::Context;
 
 /// The path at which an administrator revokes certificates, by a POST with [`Revoked::query`].
 pub const REVOCATIONS_PATH: &str = "/kogge/v1/revocations";
@@ -40,12 +44,12 @@ impl CaReport {
     pub(crate) fn read(hub: &Context, current: &CurrentAuthority) -> Result<Self, PkiError> {
         let authority = current.get();
         let previous = authority.previous().map(|it| pki::key_id(it.certificate_pem()));
-        let is_waiting = |it: &&Value| {
-            let has_agent = it["spec"]["syncMode"] == "Pull" && it["spec"]["id"].is_string();
-            previous.is_some() && has_agent && !current.has_renewed(&user_of(object::name(it)))
+        let is_waiting = |Cluster { metadata, spec, .. }: &Cluster| {
+            let has_agent = spec.sync_mode == SyncMode::Pull && !spec.id.is_empty();
+            previous.is_some() && has_agent && !current.has_renewed(&user_of(&metadata.name))
         };
-        let clusters = hub.cache.values(CLUSTER_GROUP, "Cluster");
-        let waiting = clusters.iter().filter(is_waiting).map(|it| object::name(it).to_owned());
+        let waiting =
+            hub.cache.read_all(CLUSTER).into_iter().filter(is_waiting).map(|it| it.metadata.name);
         Ok(Self {
             id: pki::key_id(authority.certificate_pem())?,
             expires: pki::certificate_info(authority.certificate_pem())?.expires,

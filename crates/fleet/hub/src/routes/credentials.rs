@@ -1,6 +1,7 @@
 //! The routes that revoke certificates and rotate the hub's CA.
 
 use http::{Method, Response, request::Parts};
+use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::{Body, authn::revocation::Revoked, pki::PkiError, serve::Draining};
 
 use super::{
@@ -36,7 +37,7 @@ impl Routes {
     fn dialling_cluster(&self, user: &str) -> Option<String> {
         let mut all = self.hub.cache.all(CLUSTER_GROUP, "Cluster").into_iter();
         let (key, cluster) = all.find(|it| user_of(&it.0.name) == user)?;
-        (cluster.value()["spec"]["syncMode"] == "Pull").then_some(key.name)
+        (cluster.read::<Cluster>()?.spec.sync_mode == SyncMode::Pull).then_some(key.name)
     }
 
     /// Reports the hub's CA. A POST begins or finishes its rotation.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kogge_api::{condition, find_condition, work::ResourceBinding};
-use kogge_engine::{bindings::template_of, cache::Object};
+use kogge_engine::cache::Object;
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::{Reason, workload_affinity::Peer};
 use serde::Deserialize as _;
@@ -67,5 +67,5 @@ pub(crate) fn peer(binding: &Value) -> Option<(ObjectKey, Peer)> {
         clusters: spec.clusters.into_iter().map(|it| it.name).collect(),
         fits_nowhere: scheduled.is_some_and(|it| it.reason == Reason::NoClusterFit.as_str()),
     };
-    Some((template_of(binding)?, peer))
+    Some((spec.resource.key(), peer))
 }

@@ -5,7 +5,10 @@ use std::{
     sync::{Arc, RwLock},
 };
 
-use kogge_api::{ConditionStatus, condition, find_condition, fleet, policy::PolicySpec};
+use kogge_api::{
+    ConditionStatus, condition, find_condition, fleet,
+    policy::{ConflictResolution, PolicySpec},
+};
 use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::{
@@ -14,6 +17,7 @@ use kogge_placement::{
     cluster::Taint,
     reserved::{self, PolicyRights, Reserved},
 };
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::state::{
@@ -274,7 +278,8 @@ pub(crate) fn template<'a>(
 
 /// Whether a policy takes over objects of other owners on a cluster.
 pub(crate) fn overwrites(policy: &Value) -> bool {
-    policy.pointer("/spec/conflictResolution").is_some_and(|it| it == "Overwrite")
+    let spec = PolicySpec::deserialize(&policy["spec"]);
+    spec.is_ok_and(|it| it.conflict_resolution == ConflictResolution::Overwrite)
 }
 
 /// The fields of a policy that have no effect, as warnings and conditions name them.

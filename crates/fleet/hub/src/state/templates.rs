@@ -1,6 +1,9 @@
 //! The templates of this hub: their replicas, and the policy that a binding records for them.
 
-use kogge_api::{policy::Placement, work::BindingSpec};
+use kogge_api::{
+    policy::Placement,
+    work::{BindingSpec, ResourceBinding},
+};
 use kogge_engine::{bindings, cache::Cache};
 use kogge_flux::kinds;
 use kogge_model::{
@@ -8,6 +11,7 @@ use kogge_model::{
     well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
 use kogge_placement::Claim;
+use serde::Deserialize as _;
 use serde_json::Value;
 
 /// [`bindings::may_be_template`], without the objects of Flux that this hub runs itself.
@@ -29,23 +33,28 @@ pub(crate) const YIELDS: &str = "kogge.dev/policy-yields";
 
 /// The policy that the binding records for the template. `None` if the binding belongs to a deleted
 /// template of the same name.
-pub(crate) fn claim<'a>(binding: &'a Value, template: &Value) -> Option<Claim<'a>> {
-    let uid = object::text(binding, "/spec/resource/uid");
+pub(crate) fn claim<'a>(binding: &'a ResourceBinding, template: &Value) -> Option<Claim<'a>> {
+    let uid = &binding.spec.resource.uid;
     if !uid.is_empty() && uid != object::uid(template) {
         return None;
     }
-    let recorded = |name: &str| object::annotation(binding, name);
+    let recorded = |name: &str| binding.metadata.annotations.get(name).map(String::as_str);
     let (namespace, name) = match recorded(POLICY_NAME) {
         Some(name) => (recorded(POLICY_NAMESPACE), name),
         None => (None, recorded(CLUSTER_POLICY_NAME)?),
     };
-    let runs = !object::items(binding, "/spec/clusters").is_empty();
+    let runs = !binding.spec.clusters.is_empty();
     Some(Claim { namespace, name, is_of_earlier_release: runs && recorded(YIELDS).is_none() })
+}
+
+/// The names of a binding's clusters.
+pub(crate) fn clusters(binding: BindingSpec) -> impl Iterator<Item = String> {
+    binding.clusters.into_iter().map(|it| it.name)
 }
 
 /// Whether the replicas are divided among the clusters.
 pub(crate) fn is_divided(binding: &BindingSpec) -> bool {
-    let placement = binding.placement.clone().map(serde_json::from_value::<Placement>);
+    let placement = binding.placement.as_ref().map(Placement::deserialize);
     binding.replicas.is_some()
         && placement.is_some_and(|it| it.is_ok_and(|placement| placement.is_divided()))
 }

@@ -10,7 +10,6 @@ use kogge_apiserver::{
     Body, Delegate, RequestInfo, User, decode, resource_metrics, response,
     status::{Cause, Failure},
 };
-use kogge_engine::bindings;
 use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
@@ -86,10 +85,10 @@ impl FleetView {
         if !info.is_stream() || info.resource != "pods" || !self.is_stored(info) {
             return Err(Failure::not_found(&info.group, &info.resource, name));
         }
-        let binding = bindings::key_for(&ObjectKey::new("", "Pod", namespace, name));
-        let binding = self.cache.value(&binding).unwrap_or_default();
-        let clusters = binding["spec"]["clusters"].as_array().into_iter().flatten();
-        let mut pods = clusters.filter_map(|it| self.locate_on(it["name"].as_str()?, name, info));
+        let binding =
+            self.cache.binding(&ObjectKey::new("", "Pod", namespace, name)).unwrap_or_default();
+        let mut pods =
+            binding.spec.clusters.iter().filter_map(|it| self.locate_on(&it.name, name, info));
         let first = pods.next().ok_or_else(|| {
             Failure::bad_request(format!(
                 "pod {name} runs on no cluster; for the reason, run: {run}",

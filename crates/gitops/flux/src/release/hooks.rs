@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use kogge_api::{Condition, policy::Placement};
 use kogge_client::Error;
-use kogge_engine::bindings;
 use kogge_model::{ObjectKey, command, object};
 use kogge_placement::audit::fits_any;
 use kogge_release::{Action, InstallHook, Stored, Target};
@@ -108,9 +107,8 @@ impl ReleaseController {
         for entry in self.inventory(&subject.it, stored).await.entries {
             let Some(id) = Id::parse(&entry.id) else { continue };
             let key = ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name);
-            let binding = self.hub.cache.value(&bindings::key_for(&key)).unwrap_or_default();
-            let clusters = object::items(&binding, "/spec/clusters").iter();
-            names.extend(clusters.map(|it| object::text(it, "/name").to_owned()));
+            let binding = self.hub.cache.binding(&key).unwrap_or_default();
+            names.extend(binding.spec.clusters.into_iter().map(|it| it.name));
         }
         names
     }

@@ -10,10 +10,12 @@ use std::{
 };
 
 use bytes::Bytes;
+use kogge_api::{Kind, Unreadable, work::ResourceBinding};
 use kogge_model::{ObjectKey, locks, well_known::DEPLOYMENT_REVISION};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::bindings::template_of;
+use crate::bindings::{key_for, template_of};
 
 /// Kinds that no controller reads, and that change too often to be cached.
 pub const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
@@ -33,6 +35,16 @@ impl Object {
     /// null.
     pub fn value(&self) -> Value {
         kogge_apiserver::depth::read(&self.bytes)
+    }
+
+    /// Reads the object through its type, which is quicker than [`Object::value`]. Logs a warning if
+    /// the object does not fit the type.
+    pub fn read<T: DeserializeOwned>(&self) -> Option<T> {
+        let read = serde_json::from_slice(&self.bytes).or_else(|_| kogge_api::read(&self.value()));
+        let warn = |Unreadable { key, cause }| {
+            tracing::warn!(target: "kogge_hub::state::cache", object = %key, error = cause, "could not read an object");
+        };
+        read.map_err(warn).ok()
     }
 
     /// Whether the object's JSON contains a text. That is much quicker than parsing it.
@@ -136,16 +148,31 @@ impl Cache {
     }
 
     pub fn get(&self, key: &ObjectKey) -> Option<Object> {
-        self.read().get(&(key.group.clone(), key.kind.clone()))?.get(key).cloned()
+        self.lock().get(&(key.group.clone(), key.kind.clone()))?.get(key).cloned()
     }
 
     pub fn value(&self, key: &ObjectKey) -> Option<Value> {
         self.get(key).map(|it| it.value())
     }
 
+    /// See [`Object::read`].
+    pub fn read<T: DeserializeOwned>(&self, key: &ObjectKey) -> Option<T> {
+        self.get(key)?.read()
+    }
+
+    /// Like [`Cache::read`], for all objects of a kind.
+    pub fn read_all<T: DeserializeOwned>(&self, kind: Kind) -> Vec<T> {
+        self.all(kind.group, kind.name).iter().filter_map(|it| it.1.read()).collect()
+    }
+
+    /// The binding of a template.
+    pub fn binding(&self, template: &ObjectKey) -> Option<ResourceBinding> {
+        self.read(&key_for(template))
+    }
+
     /// All objects of a kind, sorted by key.
     pub fn all(&self, group: &str, kind: &str) -> Vec<(ObjectKey, Object)> {
-        let kinds = self.read();
+        let kinds = self.lock();
         let Some(objects) = kinds.get(&(group.to_owned(), kind.to_owned())) else {
             return Vec::new();
         };
@@ -154,7 +181,7 @@ impl Cache {
 
     /// The objects of `prefix`'s kind and namespace with a `wanted` name that starts with its name.
     pub fn with_prefix(&self, prefix: &ObjectKey, wanted: impl Fn(&str) -> bool) -> Vec<Object> {
-        let kinds = self.read();
+        let kinds = self.lock();
         let objects = kinds.get(&(prefix.group.clone(), prefix.kind.clone()));
         let later = objects.into_iter().flat_map(|it| it.range(prefix..));
         later
@@ -172,7 +199,7 @@ impl Cache {
 
     /// The keys of all objects of the `wanted` kinds.
     pub fn keys(&self, wanted: impl Fn(&GroupKind) -> bool) -> Vec<ObjectKey> {
-        let kinds = self.read();
+        let kinds = self.lock();
         kinds
             .iter()
             .filter(|(id, _)| wanted(id))
@@ -182,10 +209,10 @@ impl Cache {
 
     /// The kinds that have had objects.
     pub fn kinds(&self) -> Vec<GroupKind> {
-        self.read().keys().cloned().collect()
+        self.lock().keys().cloned().collect()
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<GroupKind, Objects>> {
+    fn lock(&self) -> RwLockReadGuard<'_, BTreeMap<GroupKind, Objects>> {
         locks::read(&self.kinds)
     }
 }

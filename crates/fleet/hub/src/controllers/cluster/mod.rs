@@ -22,7 +22,10 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::fleet::{Cluster, SyncMode};
+use kogge_api::{
+    fleet::{Cluster, SyncMode},
+    kind::CLUSTER,
+};
 use kogge_client::{Client, DeleteOptions, Error};
 use kogge_engine::{
     cache::{Changed, Object},
@@ -57,7 +60,7 @@ use crate::{
     reports::Reports,
     state::{
         departures::Departure,
-        kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key, is_cluster},
+        kinds::{CLUSTER_API_VERSION, cluster_key, is_cluster},
     },
 };
 
@@ -350,13 +353,11 @@ impl Controller for ClusterController {
         if !key.group.is_empty() || key.kind != "Secret" {
             return Vec::new();
         }
-        let named = |cluster: &Value| {
-            let reference = cluster.pointer("/spec/secretRef").cloned();
-            let reference = reference.and_then(|it| serde_json::from_value(it).ok());
-            reference.is_some_and(|it| secret_key(&it) == *key)
+        let is_named = |cluster: &&Cluster| {
+            cluster.spec.secret_ref.as_ref().is_some_and(|it| secret_key(it) == *key)
         };
-        let clusters = self.hub.cache.values(CLUSTER_GROUP, "Cluster");
-        clusters.iter().filter(|it| named(it)).map(ObjectKey::of).collect()
+        let clusters = self.hub.cache.read_all(CLUSTER);
+        clusters.iter().filter(is_named).map(|it| CLUSTER.key("", &it.metadata.name)).collect()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {

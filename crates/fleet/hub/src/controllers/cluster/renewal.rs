@@ -21,7 +21,7 @@ struct Due {
 }
 
 fn due(hub: &Shared, key: &ObjectKey) -> Option<Due> {
-    let cluster: Cluster = serde_json::from_value(hub.cache.value(key)?).ok()?;
+    let cluster: Cluster = hub.cache.read(key)?;
     let access = access(&cluster, |it| hub.cache.value(it)).ok()?;
     let Access::Token(credentials) = &access else { return None };
     let renewal = Renewal::of(&credentials.token)?;

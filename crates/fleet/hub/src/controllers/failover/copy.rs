@@ -1,7 +1,7 @@
 //! Runs a failover in the copy of the hub that computes a plan.
 
 use jiff::Timestamp;
-use kogge_api::{Condition, condition, find_condition, work::ResourceBinding};
+use kogge_api::{Condition, condition, find_condition};
 use kogge_client::Error;
 use kogge_engine::{bindings, cache::Changed, runner::Controller as _};
 use kogge_model::{ObjectKey, locks};
@@ -79,8 +79,7 @@ impl FailoverController {
 
     /// Ends the moves of a template, as its health on the new clusters would.
     pub async fn end_tasks(&self, template: &ObjectKey) -> Result<(), Error> {
-        let binding = self.hub.cache.value(&bindings::key_for(template)).unwrap_or_default();
-        let Ok(binding) = serde_json::from_value::<ResourceBinding>(binding) else { return Ok(()) };
+        let Some(binding) = self.hub.cache.binding(template) else { return Ok(()) };
         let mut tasks = binding.spec.graceful_eviction_tasks.clone();
         tasks.retain(|it| it.purge_mode == "Never");
         let subject = Subject { key: template.clone(), binding, placed: Placed::default() };

@@ -129,7 +129,7 @@ impl FailoverController {
             }
         }
         let binding =
-            change.object.as_ref().map(|it| BindingState::of(&it.value())).unwrap_or_default();
+            change.object.as_ref().and_then(Object::read).map(BindingState::of).unwrap_or_default();
         let now = (self.hub.now)().as_millisecond();
         let mut memory = locks::lock(&self.memory);
         let mut is_affected = binding.has_tasks;

@@ -6,9 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use kogge_api::{
     policy::{Failover, Placement, PurgeMode},
-    work::{APPLICATION_FAILURE, EvictionTask, ResourceBinding},
+    work::{APPLICATION_FAILURE, BindingSpec, EvictionTask, ResourceBinding},
 };
-use kogge_model::object;
 use kogge_placement::failover::{Cause, Failed, Millis, MoveStatus, Placed, Task, preserve_state};
 use serde_json::Value;
 
@@ -164,24 +163,20 @@ pub(super) struct BindingState {
 
 /// Whether the policy moves the template off clusters where it is unhealthy. An object without
 /// replicas would serve no better elsewhere.
-fn may_leave_unhealthy(binding: &Value) -> bool {
-    let has = |pointer| binding.pointer(pointer).is_some();
-    has("/spec/failover/application") && has("/spec/replicas")
+fn may_leave_unhealthy(spec: &BindingSpec) -> bool {
+    spec.failover.as_ref().is_some_and(|it| it.get("application").is_some())
+        && spec.replicas.is_some()
 }
 
 impl BindingState {
-    pub fn of(binding: &Value) -> Self {
-        let list = |pointer| binding.pointer(pointer).and_then(Value::as_array);
-        let names = list("/spec/clusters").into_iter().flatten();
+    pub fn of(ResourceBinding { spec, status, .. }: ResourceBinding) -> Self {
+        let items = status.aggregated_status.into_iter();
+        let unhealthy = items.filter(|it| it.applied && it.health == "Unhealthy");
         Self {
-            clusters: names.map(|it| object::text(it, "/name").to_owned()).collect(),
-            has_tasks: list("/spec/gracefulEvictionTasks").is_some_and(|it| !it.is_empty()),
-            unhealthy: may_leave_unhealthy(binding).then(|| {
-                let items = list("/status/aggregatedStatus").into_iter().flatten();
-                let unhealthy =
-                    items.filter(|it| it["applied"] == true && it["health"] == "Unhealthy");
-                unhealthy.map(|it| object::text(it, "/clusterName").to_owned()).collect()
-            }),
+            has_tasks: !spec.graceful_eviction_tasks.is_empty(),
+            unhealthy: may_leave_unhealthy(&spec)
+                .then(|| unhealthy.map(|it| it.cluster_name).collect()),
+            clusters: templates::clusters(spec).collect(),
         }
     }
 }

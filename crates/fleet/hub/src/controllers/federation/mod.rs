@@ -23,17 +23,18 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition, condition, find_condition,
     fleet::{Cluster, Federation, SyncMode},
+    kind::{BINDING, CLUSTER_BINDING},
     reason,
+    work::ResourceBinding,
 };
 use kogge_client::{Client, DeleteOptions, Error, Fault};
 use kogge_engine::{
-    bindings,
     cache::{Changed, Object},
     events::Event,
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPACE};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use self::{
     decide::{APPROVE_REMOVAL, About, Effect, LABEL, Observed, Remaining, Sighting, decide},
@@ -160,14 +161,15 @@ impl FederationController {
 
     /// The templates whose binding names the cluster.
     fn placed_on(&self, cluster: &str) -> Vec<String> {
-        let kinds = ["ResourceBinding", "ClusterResourceBinding"];
-        let all = kinds.into_iter().flat_map(|it| self.hub.cache.values(bindings::GROUP, it));
-        let names = |it: &Value| {
-            let targets = it.pointer("/spec/clusters").and_then(Value::as_array);
-            targets.into_iter().flatten().any(|target| target["name"] == cluster)
-        };
-        let template = |it: Value| bindings::template_of(&it).map(|key| key.to_string());
-        all.filter(names).filter_map(template).collect()
+        let all =
+            [BINDING, CLUSTER_BINDING].map(|it| self.hub.cache.read_all::<ResourceBinding>(it));
+        let is_placed =
+            |binding: &&ResourceBinding| binding.spec.clusters.iter().any(|it| it.name == cluster);
+        all.iter()
+            .flatten()
+            .filter(is_placed)
+            .map(|it| it.spec.resource.key().to_string())
+            .collect()
     }
 
     async fn client(&self, cluster: &Cluster) -> Result<Client, String> {

@@ -12,7 +12,6 @@ mod tests;
 
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::{
-    bindings,
     cache::{Cache, Changed, Object},
     runner::{Controller, Requeue},
 };
@@ -45,8 +44,8 @@ impl HistoryController {
         // together with a workload that could adopt them again.
         let workload = cache.value(key).filter(|_| !object::is_deleting(&namespace))?;
         let is_limited = self.policies.quotas().is_limited(&key.namespace);
-        let binding = if is_limited { cache.value(&bindings::key_for(key)) } else { None };
-        let admitted = binding.map(|it| usage::of_pod(&it["spec"]));
+        let binding = if is_limited { cache.binding(key) } else { None };
+        let admitted = binding.map(|it| usage::of_pod(&it.spec));
         Some(Observed { workload, candidates, admitted })
     }
 

@@ -3,11 +3,15 @@
 use std::collections::BTreeMap;
 
 use kogge_api::{
-    policy::{ConflictResolution, Placement},
-    work::{BindingSpec, EvictionTask, ObjectReference, ReplicaRequirements},
+    policy::{ConflictResolution, Failover, Placement, PolicySpec},
+    work::{
+        BindingSpec, EvictionTask, ObjectReference, ReplicaRequirements, ResourceBinding,
+        TargetCluster,
+    },
 };
+use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{
-    Resources,
+    ObjectKey, Resources,
     object::{self, text},
     well_known::{AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
@@ -45,57 +49,75 @@ const OWN_ANNOTATIONS: [&str; 10] = [
     PLACEMENT_RULES,
 ];
 
+/// Reads the binding of a template. An unreadable one keeps its clusters, and the next decision
+/// replaces the other fields of its spec.
+pub(super) fn read(cache: &Cache, template: &ObjectKey) -> Option<ResourceBinding> {
+    let stored = cache.get(&bindings::key_for(template))?;
+    stored.read().or_else(|| {
+        let mut object = stored.value();
+        object["spec"] = json!({"clusters": object["spec"]["clusters"]});
+        object["status"] = json!({});
+        kogge_api::read(&object).ok()
+    })
+}
+
+pub(super) fn annotation<'a>(binding: &'a ResourceBinding, key: &str) -> Option<&'a str> {
+    binding.metadata.annotations.get(key).map(String::as_str)
+}
+
 /// The policy of the last decision, as far as the binding has a copy of it.
-pub(super) fn last_policy(binding: &Value) -> Option<Policy> {
-    let recorded = |name: &str| object::annotation(binding, name).map(str::to_owned);
+pub(super) fn last_policy(binding: &ResourceBinding) -> Option<Policy> {
+    let recorded = |name: &str| annotation(binding, name).map(str::to_owned);
     let (namespace, name) = match recorded(POLICY_NAME) {
         Some(name) => (recorded(POLICY_NAMESPACE), name),
         None => (None, recorded(CLUSTER_POLICY_NAME)?),
     };
-    let spec = &binding["spec"];
-    let kept = json!({"placement": spec.get("placement")?,
-        "propagateDeps": spec["propagateDeps"] == true,
-        "failover": spec.get("failover"),
-        "suspension": spec.get("suspension"),
-        "preserveResourcesOnDeletion": spec.get("preserveResourcesOnDeletion"),
-        "conflictResolution": spec.get("conflictResolution").cloned().unwrap_or("Abort".into())});
-    Some(Policy { namespace, name, spec: serde_json::from_value(kept).ok()? })
+    let stored = &binding.spec;
+    let overwrites = stored.conflict_resolution == "Overwrite";
+    let spec = PolicySpec {
+        placement: last_placement(Some(binding))?,
+        propagate_deps: Some(stored.propagate_deps),
+        failover: stored.failover.as_ref().map(Failover::deserialize).transpose().ok()?,
+        suspension: stored.suspension.as_ref().map(|it| json!(it)),
+        preserve_resources_on_deletion: stored.preserve_resources_on_deletion,
+        conflict_resolution: if overwrites {
+            ConflictResolution::Overwrite
+        } else {
+            ConflictResolution::Abort
+        },
+        ..PolicySpec::default()
+    };
+    Some(Policy { namespace, name, spec })
 }
 
 /// Whether the binding was decided by the same placement.
-pub(super) fn has_placement(binding: Option<&Value>, placement: &Placement) -> bool {
+pub(super) fn has_placement(binding: Option<&ResourceBinding>, placement: &Placement) -> bool {
     last_placement(binding).is_some_and(|it| it == *placement)
 }
 
-pub(super) fn last_placement(binding: Option<&Value>) -> Option<Placement> {
-    Placement::deserialize(&binding?["spec"]["placement"]).ok()
+pub(super) fn last_placement(binding: Option<&ResourceBinding>) -> Option<Placement> {
+    Placement::deserialize(binding?.spec.placement.as_ref()?).ok()
 }
 
-pub(super) fn previous(binding: Option<&Value>) -> BTreeMap<String, u32> {
-    let clusters = binding.and_then(|it| it.pointer("/spec/clusters")?.as_array());
-    let target = |it: &Value| {
-        let replicas = it["replicas"].as_u64().and_then(|number| u32::try_from(number).ok());
-        Some((it["name"].as_str()?.to_owned(), replicas.unwrap_or(0)))
-    };
-    clusters.into_iter().flatten().filter_map(target).collect()
+pub(super) fn previous(binding: Option<&ResourceBinding>) -> BTreeMap<String, u32> {
+    shares(binding.map_or(&[], |it| &it.spec.clusters))
+}
+
+/// The replicas by cluster. A cluster without a number has 0.
+pub(super) fn shares(clusters: &[TargetCluster]) -> BTreeMap<String, u32> {
+    clusters.iter().map(|it| (it.name.clone(), it.replicas.unwrap_or(0))).collect()
 }
 
 /// The tasks that move the template off failed clusters. A decision does not change them.
-pub(super) fn tasks(binding: Option<&Value>) -> Vec<EvictionTask> {
-    let tasks = binding.and_then(|it| it.pointer("/spec/gracefulEvictionTasks")).cloned();
-    tasks.and_then(|it| serde_json::from_value(it).ok()).unwrap_or_default()
-}
-
-/// The time of the last request for a rebalance. A decision does not change it.
-pub(super) fn triggered_at(binding: &Value) -> Option<&str> {
-    binding["spec"]["rescheduleTriggeredAt"].as_str()
+pub(super) fn tasks(binding: Option<&ResourceBinding>) -> Vec<EvictionTask> {
+    binding.map(|it| it.spec.graceful_eviction_tasks.clone()).unwrap_or_default()
 }
 
 pub(super) fn spec(
     template: &Value,
     policy: &Policy,
     targets: &[Target],
-    binding: Option<&Value>,
+    binding: Option<&ResourceBinding>,
 ) -> BindingSpec {
     let requirements = available_replicas::requirements(template);
     let suspension = suspended::of(policy);
@@ -123,7 +145,7 @@ pub(super) fn spec(
             ConflictResolution::Overwrite => "Overwrite".to_owned(),
         },
         failover: policy.spec.failover.as_ref().map(|it| without_nulls(json!(it))),
-        reschedule_triggered_at: binding.and_then(|it| triggered_at(it)?.parse().ok()),
+        reschedule_triggered_at: binding.and_then(|it| it.spec.reschedule_triggered_at),
         graceful_eviction_tasks: tasks(binding),
         suspension,
         preserve_resources_on_deletion: policy.spec.preserve_resources_on_deletion.filter(|it| *it),
@@ -165,22 +187,21 @@ pub(super) fn annotations(
 }
 
 /// The annotations that the last decision wrote.
-pub(super) fn stored_annotations(binding: &Value) -> BTreeMap<&'static str, String> {
-    let stored = |key: &&'static str| Some((*key, object::annotation(binding, key)?.to_owned()));
+pub(super) fn stored_annotations(binding: &ResourceBinding) -> BTreeMap<&'static str, String> {
+    let stored = |key: &&'static str| Some((*key, annotation(binding, key)?.to_owned()));
     OWN_ANNOTATIONS.iter().filter_map(stored).collect()
 }
 
 /// The group of clusters that is in use.
-pub(super) fn group(binding: Option<&Value>) -> Option<&str> {
-    object::annotation(binding?, AFFINITY_NAME)
+pub(super) fn group(binding: Option<&ResourceBinding>) -> Option<&str> {
+    annotation(binding?, AFFINITY_NAME)
 }
 
 /// Whether the binding records the same decision.
 pub(super) fn has_annotations(
-    binding: &Value,
+    binding: &ResourceBinding,
     annotations: &BTreeMap<&'static str, String>,
 ) -> bool {
-    let is_same =
-        |key: &&str| object::annotation(binding, key) == annotations.get(key).map(String::as_str);
+    let is_same = |key: &&str| annotation(binding, key) == annotations.get(key).map(String::as_str);
     OWN_ANNOTATIONS.iter().all(is_same)
 }

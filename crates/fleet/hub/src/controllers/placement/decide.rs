@@ -2,9 +2,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_api::{condition, reason, work::EvictionTask};
+use kogge_api::{
+    condition, reason,
+    work::{BindingSpec, EvictionTask, ResourceBinding},
+};
 use kogge_placement::{Cluster, Policy, Reason, Target};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     binding::{
@@ -34,15 +37,15 @@ pub(crate) struct Observed {
     pub clusters: Arc<Vec<Cluster>>,
     /// The number of replicas that fit on each cluster. `u32::MAX` if it is unknown.
     pub available_replicas: BTreeMap<String, u32>,
-    pub binding: Option<Value>,
+    pub binding: Option<ResourceBinding>,
     pub peers: Peers,
 }
 
 impl Observed {
     pub(super) fn has_workload_affinity(&self) -> bool {
-        let is_grouped = |it: &Value| it["spec"]["placement"]["workloadAffinity"].is_object();
+        let is_grouped = |it: &Value| it["workloadAffinity"].is_object();
         self.policy.as_ref().is_some_and(|it| it.spec.placement.workload_affinity.is_some())
-            || self.binding.as_ref().is_some_and(is_grouped)
+            || self.binding.iter().flat_map(|it| &it.spec.placement).any(is_grouped)
     }
 
     /// The policy that names the template's kind, while a policy for `*` keeps the template.
@@ -55,11 +58,11 @@ impl Observed {
 pub(super) enum Effect {
     CreateBinding {
         annotations: BTreeMap<&'static str, String>,
-        spec: Value,
+        spec: BindingSpec,
     },
     UpdateBinding {
         annotations: BTreeMap<&'static str, String>,
-        spec: Value,
+        spec: BindingSpec,
     },
     DeleteBinding,
     RecordEvent {
@@ -178,7 +181,7 @@ fn write(
         }
         applied.spec.placement = last.spec.placement;
     }
-    let spec = json!(spec(template, &applied, &targets, binding));
+    let spec = spec(template, &applied, &targets, binding);
     let mut annotations = annotations(policy, in_use, placed_template);
     annotations.extend(rebalance::annotations(binding, &applied.spec.placement, is_placed));
     if !names_kind_of(policy, template) && seen.kept_from(template, policy).is_none() {
@@ -186,13 +189,13 @@ fn write(
     }
     match binding {
         None => Some(Effect::CreateBinding { annotations, spec }),
-        Some(it) if it["spec"] == spec && has_annotations(it, &annotations) => None,
+        Some(it) if it.spec == spec && has_annotations(it, &annotations) => None,
         Some(_) => Some(Effect::UpdateBinding { annotations, spec }),
     }
 }
 
 /// Events about failed clusters that the template leaves by this decision.
-pub(super) fn moved(binding: Option<&Value>, targets: &[Target]) -> Vec<Effect> {
+pub(super) fn moved(binding: Option<&ResourceBinding>, targets: &[Target]) -> Vec<Effect> {
     let previous = previous(binding);
     let has_departed = |it: &EvictionTask| {
         previous.contains_key(&it.from_cluster)
@@ -245,7 +248,7 @@ fn place_nothing(
 ) -> Plan {
     let mut effects = Vec::new();
     if seen.binding.is_none() {
-        let spec = json!(spec(template, policy, &[], None));
+        let spec = spec(template, policy, &[], None);
         let annotations = annotations(policy, None, None);
         effects.push(Effect::CreateBinding { annotations, spec });
     }

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_api::work::{ResourceBinding, TargetCluster};
 use kogge_backup::names::{EARLIER_CLUSTERS, HANDED_OVER};
 use kogge_engine::bindings;
 use kogge_model::{
@@ -18,7 +19,7 @@ use serde_json::{Value, json};
 
 use super::{
     BINDING_VERSION,
-    binding::previous,
+    binding::{previous, shares},
     replay::{self, InvalidCase},
 };
 
@@ -30,7 +31,7 @@ const DELETED_POLICY: &str = "(deleted)";
 
 /// Converts a binding of Karmada for [`handed_over`]. Moves that are under way are left out.
 pub fn from_karmada(original: &Value) -> Result<Value, InvalidCase> {
-    let mut binding = replay::binding(original)?;
+    let mut binding = json!(replay::binding(original)?);
     let spec = &mut binding["spec"];
     if spec["placement"].is_null() {
         spec["placement"] = original["spec"]["placement"].clone();
@@ -70,14 +71,15 @@ pub(crate) fn is_handed_over(binding: &Value) -> bool {
 }
 
 /// The clusters that a restored template had at the time of its backup, with their replicas.
-pub(super) fn earlier_clusters(binding: Option<&Value>) -> Option<BTreeMap<String, u32>> {
-    let clusters: Value = serde_json::from_str(annotation(binding?, EARLIER_CLUSTERS)?).ok()?;
-    let earlier = json!({"spec": {"clusters": clusters}});
-    previous(binding).is_empty().then(|| previous(Some(&earlier)))
+pub(super) fn earlier_clusters(binding: Option<&ResourceBinding>) -> Option<BTreeMap<String, u32>> {
+    let recorded = binding?.metadata.annotations.get(EARLIER_CLUSTERS)?;
+    let clusters: Option<Vec<TargetCluster>> = serde_json::from_str(recorded).ok()?;
+    previous(binding).is_empty().then(|| shares(&clusters.unwrap_or_default()))
 }
 
 /// Whether a binding stays although its template does not exist.
-pub(super) fn awaits_template(binding: &Value, now: Timestamp) -> bool {
-    let created = text(binding, "/metadata/creationTimestamp").parse::<Timestamp>();
-    is_handed_over(binding) && created.is_ok_and(|it| now.duration_since(it) < PATIENCE)
+pub(super) fn awaits_template(binding: &ResourceBinding, now: Timestamp) -> bool {
+    let is_young = |created: Timestamp| now.duration_since(created) < PATIENCE;
+    binding.metadata.annotations.contains_key(HANDED_OVER)
+        && binding.metadata.creation_timestamp.is_some_and(is_young)
 }

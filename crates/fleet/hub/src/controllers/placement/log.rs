@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use kogge_api::work::{BindingSpec, ResourceBinding, TargetCluster};
 use kogge_apiserver::request_id;
 use kogge_engine::causes::{self, Causes};
 use kogge_model::ObjectKey;
-use serde_json::Value;
 
 use super::decide::Effect;
 
@@ -18,13 +18,13 @@ pub(super) struct PlacementLog {
 }
 
 impl PlacementLog {
-    pub fn of(template: &ObjectKey, binding: Option<&Value>, effect: &Effect) -> Self {
+    pub fn of(template: &ObjectKey, binding: Option<&ResourceBinding>, effect: &Effect) -> Self {
         let after = match effect {
             Effect::CreateBinding { spec, .. } | Effect::UpdateBinding { spec, .. } => shares(spec),
             _ => String::new(),
         };
         let request = causes::request(template).unwrap_or_else(request_id::generate);
-        Self { request, before: binding.map(|it| shares(&it["spec"])).unwrap_or_default(), after }
+        Self { request, before: binding.map(|it| shares(&it.spec)).unwrap_or_default(), after }
     }
 
     pub fn write(&self, object: &ObjectKey) {
@@ -44,10 +44,9 @@ impl PlacementLog {
 }
 
 /// The clusters of a binding's spec, with their replicas: `eu:2,us:1`.
-fn shares(spec: &Value) -> String {
-    let shares = spec["clusters"].as_array().into_iter().flatten().map(|it| {
-        let name = it["name"].as_str().unwrap_or_default();
-        it["replicas"].as_u64().map_or_else(|| name.to_owned(), |count| format!("{name}:{count}"))
+fn shares(spec: &BindingSpec) -> String {
+    let shares = spec.clusters.iter().map(|TargetCluster { name, replicas }| {
+        replicas.map_or_else(|| name.clone(), |count| format!("{name}:{count}"))
     });
     shares.collect::<Vec<_>>().join(",")
 }

@@ -26,6 +26,7 @@ pub(crate) mod upgrade;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
+use kogge_api::work::ResourceBinding;
 use kogge_client::Error;
 use kogge_engine::{
     bindings,
@@ -113,9 +114,10 @@ impl PlacementController {
 
     /// A template that was deleted keeps its binding while its policy suspends one of its clusters.
     /// A binding that was handed over waits for its template.
-    fn holds_deletion(&self, binding: Option<&Value>) -> bool {
+    fn holds_deletion(&self, binding: Option<&ResourceBinding>) -> bool {
         let Some(binding) = binding else { return false };
-        let policy = suspended::policy_key(binding).and_then(|it| self.hub.cache.value(&it));
+        let policy =
+            suspended::policy_key(&binding.metadata).and_then(|it| self.hub.cache.value(&it));
         policy.is_some_and(|it| suspended::holds_deletion(binding, &it))
             || handover::awaits_template(binding, (self.hub.now)())
     }
@@ -142,7 +144,7 @@ impl PlacementController {
     fn waiting_for_room(&self, change: &Changed) -> Vec<ObjectKey> {
         let namespace = &change.key.namespace;
         let used =
-            |it: Option<&Object>| it.map(|it| usage::of(&it.value()["spec"])).unwrap_or_default();
+            |binding: Option<&Object>| binding.and_then(usage::of_stored).unwrap_or_default();
         let freed = || used(change.object.as_ref()).lacking(&used(change.previous.as_ref()));
         if !self.policies.quotas().is_limited(namespace) || freed().is_empty() {
             return Vec::new();
@@ -172,10 +174,11 @@ impl PlacementController {
                 self.hub.revisions.reached(&written).await;
             }
             Effect::UpdateBinding { annotations, spec } => {
-                let mut object = seen.binding.clone().unwrap_or_default();
-                object["metadata"]["annotations"] = json!(annotations);
-                object["spec"] = spec;
-                let written = client.update(&resource, &object).await?;
+                let mut binding =
+                    ResourceBinding { spec, ..seen.binding.clone().unwrap_or_default() };
+                binding.metadata.annotations =
+                    annotations.into_iter().map(|(key, it)| (key.to_owned(), it)).collect();
+                let written = client.update(&resource, &json!(binding)).await?;
                 log.write(key);
                 self.hub.revisions.reached(&written).await;
             }
@@ -241,7 +244,7 @@ pub(crate) fn observe_with(
     key: &ObjectKey,
     template: Option<Value>,
 ) -> Observed {
-    let binding = hub.cache.value(&bindings::key_for(key));
+    let binding = binding::read(&hub.cache, key);
     let (policy, passed_over) = match &template {
         Some(it) => policies.follow(it, binding.as_ref().and_then(|binding| claim(binding, it))),
         None => (None, None),

@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::policy::{ActivationPreference, Placement};
+use kogge_api::{
+    policy::{ActivationPreference, Placement},
+    work::ResourceBinding,
+};
 use kogge_engine::{bindings, cache::without_status};
-use kogge_model::{ObjectKey, object};
+use kogge_model::ObjectKey;
 use kogge_placement::{
     Cluster, Decision, Mode, Policy, Reason, Request, Target,
     changes::{has_same_rules, needs_capacity},
@@ -16,7 +19,8 @@ use serde_json::Value;
 
 use super::{
     binding::{
-        PLACED_TEMPLATE, group, has_placement, last_placement, last_policy, previous, tasks,
+        PLACED_TEMPLATE, annotation, group, has_placement, last_placement, last_policy, previous,
+        tasks,
     },
     decide::Observed,
     handover, labels, rebalance,
@@ -40,7 +44,7 @@ pub(super) fn state_in_force(seen: &Observed, template: &Value, policy: &Policy)
     let placed_it = claim(binding, template).is_some_and(|it| {
         (it.namespace, it.name) == (policy.namespace.as_deref(), policy.name.as_str())
     });
-    let recorded = object::annotation(binding, PLACED_TEMPLATE);
+    let recorded = annotation(binding, PLACED_TEMPLATE);
     let is_changed = recorded.is_some_and(|it| it != fingerprint(template));
     let previous = previous(Some(binding));
     let runs = seen.clusters.iter().any(|it| !it.deleting && previous.contains_key(&it.name));
@@ -53,7 +57,7 @@ pub(super) fn state_in_force(seen: &Observed, template: &Value, policy: &Policy)
 /// Returns the policy, unless an older placement in the binding may apply instead of its own.
 pub(super) fn sole_policy<'a>(
     policy: Option<&'a Policy>,
-    binding: Option<&Value>,
+    binding: Option<&ResourceBinding>,
     has_quota: bool,
 ) -> Option<&'a Policy> {
     policy.filter(|it| {
@@ -125,7 +129,7 @@ fn place_anywhere(seen: &Observed, template: &Value, policy: &Policy) -> Decisio
 }
 
 /// The failed clusters, which are not used until their tasks end, and the reason of each.
-fn moved_off(binding: Option<&Value>) -> BTreeMap<String, String> {
+fn moved_off(binding: Option<&ResourceBinding>) -> BTreeMap<String, String> {
     tasks(binding).into_iter().map(|it| (it.from_cluster, it.message)).collect()
 }
 

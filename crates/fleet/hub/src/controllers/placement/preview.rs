@@ -1,7 +1,7 @@
 //! The result that a decision would have, without its writes. Pure.
 
 use kogge_api::work::TargetCluster;
-use serde::{Deserialize as _, Serialize};
+use serde::Serialize;
 
 use super::decide::{Effect, Observed, decide};
 
@@ -16,13 +16,13 @@ pub(crate) struct Preview {
 
 pub(crate) fn preview(seen: &Observed) -> Preview {
     let plan = decide(seen);
-    let stored = seen.binding.as_ref().map(|it| &it["spec"]);
+    let stored = seen.binding.as_ref().map(|it| &it.spec);
     let spec = plan.effects.iter().fold(stored, |before, effect| match effect {
         Effect::CreateBinding { spec, .. } | Effect::UpdateBinding { spec, .. } => Some(spec),
         Effect::DeleteBinding => None,
         Effect::RecordEvent { .. } | Effect::RecordMove { .. } => before,
     });
-    let clusters = spec.and_then(|it| Vec::deserialize(&it["clusters"]).ok()).unwrap_or_default();
+    let clusters = spec.map(|it| it.clusters.clone()).unwrap_or_default();
     let (scheduled, message) = match plan.decision {
         Some(it) => (it.scheduled, it.message),
         None => (false, "no policy selects this object, so it stays on the hub".to_owned()),

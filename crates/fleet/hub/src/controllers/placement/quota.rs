@@ -5,14 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::reason;
-use kogge_model::{
-    Resources,
-    object::{items, text},
-    well_known::AFFINITY_NAME,
+use kogge_api::{
+    reason,
+    work::{BindingSpec, ResourceBinding, TargetCluster},
 };
+use kogge_model::{Resources, well_known::AFFINITY_NAME};
 use kogge_placement::Target;
-use serde_json::{Value, json};
 
 use super::{
     binding::{has_annotations, last_policy, previous, stored_annotations},
@@ -27,13 +25,11 @@ use crate::{
     },
 };
 
-const REQUESTS: &str = "replicaRequirements";
-
 /// A binding before its write.
 #[derive(Clone)]
 struct Draft {
     annotations: BTreeMap<&'static str, String>,
-    spec: Value,
+    spec: BindingSpec,
 }
 
 impl Draft {
@@ -47,26 +43,22 @@ impl Draft {
         })
     }
 
-    fn stored(binding: &Value) -> Self {
-        Self { annotations: stored_annotations(binding), spec: binding["spec"].clone() }
+    fn stored(binding: &ResourceBinding) -> Self {
+        Self { annotations: stored_annotations(binding), spec: binding.spec.clone() }
     }
 
-    /// Replaces a field of the spec. Null removes it.
-    fn with(mut self, field: &str, value: &Value) -> Self {
-        self.spec[field] = value.clone();
-        if let Some(fields) = self.spec.as_object_mut() {
-            fields.retain(|_, it| !it.is_null());
-        }
+    fn with(mut self, change: impl FnOnce(&mut BindingSpec)) -> Self {
+        change(&mut self.spec);
         self
     }
 
     /// `None` if the binding is already like that.
-    fn write(self, binding: Option<&Value>) -> Option<Effect> {
+    fn write(self, binding: Option<&ResourceBinding>) -> Option<Effect> {
         let Self { annotations, spec } = self;
         let Some(binding) = binding else {
             return Some(Effect::CreateBinding { annotations, spec });
         };
-        let is_same = binding["spec"] == spec && has_annotations(binding, &annotations);
+        let is_same = binding.spec == spec && has_annotations(binding, &annotations);
         (!is_same).then_some(Effect::UpdateBinding { annotations, spec })
     }
 }
@@ -78,14 +70,15 @@ pub(super) fn usage_change(seen: &Observed, plan: &Plan) -> Option<(Resources, R
 }
 
 fn usage_before(seen: &Observed) -> Resources {
-    seen.binding.as_ref().map(|it| usage::of(&it["spec"])).unwrap_or_default()
+    seen.binding.as_ref().map(|it| usage::of(&it.spec)).unwrap_or_default()
 }
 
 /// Records the size of a template that no policy places. `current` is a spec with that size.
-pub(super) fn record_size(binding: &Value, current: &Value) -> Option<Effect> {
-    let mut draft = Draft::stored(binding).with(REQUESTS, &current[REQUESTS]);
+pub(super) fn record_size(binding: &ResourceBinding, current: BindingSpec) -> Option<Effect> {
+    let mut draft = Draft::stored(binding);
+    draft.spec.replica_requirements = current.replica_requirements;
     if draft.annotations.remove(HELD).is_some() {
-        draft = draft.with("replicas", &current["replicas"]);
+        draft.spec.replicas = current.replicas;
     }
     draft.write(Some(binding))
 }
@@ -99,19 +92,22 @@ pub(super) fn limit(seen: &Observed, plan: Plan) -> Plan {
     let Err(why) = check(&wanted) else { return plan };
     let binding = seen.binding.as_ref();
     let mut draft = if let Some(binding) = binding.filter(|_| !previous(binding).is_empty()) {
-        let requests = [&wanted.spec[REQUESTS], &binding["spec"][REQUESTS]];
+        let requests = [&wanted.spec, &binding.spec].map(|it| &it.replica_requirements);
         let drafts = std::iter::once(wanted.clone()).chain(smaller(seen, binding));
-        let mut drafts = drafts.flat_map(|it| requests.map(|one| it.clone().with(REQUESTS, one)));
+        let mut drafts = drafts.flat_map(|draft| {
+            requests.map(|one| draft.clone().with(|it| it.replica_requirements.clone_from(one)))
+        });
         let fitting = drafts.find(|it| check(it).is_ok()).unwrap_or_else(|| Draft::stored(binding));
-        fitting.with("replicas", &wanted.spec["replicas"])
+        fitting.with(|it| it.replicas = wanted.spec.replicas)
     } else {
-        let mut nowhere = wanted.clone().with("clusters", &json!([]));
+        let mut nowhere = wanted.clone().with(|it| it.clusters.clear());
         nowhere.annotations.remove(AFFINITY_NAME);
         nowhere
     };
-    let holds_requests = draft.spec[REQUESTS] != wanted.spec[REQUESTS];
+    let holds_requests = draft.spec.replica_requirements != wanted.spec.replica_requirements;
     draft.annotations.insert(HELD, if holds_requests { HELD_REQUESTS } else { "replicas" }.into());
-    let targets: Vec<Target> = items(&draft.spec, "/clusters").iter().map(target).collect();
+    let target = |it: &TargetCluster| Target { name: it.name.clone(), replicas: it.replicas };
+    let targets: Vec<Target> = draft.spec.clusters.iter().map(target).collect();
     let message = explain(seen, why, &targets, holds_requests);
     let mut effects = Vec::from_iter(draft.write(binding));
     let reason = reason::SCHEDULE_BINDING_FAILED;
@@ -124,29 +120,24 @@ pub(super) fn limit(seen: &Observed, plan: Plan) -> Plan {
 
 /// Decides again without further replicas, then also by the last placement, and then also without
 /// further clusters.
-fn smaller(seen: &Observed, binding: &Value) -> [Draft; 3] {
+fn smaller(seen: &Observed, binding: &ResourceBinding) -> [Draft; 3] {
     let draft = |it: &Observed| {
         Draft::written_by(&decide_unlimited(it)).unwrap_or_else(|| Draft::stored(binding))
     };
     let mut seen = seen.clone();
-    seen.template = seen.template.map(|it| with_placed_replicas(it, &binding["spec"]));
+    seen.template = seen.template.map(|it| with_placed_replicas(it, &binding.spec));
     let same_replicas = draft(&seen);
     if let (Some(policy), Some(last)) = (&mut seen.policy, last_policy(binding)) {
         policy.spec.placement = last.spec.placement;
     }
     let same_placement = draft(&seen);
     let previous = previous(Some(binding));
-    let mut clusters = items(&same_placement.spec, "/clusters").to_vec();
-    clusters.sort_by_key(|it| !previous.contains_key(text(it, "/name")));
+    let mut same_count = same_placement.clone();
+    let clusters = &mut same_count.spec.clusters;
+    clusters.sort_by_key(|it| !previous.contains_key(&it.name));
     clusters.truncate(previous.len());
-    clusters.sort_by(|a, b| text(a, "/name").cmp(text(b, "/name")));
-    let same_count = same_placement.clone().with("clusters", &clusters.into());
+    clusters.sort_by(|a, b| a.name.cmp(&b.name));
     [same_replicas, same_placement, same_count]
-}
-
-fn target(cluster: &Value) -> Target {
-    let replicas = cluster["replicas"].as_u64().and_then(|it| it.try_into().ok());
-    Target { name: text(cluster, "/name").to_owned(), replicas }
 }
 
 fn explain(

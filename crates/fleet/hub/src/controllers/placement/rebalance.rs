@@ -3,22 +3,28 @@
 //! Earlier releases stored overflow affinities and spread by topology without applying them. A
 //! template that they placed ignores these fields until its placement changes or it is rebalanced.
 
-use kogge_api::policy::{Placement, SpreadConstraint};
-use kogge_model::object::annotation;
-use serde_json::Value;
+use kogge_api::{
+    policy::{Placement, SpreadConstraint},
+    work::ResourceBinding,
+};
 
-use super::binding::{PLACEMENT_RULES, REBALANCED, has_placement, previous, triggered_at};
+use super::binding::{PLACEMENT_RULES, REBALANCED, annotation, has_placement, previous};
 
 /// The value of [`PLACEMENT_RULES`] since overflow affinities and spread by topology apply.
 pub(super) const CURRENT_RULES: &str = "2";
 
-fn is_requested(binding: &Value) -> bool {
-    triggered_at(binding).is_some_and(|it| annotation(binding, REBALANCED) != Some(it))
+/// The time of the last request for a rebalance. A decision does not change it.
+fn triggered_at(binding: &ResourceBinding) -> Option<String> {
+    binding.spec.reschedule_triggered_at.map(|it| it.to_string())
+}
+
+fn is_requested(binding: &ResourceBinding) -> bool {
+    triggered_at(binding).is_some_and(|it| annotation(binding, REBALANCED) != Some(it.as_str()))
 }
 
 /// Whether the next decision is a rebalance. It waits while a suspension holds replicas in place.
-pub(super) fn is_due(binding: Option<&Value>) -> bool {
-    binding.is_some_and(|it| is_requested(it) && it["spec"]["suspension"].is_null())
+pub(super) fn is_due(binding: Option<&ResourceBinding>) -> bool {
+    binding.is_some_and(|it| is_requested(it) && it.spec.suspension.is_none())
 }
 
 fn has_newer_fields(placement: &Placement) -> bool {
@@ -34,12 +40,12 @@ fn unnamed_limit(placement: &Placement) -> Option<usize> {
     applies.then_some(it.max_groups as usize)
 }
 
-fn exceeds_unnamed_limit(binding: Option<&Value>, placement: &Placement) -> bool {
+fn exceeds_unnamed_limit(binding: Option<&ResourceBinding>, placement: &Placement) -> bool {
     unnamed_limit(placement).is_some_and(|it| it < previous(binding).len())
 }
 
 /// Whether an earlier release placed the template by this placement, and ignored a part of it.
-fn has_earlier_rules(binding: Option<&Value>, placement: &Placement) -> bool {
+fn has_earlier_rules(binding: Option<&ResourceBinding>, placement: &Placement) -> bool {
     (has_newer_fields(placement) || exceeds_unnamed_limit(binding, placement))
         && binding.is_some_and(|it| annotation(it, PLACEMENT_RULES).is_none())
         && has_placement(binding, placement)
@@ -47,7 +53,10 @@ fn has_earlier_rules(binding: Option<&Value>, placement: &Placement) -> bool {
 }
 
 /// Returns the part of a placement that an earlier release applied. `None` if all of it applies.
-pub(super) fn earlier_rules(binding: Option<&Value>, placement: &Placement) -> Option<Placement> {
+pub(super) fn earlier_rules(
+    binding: Option<&ResourceBinding>,
+    placement: &Placement,
+) -> Option<Placement> {
     if is_due(binding) || !has_earlier_rules(binding, placement) {
         return None;
     }
@@ -64,14 +73,14 @@ pub(super) fn earlier_rules(binding: Option<&Value>, placement: &Placement) -> O
 
 /// The annotations of a binding that records `placement`. A rebalance that failed stays due.
 pub(super) fn annotations(
-    binding: Option<&Value>,
+    binding: Option<&ResourceBinding>,
     placement: &Placement,
     is_placed: bool,
 ) -> Vec<(&'static str, String)> {
     let is_rebalanced = is_placed && is_due(binding);
-    let done = binding
-        .and_then(|it| if is_rebalanced { triggered_at(it) } else { annotation(it, REBALANCED) });
-    let mut all = Vec::from_iter(done.map(|it| (REBALANCED, it.to_owned())));
+    let earlier = || annotation(binding?, REBALANCED).map(str::to_owned);
+    let done = if is_rebalanced { binding.and_then(triggered_at) } else { earlier() };
+    let mut all = Vec::from_iter(done.map(|it| (REBALANCED, it)));
     let has_version = has_newer_fields(placement) || unnamed_limit(placement).is_some();
     if has_version && (is_rebalanced || !has_earlier_rules(binding, placement)) {
         all.push((PLACEMENT_RULES, CURRENT_RULES.to_owned()));
@@ -81,7 +90,7 @@ pub(super) fn annotations(
 
 /// A line for the condition `Scheduled`, if a rebalance or a part of the placement waits.
 pub(super) fn explain(
-    binding: Option<&Value>,
+    binding: Option<&ResourceBinding>,
     placement: &Placement,
     is_placed: bool,
 ) -> Option<&'static str> {

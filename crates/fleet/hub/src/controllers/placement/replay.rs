@@ -144,7 +144,7 @@ fn cluster(field: &str, mut object: Value) -> Result<Cluster, InvalidCase> {
 }
 
 /// Moves Karmada's record of the last decision to the fields in which the hub keeps it.
-pub(super) fn binding(object: &Value) -> Result<Value, InvalidCase> {
+pub(super) fn binding(object: &Value) -> Result<ResourceBinding, InvalidCase> {
     let mut binding: ResourceBinding = parse("binding", object)?;
     let applied = annotation(object, APPLIED_PLACEMENT).map(serde_json::from_str::<Placement>);
     let field = format!("binding.metadata.annotations[{APPLIED_PLACEMENT}]");
@@ -159,7 +159,7 @@ pub(super) fn binding(object: &Value) -> Result<Value, InvalidCase> {
     if !group.is_empty() {
         annotations.insert(AFFINITY_NAME.to_owned(), group.to_owned());
     }
-    Ok(json!(binding))
+    Ok(binding)
 }
 
 fn parse<T: DeserializeOwned>(field: &str, value: &Value) -> Result<T, InvalidCase> {

@@ -1,8 +1,11 @@
 //! Suspended clusters keep their workloads, whatever is decided meanwhile. Pure.
 
-use kogge_api::work::{Suspension, TargetCluster};
+use kogge_api::{
+    ObjectMeta,
+    work::{ResourceBinding, Suspension, TargetCluster},
+};
 use kogge_model::{
-    ObjectKey, object,
+    ObjectKey,
     well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
 use kogge_placement::{Policy, Target};
@@ -22,14 +25,13 @@ pub(super) fn of(policy: &Policy) -> Option<Suspension> {
 pub(super) fn clusters(
     targets: &[Target],
     suspension: Option<&Suspension>,
-    binding: Option<&Value>,
+    binding: Option<&ResourceBinding>,
 ) -> Vec<TargetCluster> {
     let chosen = targets.iter();
     let mut clusters: Vec<TargetCluster> =
         chosen.map(|it| TargetCluster { name: it.name.clone(), replicas: it.replicas }).collect();
     let Some(suspension) = suspension else { return clusters };
-    let placed = binding.and_then(|it| it.pointer("/spec/clusters")).cloned().unwrap_or_default();
-    let placed: Vec<TargetCluster> = serde_json::from_value(placed).unwrap_or_default();
+    let placed = binding.map(|it| it.spec.clusters.clone()).unwrap_or_default();
     let failed = tasks(binding);
     let has_failed = |it: &TargetCluster| failed.iter().any(|task| task.from_cluster == it.name);
     for held in placed.into_iter().filter(|it| suspension.holds(&it.name) && !has_failed(it)) {
@@ -44,7 +46,7 @@ pub(super) fn clusters(
 pub(super) fn delays_division(
     policy: &Policy,
     targets: &[Target],
-    binding: Option<&Value>,
+    binding: Option<&ResourceBinding>,
 ) -> bool {
     let Some(suspension) = of(policy) else { return false };
     policy.spec.placement.is_divided()
@@ -53,8 +55,8 @@ pub(super) fn delays_division(
 }
 
 /// The policy that placed a binding's template.
-pub(super) fn policy_key(binding: &Value) -> Option<ObjectKey> {
-    let recorded = |name: &str| object::annotation(binding, name);
+pub(super) fn policy_key(binding: &ObjectMeta) -> Option<ObjectKey> {
+    let recorded = |name: &str| binding.annotations.get(name).map(String::as_str);
     let key = |kind, namespace, name| ObjectKey::new(policies::GROUP, kind, namespace, name);
     match recorded(POLICY_NAME) {
         Some(name) => Some(key("PropagationPolicy", recorded(POLICY_NAMESPACE)?, name)),
@@ -64,7 +66,7 @@ pub(super) fn policy_key(binding: &Value) -> Option<ObjectKey> {
 
 /// Whether the deletion of a template waits, since `policy` (as stored) suspends a cluster that
 /// runs it.
-pub(super) fn holds_deletion(binding: &Value, policy: &Value) -> bool {
+pub(super) fn holds_deletion(binding: &ResourceBinding, policy: &Value) -> bool {
     let suspension = policy.pointer("/spec/suspension").cloned().unwrap_or_default();
     let suspension: Option<Suspension> = serde_json::from_value(suspension).ok();
     let holds = |it: &String| suspension.as_ref().is_some_and(|all| all.holds(it));
@@ -89,7 +91,8 @@ mod tests {
         binding["spec"]["gracefulEvictionTasks"] = json!([{ "fromCluster": failed }]);
         let target = |name: &str, replicas| Target { name: name.into(), replicas: Some(replicas) };
         let chosen = [target("asia", 2), target("us", 7)];
-        let clusters = clusters(&chosen, suspension.as_ref(), Some(&binding));
+        let clusters =
+            clusters(&chosen, suspension.as_ref(), Some(&kogge_api::read(&binding).unwrap()));
         let placed = clusters.iter().map(|it| format!("{}={}", it.name, it.replicas.unwrap_or(0)));
         assert_eq!(placed.collect::<Vec<_>>().join(" "), want);
     }
@@ -105,8 +108,8 @@ mod tests {
 
     #[test]
     fn deletion_waits_for_the_policy_that_placed_the_template() {
-        let binding = binding();
-        let key = policy_key(&binding).expect("a policy");
+        let binding: ResourceBinding = kogge_api::read(&binding()).unwrap();
+        let key = policy_key(&binding.metadata).expect("a policy");
         assert_eq!((key.kind.as_str(), key.name.as_str()), ("ClusterPropagationPolicy", "all"));
         let holds = |suspension: Value| {
             holds_deletion(&binding, &json!({"spec": {"suspension": suspension}}))

@@ -6,6 +6,7 @@ mod rebalance;
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use kogge_api::work::ResourceBinding;
 use kogge_placement::{Cluster, Policy, PolicyIndex};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -78,7 +79,9 @@ impl Life {
 
     fn observe(&self) -> Observed {
         let index = PolicyIndex::new(self.policies.clone());
-        let held = self.binding.as_ref().and_then(|it| claim(it, &self.template));
+        let binding: Option<ResourceBinding> =
+            self.binding.as_ref().map(|it| kogge_api::read(it).unwrap());
+        let held = binding.as_ref().and_then(|it| claim(it, &self.template));
         let (policy, passed_over) = policies::follow(&index, &self.template, held);
         let cluster = |it: &&str| Cluster {
             name: (*it).into(),
@@ -93,7 +96,7 @@ impl Life {
             passed_over,
             clusters: Arc::new(self.clusters.iter().map(cluster).collect()),
             available_replicas: BTreeMap::new(),
-            binding: self.binding.clone(),
+            binding,
             peers: Arc::default(),
         }
     }

@@ -6,16 +6,17 @@
 use std::sync::Arc;
 
 use kogge_api::{
-    condition,
+    Condition, condition, find_condition,
     policy::{Placement, PolicySpec},
     reason,
+    work::ResourceBinding,
 };
-use kogge_model::object::{annotation, text};
+use kogge_model::object::text;
 use kogge_placement::{Cluster, Policy, Reason};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
-    binding::{annotations, last_policy, previous, spec, tasks},
+    binding::{annotation, annotations, last_policy, previous, spec, tasks},
     decide::{Effect, Observed, Plan, moved},
     place::place,
     quota, rebalance,
@@ -25,14 +26,14 @@ use crate::{
     state::{kinds::LEAVING, overrides::FROZEN, templates},
 };
 
-pub(super) fn decide(seen: &Observed, template: &Value, binding: &Value) -> Plan {
+pub(super) fn decide(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Plan {
     leave(seen, template, binding)
         .or_else(|| rebalance(seen, template, binding))
         .or_else(|| rescale(seen, template, binding))
         .unwrap_or_else(|| stay(template, binding))
 }
 
-fn stay(template: &Value, binding: &Value) -> Plan {
+fn stay(template: &Value, binding: &ResourceBinding) -> Plan {
     let clusters: Vec<String> = previous(Some(binding)).into_keys().collect();
     let message = format!(
         "no policy selects this {} any more; {}",
@@ -53,14 +54,15 @@ fn stay(template: &Value, binding: &Value) -> Plan {
             )
         }
     );
-    let scheduled = was_scheduled(binding).unwrap_or(!clusters.is_empty());
+    let scheduled = find_condition(&binding.status.conditions, condition::SCHEDULED);
+    let scheduled = scheduled.map_or(!clusters.is_empty(), Condition::is_true);
     let event = Effect::RecordEvent {
         warning: true,
         reason: reason::POLICY_GONE,
         message: message.clone(),
     };
-    let current = last_policy(binding).map(|it| json!(spec(template, &it, &[], None)));
-    let resized = current.and_then(|it| quota::record_size(binding, &it));
+    let current = last_policy(binding).map(|it| spec(template, &it, &[], None));
+    let resized = current.and_then(|it| quota::record_size(binding, it));
     let effects = resized.into_iter().chain([event]).collect();
     Plan { effects, decision: Some(policy_gone(scheduled, message)) }
 }
@@ -70,16 +72,10 @@ fn policy_gone(scheduled: bool, message: String) -> PlacementStatus {
     PlacementStatus { scheduled, reason: reason::POLICY_GONE.to_owned(), message, unsupported }
 }
 
-fn was_scheduled(binding: &Value) -> Option<bool> {
-    let all = binding.pointer("/status/conditions")?.as_array()?;
-    let known = all.iter().find(|it| it["type"] == condition::SCHEDULED)?;
-    Some(known["status"] == "True")
-}
-
 /// Moves the template as its last policy allows, if one of its clusters failed or leaves the fleet,
 /// or if none of them exists any more. Otherwise drains would wait forever. `None` if there is
 /// nothing to move, or no other cluster for it.
-fn leave(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
+fn leave(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
     let previous = previous(Some(binding));
     let mut its_own = seen.clusters.iter().filter(|it| previous.contains_key(&it.name)).peekable();
     let leaves = |it: &Cluster| it.deleting || it.taints.iter().any(|taint| taint.key == LEAVING);
@@ -93,14 +89,14 @@ fn leave(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
     place_again(seen, template, binding, (&policy, &policy), why)
 }
 
-fn rebalance(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
+fn rebalance(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
     let policy = rebalance::is_due(Some(binding)).then(|| last_policy(binding))??;
     place_again(seen, template, binding, (&policy, &policy), "it was rebalanced by its last policy")
 }
 
 /// Divides the replicas anew if their number changed or one of the clusters is gone. Only the
 /// clusters that run the template already get any.
-fn rescale(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
+fn rescale(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
     let previous = previous(Some(binding));
     let policy = last_policy(binding)?;
     let clusters = seen.clusters.iter().filter(|it| previous.contains_key(&it.name)).cloned();
@@ -128,15 +124,15 @@ fn rescale(seen: &Observed, template: &Value, binding: &Value) -> Option<Plan> {
 fn place_again(
     seen: &Observed,
     template: &Value,
-    binding: &Value,
+    binding: &ResourceBinding,
     (by, recorded): (&Policy, &Policy),
     why: &str,
 ) -> Option<Plan> {
     let decided = place(seen, template, by);
-    let spec = json!(spec(template, recorded, &decided.targets, Some(binding)));
+    let spec = spec(template, recorded, &decided.targets, Some(binding));
     // A division among its present clusters is not the requested rebalance.
     let is_rebalanced = rebalance::is_due(Some(binding)) && by.spec == recorded.spec;
-    if decided.reason != Reason::Success || (binding["spec"] == spec && !is_rebalanced) {
+    if decided.reason != Reason::Success || (binding.spec == spec && !is_rebalanced) {
         return None;
     }
     let kind = text(template, "/kind");

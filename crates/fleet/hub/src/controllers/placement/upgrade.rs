@@ -6,12 +6,14 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::ObjectMeta;
 use kogge_client::{Client, Error};
 use kogge_engine::upgrades::{is_done, list, mark_done};
 use kogge_model::{
     ObjectKey,
     object::{name, namespace, text},
 };
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{BINDING_VERSION, suspended::policy_key};
@@ -35,7 +37,9 @@ pub(crate) async fn record_spread(client: &Client) -> Result<(), Error> {
     for kind in ["ResourceBinding", "ClusterResourceBinding"] {
         let resource = client.resource(BINDING_VERSION, kind).await?;
         for it in list(client, &resource).await? {
-            let Some(patch) = policy_key(&it).and_then(|key| patches.get(&key)) else { continue };
+            let policy =
+                ObjectMeta::deserialize(&it["metadata"]).ok().as_ref().and_then(policy_key);
+            let Some(patch) = policy.and_then(|key| patches.get(&key)) else { continue };
             match client.merge(&resource, namespace(&it), name(&it), None, patch).await {
                 Err(error) if !error.is_not_found() => return Err(error),
                 _ => {}

@@ -8,16 +8,17 @@ mod decide;
 use std::time::Duration;
 
 use kogge_agent::link::Propagation;
+use kogge_api::{
+    kind::BINDING,
+    work::{BindingSpec, ResourceBinding},
+};
 use kogge_client::Error;
 use kogge_engine::{
     bindings,
     cache::{Changed, Object},
     runner::{Controller, Requeue},
 };
-use kogge_model::{
-    ObjectKey,
-    object::{items, text},
-};
+use kogge_model::{ObjectKey, object::text};
 use kogge_placement::Cluster;
 use serde_json::Value;
 
@@ -60,27 +61,28 @@ impl QuotaController {
             now: (self.hub.now)(),
             ..Observed::default()
         };
-        let first = ObjectKey::new(bindings::GROUP, "ResourceBinding", &key.namespace, "");
-        for binding in cache.with_prefix(&first, |_| true).iter().map(Object::value) {
-            seen.used.add(&usage::of(&binding["spec"]));
-            seen.enlarged.extend(self.enlarged(&binding));
+        let all = cache.with_prefix(&BINDING.key(&key.namespace, ""), |_| true);
+        for binding in all.iter().filter_map(Object::read::<ResourceBinding>) {
+            seen.used.add(&usage::of(&binding.spec));
+            seen.enlarged.extend(self.enlarged(&binding.spec));
         }
         Some(seen)
     }
 
     /// Names the first copy that overrides make larger than its share in the binding.
-    fn enlarged(&self, binding: &Value) -> Option<String> {
-        let (template, spec) = (bindings::template_of(binding)?, &binding["spec"]);
-        items(spec, "/clusters").iter().zip(usage::pods(spec)).find_map(|(cluster, pods)| {
-            let cluster = text(cluster, "/name");
-            let overridden = self.hub.works.overridden(cluster, &template);
-            let own = overridden.iter().find(|it| it.work.key == template)?;
-            let copy: Value = serde_json::from_slice(&own.work.manifest).ok()?;
-            let sent =
-                requirements(&copy).times(templates::replicas(&copy).map_or(pods, i64::from));
-            let uncounted = usage::of_pod(spec).times(pods).lacking(&sent);
-            (!uncounted.is_empty()).then(|| format!("{template} on {cluster}"))
-        })
+    fn enlarged(&self, spec: &BindingSpec) -> Option<String> {
+        let template = spec.resource.key();
+        spec.clusters.iter().map(|it| &it.name).zip(usage::pods(spec)).find_map(
+            |(cluster, pods)| {
+                let overridden = self.hub.works.overridden(cluster, &template);
+                let own = overridden.iter().find(|it| it.work.key == template)?;
+                let copy: Value = serde_json::from_slice(&own.work.manifest).ok()?;
+                let sent =
+                    requirements(&copy).times(templates::replicas(&copy).map_or(pods, i64::from));
+                let uncounted = usage::of_pod(spec).times(pods).lacking(&sent);
+                (!uncounted.is_empty()).then(|| format!("{template} on {cluster}"))
+            },
+        )
     }
 }
 

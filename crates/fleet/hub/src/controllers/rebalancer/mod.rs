@@ -7,7 +7,7 @@ mod decide;
 
 use kogge_api::{
     rebalancer::{API_VERSION, GROUP, KIND, WorkloadRebalancer},
-    work::ObjectReference,
+    work::{ObjectReference, ResourceBinding},
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::{
@@ -15,7 +15,7 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, object::text};
+use kogge_model::ObjectKey;
 use serde_json::json;
 
 use self::decide::{Effect, Observed, decide};
@@ -32,10 +32,10 @@ impl RebalancerController {
 
     fn observe(&self, key: &ObjectKey) -> Option<Observed> {
         let cache = &self.hub.cache;
-        let rebalancer: WorkloadRebalancer = serde_json::from_value(cache.value(key)?).ok()?;
+        let rebalancer: WorkloadRebalancer = cache.read(key)?;
         let triggered = |it: &ObjectReference| {
-            let binding = cache.value(&binding_key(it))?;
-            Some((it.clone(), text(&binding, "/spec/rescheduleTriggeredAt").parse().ok()))
+            let binding: ResourceBinding = cache.read(&binding_key(it))?;
+            Some((it.clone(), binding.spec.reschedule_triggered_at))
         };
         let triggered = rebalancer.spec.workloads.iter().filter_map(triggered).collect();
         Some(Observed { rebalancer, triggered, now: (self.hub.now)() })

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_engine::bindings;
-use kogge_model::{ObjectKey, object::items};
+use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
+use kogge_engine::{bindings, cache::Object};
+use kogge_model::ObjectKey;
 use kogge_placement::overrides::OverridePolicy;
 use serde_json::{Value, json};
 
@@ -32,7 +33,7 @@ impl RolloutController {
             version.has_binding = binding.is_some();
             version.is_new = match newest.and_then(|it| it.objects.get(key)) {
                 Some(known) => known.is_new,
-                None => binding.is_some_and(|it| !self.has_copies(key, &it.value())),
+                None => binding.is_some_and(|it| !self.has_copies(key, &it)),
             };
             objects.insert(key.clone(), version);
             policies.extend(self.overrides_of(&stored));
@@ -61,7 +62,8 @@ impl RolloutController {
             };
             let owner = || self.hub.rollouts.of(&key, Some(&template));
             if rollout.selects(&template) && owner().is_some_and(|it| it.key == rollout.key) {
-                let places_all = own_binding.value()["spec"]["propagateDeps"] == true;
+                let places_all =
+                    own_binding.read().is_some_and(|it: ResourceBinding| it.spec.propagate_deps);
                 let needed = templates::dependencies(&template).into_iter();
                 dependencies.extend(needed.filter(|it| places_all || binding(it).is_some()));
                 templates.insert(key);
@@ -72,10 +74,11 @@ impl RolloutController {
 
     /// Whether a cluster may have the template. The binding has the reports from before the hub's
     /// start.
-    fn has_copies(&self, key: &ObjectKey, binding: &Value) -> bool {
-        let is_reported = |it: &Value| it["applied"] == true || it.get("status").is_some();
-        !self.reports.object(key).is_empty()
-            || items(binding, "/status/aggregatedStatus").iter().any(is_reported)
+    fn has_copies(&self, key: &ObjectKey, binding: &Object) -> bool {
+        let is_reported = |it: &AggregatedStatusItem| it.applied || it.status.is_some();
+        let any_reported =
+            |it: ResourceBinding| it.status.aggregated_status.iter().any(is_reported);
+        !self.reports.object(key).is_empty() || binding.read().is_none_or(any_reported)
     }
 
     /// The override policies that may change an object.

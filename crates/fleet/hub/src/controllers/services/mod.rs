@@ -19,7 +19,9 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{condition, reason, services::EXPORT, work::ResourceBinding};
+use kogge_api::{
+    condition, find_condition, fleet::Cluster, reason, services::EXPORT, work::ResourceBinding,
+};
 use kogge_client::Error;
 use kogge_engine::{
     bindings,
@@ -105,7 +107,7 @@ impl ServicesController {
     }
 
     fn binding(&self, template: &ObjectKey) -> Option<ResourceBinding> {
-        serde_json::from_value(self.hub.cache.value(&bindings::key_for(template))?).ok()
+        self.hub.cache.binding(template)
     }
 
     /// Whether another implementation writes a status on a cluster. The template then shows that.
@@ -131,10 +133,10 @@ impl ServicesController {
 }
 
 /// A hub that is cut off takes every cluster for dead, although they may still reach each other.
-fn is_dead(cluster: &Value) -> bool {
-    let holds = |kind| object::condition(cluster, kind).filter(|it| it["status"] == "True");
+fn is_dead(cluster: &Cluster) -> bool {
+    let holds = |kind| find_condition(&cluster.status.conditions, kind).filter(|it| it.is_true());
     holds(condition::DEAD).is_some()
-        && holds(condition::FAILOVER_HELD).is_none_or(|it| it["reason"] != reason::HUB_CUT_OFF)
+        && holds(condition::FAILOVER_HELD).is_none_or(|it| it.reason != reason::HUB_CUT_OFF)
 }
 
 impl Controller for ServicesController {
@@ -150,7 +152,7 @@ impl Controller for ServicesController {
         }
         let (mut dead, name) = (locks::lock(&self.dead_clusters), &change.key.name);
         let has_changed = match &change.object {
-            Some(it) if is_dead(&it.value()) => dead.insert(name.clone()),
+            Some(it) if it.read().as_ref().is_some_and(is_dead) => dead.insert(name.clone()),
             now => dead.remove(name) || now.is_none() || change.previous.is_none(),
         };
         if !has_changed {

@@ -89,8 +89,8 @@ fn adopted_slice_has_its_source_in_its_name() {
 fn hub_that_is_cut_off_withdraws_nothing() {
     for (reason, want) in [("MajorityGone", true), ("HubCutOff", false)] {
         let held = json!({"type": "FailoverHeld", "status": "True", "reason": reason});
-        let cluster = json!({"status": {"conditions": [{"type": "Dead", "status": "True"}, held]}});
-        assert_eq!(is_dead(&cluster), want);
+        let cluster = json!({"spec": {}, "status": {"conditions": [{"type": "Dead", "status": "True"}, held]}});
+        assert_eq!(is_dead(&kogge_api::read(&cluster).unwrap()), want);
     }
 }
 

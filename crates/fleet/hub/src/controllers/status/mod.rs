@@ -17,7 +17,10 @@ mod target;
 
 use std::{sync::Mutex, time::Duration};
 
-use kogge_api::condition;
+use kogge_api::{
+    ConditionStatus, condition, find_condition,
+    fleet::{Cluster, Taint},
+};
 use kogge_client::{Error, Fault};
 use kogge_engine::{
     bindings,
@@ -119,12 +122,9 @@ fn affects_statuses(change: &Changed) -> bool {
     change.object.as_ref().map(readiness_and_taints) != Some(readiness_and_taints(before))
 }
 
-fn readiness_and_taints(cluster: &Object) -> (Value, Value) {
-    let cluster = cluster.value();
-    let conditions = cluster.pointer("/status/conditions").and_then(Value::as_array);
-    let ready = conditions.and_then(|all| all.iter().find(|it| it["type"] == condition::READY));
-    let ready = ready.map(|it| it["status"].clone()).unwrap_or_default();
-    (ready, cluster.pointer("/spec/taints").cloned().unwrap_or_default())
+fn readiness_and_taints(cluster: &Object) -> (Option<ConditionStatus>, Vec<Taint>) {
+    let Cluster { spec, status, .. } = cluster.read().unwrap_or_default();
+    (find_condition(&status.conditions, condition::READY).map(|it| it.status), spec.taints)
 }
 
 impl Controller for StatusController {

@@ -8,7 +8,7 @@ use kogge_engine::{bindings, cache::Object};
 use kogge_model::ObjectKey;
 use kogge_sync::status::has_ended;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     StatusController,
@@ -26,9 +26,7 @@ use crate::{
 impl StatusController {
     pub(super) fn observe(&self, template: &ObjectKey) -> Option<Observed> {
         let object = self.hub.cache.value(template)?;
-        let binding = self.hub.cache.value(&bindings::key_for(template));
-        let binding: Option<ResourceBinding> =
-            binding.and_then(|it| serde_json::from_value(it).ok());
+        let binding = self.hub.cache.binding(template);
         let is_outdated = self.hub.rendered.is_outdated(template, &object);
         let mut reports = self.reports.object(template);
         let stored = binding.iter().flat_map(|it| &it.status.aggregated_status);
@@ -53,7 +51,7 @@ impl StatusController {
         let mut written = self.hub.written.of(&object);
         if let Some(held) = binding.as_ref().filter(|it| it.metadata.annotations.contains_key(HELD))
         {
-            written = with_placed_replicas(written, &json!(held.spec));
+            written = with_placed_replicas(written, &held.spec);
         }
         Some(Observed {
             now: (self.hub.now)(),

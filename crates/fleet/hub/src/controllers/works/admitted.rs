@@ -4,8 +4,8 @@
 //! clusters get no more replicas and no larger requests than the binding has.
 
 use kogge_api::work::BindingSpec;
-use kogge_engine::{bindings, cache::Cache};
-use kogge_model::{ObjectKey, object};
+use kogge_engine::cache::Cache;
+use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use crate::{
@@ -22,15 +22,15 @@ pub(super) fn reduce(cache: &Cache, template: &mut Value, binding: &mut BindingS
     if templates::replicas(template).is_none() && !kogge_sync::pod::is_pod(template) {
         return;
     }
-    let spec = json!(binding);
-    *template = usage::with_placed_replicas(template.take(), &spec);
-    let admitted = usage::of_pod(&spec);
+
+    *template = usage::with_placed_replicas(template.take(), binding);
+    let admitted = usage::of_pod(binding);
     if admitted.lacking(&requirements(template)).is_empty() {
         return;
     }
-    let stored = cache.value(&bindings::key_for(&ObjectKey::of(template))).unwrap_or_default();
+    let stored = cache.binding(&ObjectKey::of(template)).unwrap_or_default();
     // Without the annotation, placement has not decided yet.
-    let is_refused = object::annotation(&stored, HELD) == Some(HELD_REQUESTS);
+    let is_refused = stored.metadata.annotations.get(HELD).is_some_and(|it| it == HELD_REQUESTS);
     let earlier = if is_refused { history::pod_templates(cache, template) } else { Vec::new() };
     let is_admitted = |it: &Value| requirements(&json!({"spec": {"template": it}})) == admitted;
     match earlier.into_iter().rfind(is_admitted) {
@@ -41,6 +41,5 @@ pub(super) fn reduce(cache: &Cache, template: &mut Value, binding: &mut BindingS
 
 /// Returns a message if the requests of a staged revision do not fit.
 pub(super) fn refusal(room: &usage::Room, staged: &Value, binding: &BindingSpec) -> Option<String> {
-    let spec = json!(binding);
-    room.check(&usage::of(&spec), &requirements(staged).times(usage::pods(&spec).sum())).err()
+    room.check(&usage::of(binding), &requirements(staged).times(usage::pods(binding).sum())).err()
 }

@@ -8,7 +8,7 @@ mod render;
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_agent::link::Propagation;
-use kogge_api::work::{BindingSpec, ResourceBinding};
+use kogge_api::{Condition, condition, find_condition, fleet::Cluster, work::BindingSpec};
 use kogge_engine::{
     bindings,
     cache::Changed,
@@ -95,13 +95,8 @@ impl WorksController {
     fn autoscaled(&self, key: &ObjectKey) -> BTreeSet<String> {
         let autoscalers: Vec<ObjectKey> =
             locks::lock(&self.autoscalers).referrers(key).cloned().collect();
-        let bindings = autoscalers.iter().filter_map(|it| self.binding(it));
+        let bindings = autoscalers.iter().filter_map(|it| self.hub.cache.binding(it));
         bindings.flat_map(|it| it.spec.clusters).map(|it| it.name).collect()
-    }
-
-    fn binding(&self, template: &ObjectKey) -> Option<ResourceBinding> {
-        let found = self.hub.cache.value(&bindings::key_for(template))?;
-        serde_json::from_value(found).ok()
     }
 
     /// Whether a copy with `purgeMode: Directly` still runs on a cluster that answers. It has to
@@ -132,9 +127,8 @@ impl WorksController {
 
     /// Reads the stored condition, for a cluster that has not reported since the hub started.
     fn was_ready(&self, name: &str) -> bool {
-        let key = cluster_key(name);
-        let found = self.hub.cache.value(&key).unwrap_or_default();
-        object::is_ready(&found)
+        let cluster: Cluster = self.hub.cache.read(&cluster_key(name)).unwrap_or_default();
+        find_condition(&cluster.status.conditions, condition::READY).is_some_and(Condition::is_true)
     }
 
     /// Records the workload of an autoscaler. Returns the workloads before and after the change.
@@ -221,7 +215,8 @@ impl Controller for WorksController {
         if is_doomed && self.hub.works.has_claims(key) {
             return Ok(None);
         }
-        let (mut binding, status) = self.binding(key).map(|it| (it.spec, it.status)).unzip();
+        let (mut binding, status) =
+            self.hub.cache.binding(key).map(|it| (it.spec, it.status)).unzip();
         let placed = template.as_ref().zip(binding.as_mut());
         if let Some(wait) = self.freezer.check((&self.hub, &self.policies), key, placed).await? {
             return Ok(Some(wait));

@@ -3,12 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::work::BindingSpec;
+use kogge_api::work::{BindingSpec, ResourceBinding};
 use kogge_engine::bindings;
-use kogge_model::{
-    ObjectKey,
-    object::{self, items},
-};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::reserved::allows_overwrite;
 use serde_json::Value;
 
@@ -54,7 +51,7 @@ impl WorksController {
         let written = template.map(|it| self.hub.written.of(it));
         let takes_over = template.is_some_and(|it| self.takes_over(it));
         let room = self.policies.quotas().room(key);
-        let stored = self.hub.cache.value(&bindings::key_for(key)).unwrap_or_default();
+        let stored = self.hub.cache.binding(key).unwrap_or_default();
         let dependent_overrides = template.map(|it| self.dependent_overrides(it, &stored));
         let input = StagingInput {
             key,
@@ -71,7 +68,7 @@ impl WorksController {
         staged::apply(&input, rendered);
     }
 
-    fn dependent_overrides(&self, template: &Value, binding: &Value) -> Vec<ObjectKey> {
+    fn dependent_overrides(&self, template: &Value, binding: &ResourceBinding) -> Vec<ObjectKey> {
         let (Some(policy), _) = self.policies.follow(template, claim(binding, template)) else {
             return Vec::new();
         };
@@ -126,7 +123,7 @@ impl WorksController {
     /// Whether copies may take over objects of other owners on a cluster.
     fn takes_over(&self, template: &Value) -> bool {
         let key = ObjectKey::of(template);
-        let binding = self.hub.cache.value(&bindings::key_for(&key)).unwrap_or_default();
+        let binding = self.hub.cache.binding(&key).unwrap_or_default();
         let is_by_cluster_policy =
             claim(&binding, template).is_some_and(|it| it.namespace.is_none());
         let namespace = ObjectKey::new("", "Namespace", "", &key.namespace);
@@ -136,8 +133,7 @@ impl WorksController {
 }
 
 /// Reads the binding's status, which also has the reports from before the hub's start.
-fn has_copy(binding: &Value, cluster: &str) -> bool {
-    let reports = items(binding, "/status/aggregatedStatus").iter();
-    let mut own = reports.filter(|it| it["clusterName"] == cluster);
-    own.any(|it| it["health"] == "Healthy" || it.get("status").is_some())
+fn has_copy(binding: &ResourceBinding, cluster: &str) -> bool {
+    let mut own = binding.status.aggregated_status.iter().filter(|it| it.cluster_name == cluster);
+    own.any(|it| it.health == "Healthy" || it.status.is_some())
 }

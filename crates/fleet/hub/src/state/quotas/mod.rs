@@ -11,6 +11,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use kogge_api::{kind::BINDING, work::ResourceBinding};
 use kogge_engine::{
     bindings,
     cache::{Cache, Object},
@@ -98,14 +99,17 @@ impl Quotas {
         if bindings::is_binding(key)
             && let Some(ledger) = locks::lock(&self.0).get_mut(&key.namespace)
         {
-            ledger.record(&key.name, cache.value(key).map(|it| usage::of(&it["spec"])));
+            ledger.record(&key.name, cache.get(key).as_ref().and_then(usage::of_stored));
         }
         is_quota(key) && self.read_limits(cache, &key.namespace)
     }
 
     fn read_limits(&self, cache: &Cache, namespace: &str) -> bool {
         let first = ObjectKey::new(GROUP, KIND, namespace, "");
-        let limits = read_specs(cache, &first, |it| usage::amounts(&it["overall"]));
+        let limit =
+            |it: Value| (object::name(&it).to_owned(), usage::amounts(&it["spec"]["overall"]));
+        let limits: BTreeMap<_, _> =
+            cache.with_prefix(&first, |_| true).iter().map(Object::value).map(limit).collect();
         let mut all = locks::lock(&self.0);
         if limits.is_empty() {
             return all.remove(namespace).is_some();
@@ -156,14 +160,9 @@ impl Quotas {
 }
 
 fn read_usage(cache: &Cache, namespace: &str) -> BTreeMap<String, Resources> {
-    read_specs(cache, &ObjectKey::new(bindings::GROUP, "ResourceBinding", namespace, ""), usage::of)
-}
-
-/// Converts the spec of each object of `first`'s kind and namespace. The keys are their names.
-fn read_specs<T>(cache: &Cache, first: &ObjectKey, read: fn(&Value) -> T) -> BTreeMap<String, T> {
-    let all = cache.with_prefix(first, |_| true);
-    let all = all.iter().map(Object::value);
-    all.map(|it| (object::name(&it).to_owned(), read(&it["spec"]))).collect()
+    let all = cache.with_prefix(&BINDING.key(namespace, ""), |_| true);
+    let bindings = all.iter().filter_map(Object::read::<ResourceBinding>);
+    bindings.map(|it| (it.metadata.name, usage::of(&it.spec))).collect()
 }
 
 #[cfg(test)]

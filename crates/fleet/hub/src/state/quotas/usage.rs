@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::work::{BindingSpec, ResourceBinding};
+use kogge_engine::cache::Object;
 use kogge_model::{Quantity, ResourceName, Resources, object::items};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::state::templates;
 
@@ -89,28 +91,31 @@ pub(crate) fn unenforced(spec: &Value) -> Option<String> {
 }
 
 /// The requests of one pod in a binding's spec.
-pub(crate) fn of_pod(spec: &Value) -> Resources {
-    let requests = &spec["replicaRequirements"]["resourceRequest"];
+pub(crate) fn of_pod(spec: &BindingSpec) -> Resources {
+    let requests = &json!(spec.replica_requirements.as_ref().map(|it| &it.resource_request));
     let mut one = Resources::from_value(requests).unwrap_or_default();
     one.set(&ResourceName::Pods, 1);
     one
 }
 
 /// The pods on each cluster of a binding's spec. Kinds without replicas have none, except a Pod.
-pub(crate) fn pods(spec: &Value) -> impl Iterator<Item = i64> {
-    let is_pod = spec["resource"]["apiVersion"] == "v1" && spec["resource"]["kind"] == "Pod";
-    items(spec, "/clusters").iter().map(move |it| it["replicas"].as_i64().unwrap_or(is_pod.into()))
+pub(crate) fn pods(spec: &BindingSpec) -> impl Iterator<Item = i64> {
+    let is_pod = spec.resource.api_version == "v1" && spec.resource.kind == "Pod";
+    spec.clusters.iter().map(move |it| it.replicas.map_or(is_pod.into(), i64::from))
 }
 
 /// The usage of a binding's spec. Old copies of a failover do not count.
-pub(crate) fn of(spec: &Value) -> Resources {
+pub(crate) fn of(spec: &BindingSpec) -> Resources {
     of_pod(spec).times(pods(spec).sum())
 }
 
+pub(crate) fn of_stored(binding: &Object) -> Option<Resources> {
+    binding.read().map(|it: ResourceBinding| of(&it.spec))
+}
+
 /// Lowers a template's replicas to the number that its binding's spec has placed.
-pub(crate) fn with_placed_replicas(mut template: Value, spec: &Value) -> Value {
-    let is_divided =
-        serde_json::from_value(spec.clone()).is_ok_and(|it| templates::is_divided(&it));
+pub(crate) fn with_placed_replicas(mut template: Value, spec: &BindingSpec) -> Value {
+    let is_divided = templates::is_divided(spec);
     let placed = if is_divided { pods(spec).sum() } else { pods(spec).max().unwrap_or(0) };
     if templates::replicas(&template).is_some_and(|it| placed < i64::from(it)) {
         let field = if template["kind"] == "Job" { "parallelism" } else { "replicas" };

@@ -34,8 +34,7 @@ pub(crate) struct Rollout {
 impl Rollout {
     /// `before` is the rollout's last state. Its revisions are not read again.
     fn read(cache: &Cache, key: &ObjectKey, before: Option<&Self>) -> Option<Self> {
-        let stored: Object<RolloutSpec, RolloutStatus> =
-            serde_json::from_value(cache.value(key)?).ok()?;
+        let stored: Object<RolloutSpec, RolloutStatus> = cache.read(key)?;
         let Object { metadata, spec, status, .. } = stored;
         let before = before.filter(|it| it.metadata.uid == metadata.uid);
         let revisions = numbers(&status).into_iter().filter_map(|number| {

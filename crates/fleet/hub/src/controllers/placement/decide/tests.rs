@@ -1,6 +1,11 @@
 use kogge_model::well_known::CLUSTER_POLICY_NAME;
+use serde_json::json;
 
 use super::{super::place::could_leave, *};
+
+fn typed(binding: Value) -> ResourceBinding {
+    serde_json::from_value(binding).unwrap()
+}
 
 fn seen(binding: Option<Value>) -> Observed {
     let template = json!({"apiVersion": "apps/v1", "kind": "Deployment",
@@ -18,7 +23,7 @@ fn seen(binding: Option<Value>) -> Observed {
         passed_over: None,
         clusters: Arc::default(),
         available_replicas: BTreeMap::new(),
-        binding,
+        binding: binding.map(typed),
         peers: Arc::default(),
     }
 }
@@ -29,7 +34,7 @@ fn unchanged_binding_is_not_written_again() {
     let Some(Effect::CreateBinding { annotations, spec }) = plan.effects.first() else {
         panic!("{plan:?}");
     };
-    assert_eq!(spec["placement"], json!({"clusterAffinity": {}}));
+    assert_eq!(json!(spec)["placement"], json!({"clusterAffinity": {}}));
     let stored = json!({"metadata": {"annotations": annotations}, "spec": spec});
     let writes = |plan: &Plan| {
         plan.effects.iter().filter(|it| !matches!(it, Effect::RecordEvent { .. })).count()
@@ -63,7 +68,7 @@ fn unselected_template_stays_on_its_clusters() {
     let parts = ["on eu, us", "delete the object"];
     check_kept(&unselected, true, "PolicyGone", &parts);
     if let Some(binding) = &mut unselected.binding {
-        binding["status"] = json!({"conditions": [{"type": "Scheduled", "status": "False"}]});
+        binding.status.conditions = vec![kogge_api::Condition::new("Scheduled", false, "", "")];
     }
     check_kept(&unselected, false, "PolicyGone", &parts);
     let nowhere = Observed { policy: None, ..seen(None) };
@@ -88,7 +93,7 @@ fn unselected_template_moves_off_a_leaving_cluster() {
             Effect::UpdateBinding { spec, .. } => Some(spec.clone()),
             _ => None,
         });
-        previous(spec.map(|it| json!({ "spec": it })).as_ref()).into_keys().collect()
+        spec.into_iter().flat_map(templates::clusters).collect()
     };
     let clusters = |leaves| Arc::new(vec![cluster("eu", leaves), cluster("us", false)]);
     seen.clusters = clusters(false);
@@ -125,7 +130,7 @@ fn policy_with_unsupported_suspension_places_nothing() {
     let Some(Effect::CreateBinding { spec, .. }) = plan.effects.first() else {
         panic!("{plan:?}");
     };
-    assert_eq!(spec.get("clusters").cloned().unwrap_or(json!([])), json!([]));
+    assert_eq!(spec.clusters, []);
 }
 
 /// A Deployment of two replicas, divided, with all of them on `eu`, which failed.
@@ -149,8 +154,8 @@ fn failed(others: &[&str]) -> Observed {
 fn template_leaves_a_failed_cluster_in_one_write_with_an_event() {
     let plan = decide(&failed(&["us"]));
     let Some(Effect::UpdateBinding { spec, .. }) = plan.effects.first() else { panic!("{plan:?}") };
-    assert_eq!(spec["clusters"], json!([{"name": "us", "replicas": 2}]));
-    assert_eq!(spec["gracefulEvictionTasks"][0]["fromCluster"], "eu");
+    assert_eq!(json!(spec)["clusters"], json!([{"name": "us", "replicas": 2}]));
+    assert_eq!(json!(spec)["gracefulEvictionTasks"][0]["fromCluster"], "eu");
     let moved = "moved from eu to us (+2) 10 s after eu was dead".to_owned();
     assert_eq!(
         plan.effects.last(),
@@ -167,7 +172,7 @@ fn template_leaves_a_failed_cluster_in_one_write_with_an_event() {
 fn template_without_another_cluster_stays() {
     let plan = decide(&failed(&[]));
     let Some(Effect::UpdateBinding { spec, .. }) = plan.effects.first() else { panic!("{plan:?}") };
-    assert_eq!(spec["clusters"], json!([{"name": "eu", "replicas": 2}]));
+    assert_eq!(json!(spec)["clusters"], json!([{"name": "eu", "replicas": 2}]));
     let has_moved = plan.effects.iter().any(|it| matches!(it, Effect::RecordMove { .. }));
     assert!(!has_moved, "{plan:?}");
 }
@@ -191,7 +196,8 @@ fn duplicated_template_moves_only_to_a_cluster_without_a_copy() {
     }
     check_elsewhere(&duplicated, Ok(()));
     if let Some(binding) = &mut duplicated.binding {
-        binding["spec"]["clusters"] = json!([{"name": "eu"}, {"name": "us"}]);
+        binding.spec.clusters =
+            typed(json!({"spec": {"clusters": [{"name": "eu"}, {"name": "us"}]}})).spec.clusters;
     }
     check_elsewhere(&duplicated, Err("it already runs on every other cluster"));
     let unselected = Observed { policy: None, ..failed(&["us"]) };
@@ -216,7 +222,7 @@ fn job_or_pod_that_has_ended_gets_no_new_cluster() {
         let Some(Effect::UpdateBinding { annotations, spec }) = plan.effects.first() else {
             panic!("{plan:?}");
         };
-        seen.binding = Some(json!({"metadata": {"annotations": annotations}, "spec": spec}));
+        seen.binding = Some(typed(json!({"metadata": {"annotations": annotations}, "spec": spec})));
         assert_eq!(previous(seen.binding.as_ref()).into_keys().collect::<Vec<_>>(), want);
         let why = if want.len() == 1 { "not on us: the object has ended" } else { "" };
         check_kept(&seen, true, "Success", &[why]);

@@ -30,7 +30,7 @@ impl Life {
     }
 
     fn used_cpu(&self) -> i64 {
-        self.binding.as_ref().map_or(0, |it| usage::of(&it["spec"]).milli_cpu() / 1000)
+        self.observe().binding.map_or(0, |it| usage::of(&it.spec).milli_cpu() / 1000)
     }
 }
 

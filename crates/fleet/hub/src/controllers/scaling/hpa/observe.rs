@@ -1,12 +1,7 @@
 //! Finds the clusters of a FederatedHPA's target, and reads them all at the same time.
 
 use futures::future::join_all;
-use kogge_api::{
-    Condition, condition,
-    scaling::FederatedHpa,
-    work::{BindingSpec, ResourceBinding},
-};
-use kogge_engine::bindings;
+use kogge_api::{Condition, condition, scaling::FederatedHpa, work::BindingSpec};
 use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
@@ -62,9 +57,9 @@ pub(super) async fn workload(
 
 /// Returns the spec, and whether a quota holds the template at its placed size.
 fn binding(hub: &Context, template: &ObjectKey) -> Result<(BindingSpec, bool), Condition> {
-    let stored = hub.cache.value(&bindings::key_for(template));
-    let is_held = stored.as_ref().is_some_and(|it| object::annotation(it, HELD).is_some());
-    let reason = match stored.and_then(|it| serde_json::from_value::<ResourceBinding>(it).ok()) {
+    let stored = hub.cache.binding(template);
+    let is_held = stored.as_ref().is_some_and(|it| it.metadata.annotations.contains_key(HELD));
+    let reason = match stored {
         Some(binding) if !binding.spec.clusters.is_empty() => return Ok((binding.spec, is_held)),
         Some(_) => "FailedGetTargetClusters",
         None => "FailedGetBinding",

@@ -34,7 +34,7 @@ pub struct Args {
     /// Clusters to add, as a,b or eu-* [default: that of the context, or all, also future ones]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = request::pattern)]
     cluster: Vec<String>,
-    /// Only print the RBAC_GROUP objects, which the owner of a cluster can apply there
+    /// Only print the RBAC objects, which the owner of a cluster can apply there
     #[arg(long, conflicts_with = "cluster")]
     print: bool,
 }
@@ -104,7 +104,7 @@ async fn grant(
 ) -> anyhow::Result<String> {
     let clusters = request::clusters(hub, patterns).await?;
     let added = (!patterns.is_empty()).then_some(clusters.as_slice());
-    // The policy is first, so that no wider policy places the RBAC_GROUP objects.
+    // The policy is first, so that no wider policy places the RBAC objects.
     for object in [&right.policy(old, added)].into_iter().chain(rbac) {
         let resource =
             hub.resource(object::text(object, "/apiVersion"), object::text(object, "/kind"));

@@ -1,6 +1,6 @@
 //! Converts the limits of an AppProject to a ServiceAccount with roles on the hub.
 //!
-//! RBAC_GROUP cannot limit repositories and clusters. So these limits are checked once, at the import.
+//! RBAC cannot limit repositories and clusters. So these limits are checked once, at the import.
 
 use std::collections::BTreeSet;
 
@@ -72,7 +72,7 @@ fn is_allowed(patterns: &[String], is_match: impl Fn(&str) -> bool) -> bool {
 
 /// The rights of a project's Applications.
 pub struct Rights {
-    /// `None` if the project has no limit that RBAC_GROUP can express.
+    /// `None` if the project has no limit that RBAC can express.
     pub account: Option<String>,
     pub objects: Vec<Value>,
     pub notes: BTreeSet<String>,

@@ -19,6 +19,7 @@ mod commands;
 mod console;
 mod data_dir;
 mod examples;
+mod flags;
 mod gossip_port;
 mod hub_identity;
 mod kinds;

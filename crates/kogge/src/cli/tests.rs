@@ -1,3 +1,5 @@
+use std::{any::TypeId, time::Duration};
+
 use insta::assert_snapshot;
 
 use super::*;
@@ -34,6 +36,25 @@ fn every_command_and_argument_has_a_help_text() {
         command.get_subcommands().for_each(check);
     }
     check(&Cli::command());
+}
+
+#[test]
+fn every_flag_for_a_time_takes_days() {
+    fn check(command: &clap::Command) -> usize {
+        let is_time = |flag: &&clap::Arg| {
+            let name = flag.get_value_names().and_then(<[_]>::first);
+            flag.get_value_parser().type_id() == TypeId::of::<Duration>()
+                || name.is_some_and(|it| it == "TIME" || it == "DURATION")
+        };
+        let flags: Vec<_> = command.get_arguments().filter(is_time).collect();
+        for flag in &flags {
+            let value = clap::Arg::new("value").value_parser(flag.get_value_parser().clone());
+            let parsed = clap::Command::new("t").arg(value).try_get_matches_from(["t", "1d"]);
+            assert!(parsed.is_ok(), "{}: {} refuses 1d", command.get_name(), flag.get_id());
+        }
+        flags.len() + command.get_subcommands().map(check).sum::<usize>()
+    }
+    assert!(10 < check(&Cli::command()), "the test finds the flags");
 }
 
 #[test]

@@ -13,9 +13,9 @@ use clap::{
     builder::{PossibleValuesParser, TypedValueParser},
 };
 use kogge_cost::{Bill, By, Period, Sheet, View};
-use kogge_model::{duration::parse_flag, names};
+use kogge_model::duration::parse_flag;
 
-use crate::{clock, kubeconfig::Target, selection};
+use crate::{clock, flags, kubeconfig::Target, selection};
 
 const LONGEST_SAMPLE: Duration = Duration::from_hours(24);
 
@@ -40,7 +40,7 @@ pub struct Args {
     #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',')]
     cluster: Vec<String>,
     /// Namespace. The others share one row [default: all]
-    #[arg(short, long, value_parser = namespace)]
+    #[arg(short, long, value_parser = flags::dns_label)]
     namespace: Option<String>,
     /// Measure use every 15 seconds for this long, such as 10m [default: one sample]
     #[arg(long, value_name = "TIME", value_parser = sample)]
@@ -114,10 +114,6 @@ fn groupings() -> impl TypedValueParser<Value = By> {
 fn periods() -> impl TypedValueParser<Value = Period> {
     let names = PossibleValuesParser::new(Period::ALL.map(Period::name));
     names.map(|it| Period::named(&it).unwrap_or_default())
-}
-
-fn namespace(text: &str) -> Result<String, String> {
-    names::dns_label(text).map(|()| text.to_owned())
 }
 
 fn sample(text: &str) -> Result<Duration, &'static str> {

@@ -10,12 +10,11 @@ use kogge_client::Client;
 use kogge_model::terminal::printable;
 use kogge_model::{
     duration::parse_flag,
-    names,
     text::{self, Table},
 };
 
 use super::get::objects;
-use crate::{clock, kinds, kubeconfig::Target, selection};
+use crate::{clock, flags, kinds, kubeconfig::Target, selection};
 
 /// Search the Events of all clusters, also those that the clusters have deleted
 ///
@@ -26,7 +25,7 @@ pub struct Args {
     /// Words that must all occur in the reason, the object or the message, in any case
     text: Vec<String>,
     /// Namespace [default: that of the context, or default]
-    #[arg(short, long, value_parser = namespace)]
+    #[arg(short, long, value_parser = flags::dns_label)]
     namespace: Option<String>,
     /// Search all namespaces
     #[arg(short = 'A', long)]
@@ -183,12 +182,8 @@ fn table(items: &[Item], namespaces: bool, wide: bool, now: Timestamp) -> String
     Table::KUBECTL.format(&rows)
 }
 
-fn namespace(text: &str) -> Result<String, String> {
-    names::dns_label(text).map(|()| text.to_owned())
-}
-
 fn cluster(text: &str) -> Result<String, String> {
-    if text == HUB { Ok(HUB.to_owned()) } else { names::dns_label(text).map(|()| text.to_owned()) }
+    if text == HUB { Ok(HUB.to_owned()) } else { flags::dns_label(text) }
 }
 
 fn object(text: &str) -> Result<(String, String), &'static str> {

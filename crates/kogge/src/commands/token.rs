@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::join;
-use crate::{clock, kubeconfig::Target};
+use crate::{clock, flags, kubeconfig::Target};
 
 /// Manage the tokens with which agents join the fleet
 #[derive(Debug, clap::Args)]
@@ -53,7 +53,7 @@ enum Command {
 #[derive(Debug, clap::Args)]
 struct Create {
     /// The only cluster that may join with the token [default: any]
-    #[arg(value_name = "CLUSTER", value_parser = join::name)]
+    #[arg(value_name = "CLUSTER", value_parser = flags::cluster_name)]
     cluster: Option<String>,
     /// Lifetime of the token
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_flag)]

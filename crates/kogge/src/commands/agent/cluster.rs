@@ -8,6 +8,7 @@ use kogge_client::{Address, Client};
 
 use crate::{
     commands::join,
+    flags,
     kubeconfig::{self, Loaded},
 };
 
@@ -44,7 +45,7 @@ impl Cluster {
     pub fn default_name(&self) -> anyhow::Result<String> {
         let loaded = self.kubeconfig.as_ref().context("an agent in a pod needs --name")?;
         let context = loaded.context(self.context.as_deref())?;
-        match join::name(context) {
+        match flags::cluster_name(context) {
             Ok(name) => Ok(name),
             Err(_) => bail!("context {context:?} is not a valid cluster name; set one with --name"),
         }

@@ -46,7 +46,7 @@ use self::{
     upkeep::{remember, remembered, renew_for_ever, report_route},
 };
 use super::{join, unjoin};
-use crate::{clock, data_dir, stop::Stop};
+use crate::{clock, data_dir, flags, stop::Stop};
 
 /// Run the agent of a cluster
 ///
@@ -73,7 +73,7 @@ pub struct Args {
     #[arg(long)]
     context: Option<String>,
     /// Name of the cluster in the fleet [default: the name of the context]
-    #[arg(long, value_parser = join::name)]
+    #[arg(long, value_parser = flags::cluster_name)]
     name: Option<String>,
     /// Directory for the agent's data [default: $XDG_DATA_HOME/kogge/agent]
     #[arg(long, value_name = "DIR")]
@@ -82,7 +82,7 @@ pub struct Args {
     #[arg(long, value_name = "NAMESPACE/NAME")]
     identity_secret: Option<ObjectName>,
     /// Namespaces, as a,b, in which the agent manages objects [default: all]
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = namespace)]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = flags::dns_label)]
     namespaces: Vec<String>,
     #[command(flatten)]
     standby: standby::StandbyArgs,
@@ -90,10 +90,6 @@ pub struct Args {
     facts: join::Facts,
     #[command(flatten)]
     gossip: gossip::GossipArgs,
-}
-
-fn namespace(text: &str) -> Result<String, String> {
-    kogge_model::names::dns_label(text).map(|()| text.to_owned())
 }
 
 /// A secret text, which `Debug` leaves out.

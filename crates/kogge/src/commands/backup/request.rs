@@ -15,7 +15,7 @@ use super::{
     filters::Filters,
     grant, location,
 };
-use crate::kubeconfig::cluster_names;
+use crate::{flags, kubeconfig::cluster_names};
 
 #[derive(Debug, clap::Args)]
 #[group(skip)]
@@ -120,8 +120,7 @@ pub async fn clusters(hub: &Client, patterns: &[String]) -> anyhow::Result<Vec<S
 }
 
 pub fn cluster(text: &str) -> Result<String, &'static str> {
-    let name = kogge_model::names::dns_label(text).map(|()| text.to_owned());
-    name.map_err(|_| "it must be the name of one cluster")
+    flags::dns_label(text).map_err(|_| "it must be the name of one cluster")
 }
 
 pub fn pattern(text: &str) -> Result<String, &'static str> {

@@ -14,11 +14,11 @@ use std::{fs, io::Write, path::PathBuf, time::Duration};
 use anyhow::{Context as _, anyhow, ensure};
 use kogge_checks::{Cluster, Exceptions, Group, Report, Rule, Snapshot, output, security};
 use kogge_client::Client;
-use kogge_model::{duration, names};
+use kogge_model::duration;
 use kogge_survey::Request;
 
 pub use self::verdict::Failed;
-use crate::{clock, kubeconfig::Target, selection};
+use crate::{clock, flags, kubeconfig::Target, selection};
 
 /// The number of problems in the text, without `--all`.
 const SHOWN: usize = 20;
@@ -51,7 +51,7 @@ pub struct Args {
     )]
     clusters: Vec<String>,
     /// Check only this namespace [default: all]
-    #[arg(short, long, value_parser = namespace, conflicts_with = "input")]
+    #[arg(short, long, value_parser = flags::dns_label, conflicts_with = "input")]
     namespace: Option<String>,
     /// Time to wait for each response
     #[arg(long, value_name = "DURATION", default_value = "30s", conflicts_with = "input",
@@ -108,10 +108,6 @@ enum Output {
     Json,
     Sarif,
     Junit,
-}
-
-fn namespace(text: &str) -> Result<String, String> {
-    names::dns_label(text).map(|()| text.to_owned())
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {

@@ -6,14 +6,13 @@ use clap::ValueEnum;
 use kogge_api::Kind;
 use kogge_checks::{Snapshot, answer::Answer};
 use kogge_client::Client;
-use kogge_model::names;
 
-use crate::{clock, commands::get::objects, kubeconfig::Access};
+use crate::{clock, commands::get::objects, flags, kubeconfig::Access};
 
 #[derive(Debug, clap::Args)]
 pub struct Flags {
     /// Namespace [default: that of the context, or default]
-    #[arg(short, long, value_parser = label)]
+    #[arg(short, long, value_parser = flags::dns_label)]
     pub namespace: Option<String>,
     /// Clusters, as a,b or eu-* [default: that of the context, or all]
     #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',')]
@@ -65,8 +64,4 @@ impl Flags {
         );
         Ok(())
     }
-}
-
-fn label(text: &str) -> Result<String, String> {
-    names::dns_label(text).map(|()| text.to_owned())
 }

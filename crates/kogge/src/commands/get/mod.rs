@@ -14,11 +14,11 @@ use anyhow::ensure;
 use clap::ValueEnum;
 use futures::{StreamExt as _, stream};
 use kogge_client::Client;
-use kogge_model::{Selector, names};
+use kogge_model::Selector;
 use kogge_model::{duration, terminal::printable};
 
 use self::fetch::{Listing, Query};
-use crate::{kubeconfig::Target, selection};
+use crate::{flags, kubeconfig::Target, selection};
 
 /// The number of clusters that are read at a time. Each may need a connection to the hub.
 const CONCURRENCY: usize = 128;
@@ -35,7 +35,7 @@ pub struct Args {
     /// Name of an object [default: all objects]
     name: Option<String>,
     /// Namespace [default: that of the context, or default]
-    #[arg(short, long, value_parser = namespace)]
+    #[arg(short, long, value_parser = flags::dns_label)]
     namespace: Option<String>,
     /// List all namespaces
     #[arg(short = 'A', long)]
@@ -148,10 +148,6 @@ async fn fetch_all(
     ensure!(!listings.is_empty(), "no{other} cluster serves a kind named {}", query.kind);
     listings.sort_by(|a, b| a.cluster.cmp(&b.cluster));
     Ok(listings)
-}
-
-fn namespace(text: &str) -> Result<String, String> {
-    names::dns_label(text).map(|()| text.to_owned())
 }
 
 fn selector(text: &str) -> Result<String, String> {

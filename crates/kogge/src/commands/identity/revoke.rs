@@ -17,7 +17,7 @@ use kogge_hub::pull::{credentials::REVOCATIONS_PATH, user_of};
 use kogge_model::{command, object};
 
 use crate::{
-    commands::join,
+    flags,
     kubeconfig::{Access, Loaded, Target},
 };
 
@@ -39,7 +39,7 @@ struct Certificates {
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// All certificates that the agent of this cluster has now
-    #[arg(long, value_name = "CLUSTER", value_parser = join::name)]
+    #[arg(long, value_name = "CLUSTER", value_parser = flags::cluster_name)]
     agent: Option<String>,
 }
 

@@ -32,6 +32,7 @@ use serde_json::{Value, json};
 
 use self::{changes::Changes, ready::Readiness};
 use crate::{
+    flags,
     kubeconfig::{Access, Loaded, Target},
     stop::Stop,
 };
@@ -65,7 +66,7 @@ pub struct Facts {
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Name of the cluster in the fleet
-    #[arg(value_parser = name)]
+    #[arg(value_parser = flags::cluster_name)]
     name: String,
     /// Kubeconfig of the cluster, with the rights of cluster-admin. Used once, not stored
     #[arg(long, value_name = "FILE")]
@@ -247,11 +248,6 @@ async fn release(cluster: &Client, changes: &mut Changes) -> anyhow::Result<()> 
         Err(error) if !error.is_not_found() => Err(error).context(failed),
         _ => Ok(()),
     }
-}
-
-/// Parses the name of a cluster.
-pub fn name(text: &str) -> Result<String, String> {
-    kogge_model::names::cluster_name(text).map(|()| text.to_owned())
 }
 
 /// Parses `KEY=VALUE`.

@@ -14,7 +14,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{clock, kubeconfig, stop::Stop};
+use crate::{clock, flags, kubeconfig, stop::Stop};
 
 /// Time to unregister the metrics after Ctrl-C.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -46,7 +46,7 @@ struct Nodes {
     #[arg(long)]
     context: Option<String>,
     /// Name of the node group
-    #[arg(long, default_value = "sim", value_parser = label)]
+    #[arg(long, default_value = "sim", value_parser = flags::dns_label)]
     group: String,
     /// Number of nodes at the start
     #[arg(long = "nodes", default_value_t = 1)]
@@ -162,12 +162,6 @@ fn quantity(text: &str) -> Result<String, String> {
         return Err("it must be more than 0".to_owned());
     }
     Ok(text.to_owned())
-}
-
-/// Parses the name of a group. It is also a label of the group's nodes and the prefix of their
-/// names.
-fn label(text: &str) -> Result<String, String> {
-    kogge_model::names::dns_label(text).map(|()| text.to_owned())
 }
 
 /// Refuses a group that belongs to another provider, since its nodes are real.

@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Context as _, anyhow, ensure};
 use kogge_client::Client;
 use kogge_hub::Rehearsal;
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, names, object};
 use kogge_sync::diff::changed_fields;
 use serde_json::json;
 
@@ -74,7 +74,7 @@ async fn reach(
     name: &str,
     file: &Path,
 ) -> anyhow::Result<(Cluster, String, Installation)> {
-    join::name(name).map_err(|why| anyhow!("its name is not valid: {why}"))?;
+    names::cluster_name(name).map_err(|why| anyhow!("its name is not valid: {why}"))?;
     let (client, address) = join::connect(file, None).await?;
     let uid = join::check(&client).await?;
     let found = Installation::read(&client).await.context("could not read Flux's objects")?;

@@ -26,6 +26,7 @@ use anyhow::ensure;
 use kogge_model::{names, well_known, yaml};
 
 use self::input::Input;
+use crate::flags;
 
 /// Convert Argo CD's Applications and ApplicationSets
 ///
@@ -57,7 +58,7 @@ pub struct Args {
     #[arg(long, value_name = "BRANCH", default_value = "main")]
     default_branch: String,
     /// Namespace on the hub for the sources, Kustomizations and HelmReleases
-    #[arg(short, long, default_value = well_known::SYSTEM_NAMESPACE, value_parser = namespace)]
+    #[arg(short, long, default_value = well_known::SYSTEM_NAMESPACE, value_parser = flags::dns_label)]
     namespace: String,
     /// Let the policies take over objects that already run on the clusters
     #[arg(long)]
@@ -72,10 +73,6 @@ fn renamed_cluster(text: &str) -> Result<(String, String), String> {
 fn checkout(text: &str) -> Result<(String, PathBuf), &'static str> {
     let (url, directory) = text.split_once('=').ok_or("write URL=DIR")?;
     Ok((url.to_owned(), directory.into()))
-}
-
-fn namespace(text: &str) -> Result<String, String> {
-    names::dns_label(text).map(|()| text.to_owned())
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {

@@ -14,13 +14,12 @@ use kogge_apiserver::{
     serve::{Draining, Extensions, ExtraRoutes, Incoming, Limited},
     status::Failure,
 };
-use kogge_client::{ConnectError, Credentials};
+use kogge_client::{ConnectError, Credentials, kubeconfig_files::Access};
 use kogge_web::{Connect, Console, Oidc};
 use tokio::task::JoinSet;
 
 use crate::{
     clock,
-    kubeconfig::Access,
     serving::{self, Endpoint, Port, ServerOptions},
 };
 

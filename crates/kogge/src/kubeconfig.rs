@@ -1,14 +1,8 @@
-//! Kubeconfig files: writes those of `kogge up` and `kogge hub`, and finds files as kubectl does.
+//! Writes the kubeconfigs of `kogge up` and `kogge hub`, and has the flags that select a server.
 //!
-//! `loaded` reads the files. `access` takes a hub's address and credentials from a context, and
-//! `contexts` merges the contexts of its fleet into a file. All work on a `document`. `pod` needs no
-//! file.
+//! `contexts` merges the contexts of a fleet into a file. The crate `client` reads the files.
 
-mod access;
 mod contexts;
-pub mod document;
-mod loaded;
-mod pod;
 
 use std::{
     fmt,
@@ -18,17 +12,10 @@ use std::{
 
 use anyhow::Context as _;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_client::kubeconfig_files::{Access, Loaded, document};
 use serde_json::{Value, json};
 
-pub use self::{
-    access::{Access, cluster_names},
-    contexts::Contexts,
-    loaded::Loaded,
-    pod::in_pod,
-};
-
-/// The extension of a context that has the path of its cluster's direct kubeconfig.
-const DIRECT: &str = "kogge.dev/direct";
+pub use self::contexts::Contexts;
 
 /// One context: a cluster and an admin with a client certificate. `Debug` leaves out the key.
 #[derive(Clone)]
@@ -112,16 +99,16 @@ impl Target {
 
     /// Returns a client of the hub. Reads the same files as kubectl, and that of `kogge up`.
     pub async fn client(&self) -> anyhow::Result<kogge_client::Client> {
-        self.load()?.client(self.context.as_deref()).await
+        Ok(self.load()?.client(self.context.as_deref()).await?)
     }
 
     /// Returns the address of the hub.
     pub fn server(&self) -> anyhow::Result<String> {
-        self.load()?.server(self.context.as_deref())
+        Ok(self.load()?.server(self.context.as_deref())?)
     }
 
     pub fn access(&self) -> anyhow::Result<Access> {
-        Access::read(self.load()?, self.context.as_deref())
+        Ok(Access::read(self.load()?, self.context.as_deref())?)
     }
 
     fn load(&self) -> anyhow::Result<&Loaded> {
@@ -140,7 +127,7 @@ impl Target {
 
 /// Returns a client for a context in a kubeconfig file.
 pub async fn from_file(path: &Path, context: Option<&str>) -> anyhow::Result<kogge_client::Client> {
-    Loaded::file(path)?.client(context).await
+    Ok(Loaded::file(path)?.client(context).await?)
 }
 
 /// The direct kubeconfig of a simulated cluster, in the data directory of `kogge up`.
@@ -156,7 +143,7 @@ pub fn record_direct(config: &mut Value, dir: &Path) {
             && let Some(extensions) = entry["context"]["extensions"].as_array_mut()
         {
             let extension = json!({"kubeconfig": file.to_string_lossy()});
-            extensions.push(json!({"name": DIRECT, "extension": extension}));
+            extensions.push(json!({"name": document::DIRECT, "extension": extension}));
         }
     }
 }

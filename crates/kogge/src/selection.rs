@@ -1,13 +1,16 @@
-//! Tells a mistyped name from an empty result. A name counts as wrong only if the hub confirms that.
+//! Lists the clusters of a fleet, and distinguishes a mistyped name from an empty result. A name
+//! counts as wrong only if the hub confirms that.
 
-use anyhow::bail;
+use std::time::Duration;
+
+use anyhow::{anyhow, bail};
 use futures::{StreamExt as _, stream};
+use kogge_api::kind::CLUSTER;
 use kogge_client::{Client, encode};
-
-use crate::kubeconfig::cluster_names;
+use kogge_model::object;
 
 const CONCURRENCY: usize = 64;
-const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Fails if neither the hub nor a cluster has the namespace. For commands that found nothing in it.
 pub async fn check_namespace(hub: &Client, namespace: &str) -> anyhow::Result<()> {
@@ -32,5 +35,22 @@ pub async fn check_clusters(hub: &Client, names: &[String]) -> anyhow::Result<()
     match names.iter().find(|it| !known.contains(it)) {
         Some(name) => bail!("no cluster matches {name:?}; see: kubectl get clusters"),
         None => Ok(()),
+    }
+}
+
+/// Returns the sorted names of a hub's clusters.
+pub async fn cluster_names(hub: &Client) -> anyhow::Result<Vec<String>> {
+    const LIMIT: Duration = Duration::from_secs(15);
+    let resource = CLUSTER.resource();
+    let listed = tokio::time::timeout(LIMIT, hub.list(&resource, "", "")).await;
+    match listed.map_err(|_| anyhow!("the hub did not answer within {LIMIT:?}"))? {
+        Err(error) if error.is_not_found() => {
+            Err(anyhow!("the server is not a hub; select the fleet's context with --context"))
+        }
+        listed => {
+            let mut names: Vec<String> = listed?.iter().map(|it| object::name(it).into()).collect();
+            names.sort();
+            Ok(names)
+        }
     }
 }

@@ -4,10 +4,12 @@
 //! rules of kogge. Reading order: [`Client`] (the verbs),
 //! [`discovery`], [`watch`] (lists that stay up to date), [`forward`] (requests of others),
 //! [`tunnel`] (a cluster that cannot be dialled). `connect` creates a client from a `kubeconfig`,
-//! with a `transport` that has `tls` and a `login`.
+//! with a `transport` that has `tls` and a `login`. [`kubeconfig_files`] finds and merges the
+//! files of a user.
 
 mod address;
 mod client;
+pub mod command_error;
 mod connect;
 mod dial;
 mod discovery;
@@ -15,6 +17,7 @@ mod error;
 pub mod forward;
 mod kinds;
 pub mod kubeconfig;
+pub mod kubeconfig_files;
 mod login;
 mod oidc;
 mod polite;

@@ -7,10 +7,14 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use kogge_client::kubeconfig_files::document;
 use kogge_model::text::count;
 use serde_json::{Value, json};
 
-use crate::kubeconfig::{self, Contexts, Target, cluster_names, document};
+use crate::{
+    kubeconfig::{self, Contexts, Target},
+    selection::cluster_names,
+};
 
 const LONGEST_TOKEN: u64 = 64 << 10;
 

@@ -4,14 +4,15 @@
 //! removes only entries with its own mark.
 
 use anyhow::ensure;
-use kogge_client::kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, Section, USERS};
+use kogge_client::{
+    kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, Section, USERS},
+    kubeconfig_files::{Access, document},
+};
 use kogge_model::{
     names::{FLEET_CONTEXT, context_of},
     object::text,
 };
 use serde_json::{Value, json};
-
-use super::{access::Access, document};
 
 /// Fields that decide whether a client trusts a server. Old and new ones must not be mixed.
 const TRUST: [&str; 4] = [

@@ -4,13 +4,12 @@ use std::{fmt, net::IpAddr, path::Path};
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_agent::rights;
-use kogge_client::{Address, Client};
-
-use crate::{
-    commands::join,
-    flags,
-    kubeconfig::{self, Loaded},
+use kogge_client::{
+    Address, Client,
+    kubeconfig_files::{Loaded, in_pod},
 };
+
+use crate::{commands::join, flags};
 
 pub struct Cluster {
     pub client: Client,
@@ -23,7 +22,7 @@ impl Cluster {
     /// As in kubectl, a kubeconfig comes before the ServiceAccount of a pod.
     pub async fn connect(file: Option<&Path>, context: Option<&str>) -> anyhow::Result<Self> {
         let Some(loaded) = Loaded::find(file, None)? else {
-            let client = if context.is_none() { kubeconfig::in_pod().await? } else { None };
+            let client = if context.is_none() { in_pod().await? } else { None };
             let missing = "the cluster's kubeconfig was not found; set it with --kubeconfig";
             return Ok(Self { client: client.context(missing)?, kubeconfig: None, context: None });
         };

@@ -14,10 +14,7 @@ use super::{
     access::{Catalog, FromArgs, hub::Kind},
     request,
 };
-use crate::{
-    clock,
-    kubeconfig::{Target, cluster_names},
-};
+use crate::{clock, kubeconfig::Target, selection::cluster_names};
 
 /// List the backups, newest first, and the sources without a recent backup
 #[derive(Debug, clap::Args)]

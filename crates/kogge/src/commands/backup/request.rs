@@ -15,7 +15,7 @@ use super::{
     filters::Filters,
     grant, location,
 };
-use crate::{flags, kubeconfig::cluster_names};
+use crate::{flags, selection::cluster_names};
 
 #[derive(Debug, clap::Args)]
 #[group(skip)]

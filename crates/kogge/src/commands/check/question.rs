@@ -5,9 +5,9 @@ use std::io::Write;
 use clap::ValueEnum;
 use kogge_api::Kind;
 use kogge_checks::{Snapshot, answer::Answer};
-use kogge_client::Client;
+use kogge_client::{Client, kubeconfig_files::Access};
 
-use crate::{clock, commands::get::objects, flags, kubeconfig::Access};
+use crate::{clock, commands::get::objects, flags};
 
 #[derive(Debug, clap::Args)]
 pub struct Flags {

@@ -6,7 +6,7 @@ use anyhow::ensure;
 use kogge_client::Client;
 use kogge_model::glob::matches;
 
-use crate::{kubeconfig::cluster_names, selection};
+use crate::selection::{self, cluster_names};
 
 /// Parses a cluster's name that may contain `*`.
 pub(super) fn pattern(text: &str) -> Result<String, String> {

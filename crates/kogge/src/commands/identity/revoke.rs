@@ -13,13 +13,11 @@ use kogge_apiserver::{
     pki::{self, CertificateInfo},
     user::ADMIN,
 };
+use kogge_client::kubeconfig_files::{Access, Loaded};
 use kogge_hub::pull::{credentials::REVOCATIONS_PATH, user_of};
 use kogge_model::{command, object};
 
-use crate::{
-    flags,
-    kubeconfig::{Access, Loaded, Target},
-};
+use crate::{flags, kubeconfig::Target};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

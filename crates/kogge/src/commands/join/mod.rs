@@ -17,7 +17,10 @@ use std::{
 
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::{Apply, Client, Credentials};
+use kogge_client::{
+    Apply, Client, Credentials,
+    kubeconfig_files::{Access, Loaded},
+};
 use kogge_hub::{
     ENDPOINT, EndpointRecord,
     pull::{IDENTITY_PATH, set_location},
@@ -31,11 +34,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use self::{changes::Changes, ready::Readiness};
-use crate::{
-    flags,
-    kubeconfig::{Access, Loaded, Target},
-    stop::Stop,
-};
+use crate::{flags, kubeconfig::Target, stop::Stop};
 
 const APPLY: Apply<'_> = Apply { manager: "kogge-join", force: true, dry_run: false };
 

@@ -25,10 +25,7 @@ use super::backup::{
     filters::Filters,
     follow::interruptible,
 };
-use crate::{
-    clock,
-    kubeconfig::{Target, cluster_names},
-};
+use crate::{clock, kubeconfig::Target, selection::cluster_names};
 
 /// Restore a backup into a cluster or into the hub, or replace a lost hub
 ///

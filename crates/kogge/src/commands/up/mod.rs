@@ -20,6 +20,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use kogge_apiserver::{User, authn::StaticTokens, user::ADMIN};
+use kogge_client::kubeconfig_files::{Access, Loaded};
 use kogge_hub::Tenancy;
 use kogge_model::well_known::CLUSTER_ADMINS;
 use kogge_store::Embedded;
@@ -31,8 +32,9 @@ use self::members::Member;
 use super::hub::{self, CONTEXT};
 use crate::{
     clock, console, data_dir,
-    kubeconfig::{self, Access, Contexts, Entry, Loaded, cluster_names},
+    kubeconfig::{self, Contexts, Entry},
     metrics_port,
+    selection::cluster_names,
     serving::{self, Port, ServerOptions},
     stop::Stop,
     tenancy::TenancyArgs,

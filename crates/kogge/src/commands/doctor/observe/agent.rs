@@ -2,16 +2,19 @@
 
 use std::path::Path;
 
-use anyhow::anyhow;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_api::gossip::FleetReport;
-use kogge_client::Client;
+use kogge_client::{
+    Client,
+    command_error::refuse,
+    kubeconfig_files::{Access, Loaded, in_pod},
+};
 use kogge_hub::{
     diagnosis::{self, Rights},
     pull::GOSSIP_PATH,
 };
-use kogge_model::{Resource, object, well_known::KUBE_SYSTEM};
+use kogge_model::{Resource, chain, object, well_known::KUBE_SYSTEM};
 use serde_json::json;
 
 use super::{
@@ -21,11 +24,7 @@ use super::{
     limited,
     machine::{self, Directory},
 };
-use crate::{
-    clock,
-    commands::agent::identity::Identity,
-    kubeconfig::{self, Access, Loaded, Target},
-};
+use crate::{clock, commands::agent::identity::Identity, kubeconfig::Target};
 
 pub struct Agent {
     pub now: Timestamp,
@@ -101,15 +100,15 @@ async fn cluster(target: &Target) -> Peer<Cluster> {
     let context = target.context.as_deref();
     let access = match Loaded::find(target.kubeconfig.as_deref(), None).transpose() {
         Some(loaded) => loaded.and_then(|it| Access::read(&it.direct(context)?, context)),
-        None => match kubeconfig::in_pod().await {
+        None => match in_pod().await {
             Ok(Some(client)) => {
                 return Peer { connection: None, answers: Ok(ask_cluster(&client).await) };
             }
-            Ok(None) => Err(anyhow!("the cluster's kubeconfig was not found")),
+            Ok(None) => refuse("the cluster's kubeconfig was not found"),
             Err(error) => Err(error),
         },
     };
-    connect(access.map_err(|it| format!("{it:#}")), ask_cluster).await
+    connect(access.map_err(|it| chain(&it)), ask_cluster).await
 }
 
 async fn ask_cluster(client: &Client) -> Cluster {

@@ -5,9 +5,11 @@ use std::{io, net::SocketAddr, sync::Arc};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::{FutureExt as _, future::select_ok};
 use jiff::Timestamp;
-use kogge_client::{Address, Client, Proxy, Stream, kubeconfig::Settings, tls_config};
+use kogge_client::{
+    Address, Client, Proxy, Stream, kubeconfig::Settings, kubeconfig_files::Access, tls_config,
+};
 use kogge_hub::diagnosis::Validity;
-use kogge_model::object;
+use kogge_model::{chain, object};
 use kube::Config;
 use serde_json::Value;
 use tokio::net::{TcpStream, lookup_host};
@@ -18,7 +20,6 @@ use tokio_rustls::{
 use x509_parser::{extensions::GeneralName, pem::Pem};
 
 use super::{Fact, TIMEOUT, limited};
-use crate::kubeconfig::Access;
 
 pub struct Connection {
     /// `host:port`
@@ -88,7 +89,7 @@ pub async fn open(access: &Access) -> Fact<(Connection, Fact<Client>)> {
     };
     let client = match &progress {
         Progress::Plain | Progress::Tls(_, Trust::Verified | Trust::NotVerified) => {
-            Ok(access.client().await.map_err(|it| format!("{it:#}"))?)
+            Ok(access.client().await.map_err(|it| chain(&it))?)
         }
         _ => Err("the connection failed".to_owned()),
     };

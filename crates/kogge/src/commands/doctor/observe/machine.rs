@@ -10,7 +10,10 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_client::Address;
+use kogge_client::{
+    Address,
+    kubeconfig_files::{Access, Loaded},
+};
 use kogge_model::object;
 use rustix::fs::{Access as Mode, access, statvfs};
 use tokio::process::Command;
@@ -25,7 +28,6 @@ use crate::{
     commands::hub,
     data_dir::ENCRYPTION_FILE,
     gossip_port::{GossipPort, HUB_PORT},
-    kubeconfig::{Access, Loaded},
 };
 
 const PRIVATE_FILES: [&str; 6] = [

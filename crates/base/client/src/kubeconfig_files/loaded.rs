@@ -5,15 +5,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context as _, ensure};
-use kogge_client::{
-    Client,
-    kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
-};
 use kogge_model::object::text;
 use serde_json::{Value, json};
 
-use super::{DIRECT, document};
+use super::document::{self, DIRECT};
+use crate::{
+    Client,
+    command_error::{CommandError, Context as _, Result, require},
+    kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
+};
 
 /// The fields of entries that name files.
 const PATHS: [&str; 6] = [
@@ -34,13 +34,13 @@ pub struct Loaded {
 }
 
 impl Loaded {
-    pub fn file(path: &Path) -> anyhow::Result<Self> {
+    pub fn file(path: &Path) -> Result<Self> {
         Self::merge(vec![path.to_owned()])
     }
 
     /// Loads `flag`, or else the files in `KUBECONFIG`. Without both, loads the first that exists of
     /// `other` and `~/.kube/config`.
-    pub fn find(flag: Option<&Path>, other: Option<PathBuf>) -> anyhow::Result<Option<Self>> {
+    pub fn find(flag: Option<&Path>, other: Option<PathBuf>) -> Result<Option<Self>> {
         if let Some(path) = flag {
             return Self::file(path).map(Some);
         }
@@ -54,9 +54,9 @@ impl Loaded {
     }
 
     /// The first file that has a current context, or an entry of a name, wins.
-    fn merge(files: Vec<PathBuf>) -> anyhow::Result<Self> {
-        let read = files.iter().map(|it| Ok(with_absolute_paths(document::read_first(it)?, it)?));
-        let all = read.collect::<anyhow::Result<Vec<Value>>>()?;
+    fn merge(files: Vec<PathBuf>) -> Result<Self> {
+        let read = files.iter().map(|it| with_absolute_paths(document::read_first(it)?, it));
+        let all = read.collect::<Result<Vec<Value>>>()?;
         let current = all.iter().map(|it| text(it, "/current-context")).find(|it| !it.is_empty());
         let mut config = json!({"current-context": current});
         for section in [CLUSTERS, CONTEXTS, USERS] {
@@ -66,9 +66,12 @@ impl Loaded {
     }
 
     /// Returns the given name, or that of the current context.
-    pub fn context<'a>(&'a self, given: Option<&'a str>) -> anyhow::Result<&'a str> {
+    pub fn context<'a>(&'a self, given: Option<&'a str>) -> Result<&'a str> {
         let name = given.unwrap_or_else(|| text(&self.config, "/current-context"));
-        ensure!(!name.is_empty(), "{self} has no current context; set one with --context");
+        require(
+            !name.is_empty(),
+            format!("{self} has no current context; set one with --context"),
+        )?;
         Ok(name)
     }
 
@@ -78,22 +81,22 @@ impl Loaded {
     }
 
     /// Returns the server of a context.
-    pub fn server(&self, context: Option<&str>) -> anyhow::Result<String> {
+    pub fn server(&self, context: Option<&str>) -> Result<String> {
         let name = self.context(context)?;
         let server = self.cluster(name).and_then(|it| Some(it["server"].as_str()?.to_owned()));
         server.with_context(|| format!("context {name:?} in {self} has no server"))
     }
 
-    pub async fn client(&self, context: Option<&str>) -> anyhow::Result<Client> {
+    pub async fn client(&self, context: Option<&str>) -> Result<Client> {
         let name = self.context(context)?;
-        let client = kogge_client::from_kubeconfig(&self.config.to_string(), Some(name)).await;
+        let client = crate::from_kubeconfig(&self.config.to_string(), Some(name)).await;
         client.with_context(|| format!("could not use kubeconfig {self}"))
     }
 
     /// Returns the kubeconfig in which a context reaches its cluster without a hub. That is this
     /// one, or for a context of `kogge up` the simulated cluster's own. Other contexts through a hub
     /// are errors.
-    pub fn direct(self, context: Option<&str>) -> anyhow::Result<Self> {
+    pub fn direct(self, context: Option<&str>) -> Result<Self> {
         let name = context.unwrap_or_else(|| text(&self.config, "/current-context"));
         let Some((hub, cluster)) = self.cluster(name).and_then(document::proxied) else {
             return Ok(self);
@@ -123,8 +126,8 @@ impl fmt::Debug for Loaded {
 
 /// A relative path starts at the directory of the file that contains it. Refreshed tokens go to
 /// that file.
-fn with_absolute_paths(mut config: Value, file: &Path) -> std::io::Result<Value> {
-    let file = std::path::absolute(file)?;
+fn with_absolute_paths(mut config: Value, file: &Path) -> Result<Value> {
+    let file = std::path::absolute(file).map_err(CommandError::refused)?;
     let dir = file.parent().unwrap_or(&file);
     for section in [CLUSTERS, USERS] {
         for entry in config[section.list].as_array_mut().into_iter().flatten() {

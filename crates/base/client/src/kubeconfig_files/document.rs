@@ -4,40 +4,50 @@
 
 use std::path::Path;
 
-use anyhow::{Context as _, anyhow, ensure};
-use kogge_client::kubeconfig::{CLUSTERS, CONTEXTS, Section, USERS};
 use kogge_model::yaml::{self, Reading};
 use serde_json::{Value, json};
 
+use crate::{
+    command_error::{CommandError, Context as _, Result, require},
+    kubeconfig::{CLUSTERS, CONTEXTS, Section, USERS},
+};
+
 const MARK: &str = "kogge.dev/fleet";
 
+/// The extension of a context that has the path of its cluster's direct kubeconfig.
+pub const DIRECT: &str = "kogge.dev/direct";
+
 /// Reads a file that the caller will rewrite. An error never quotes it, since it has credentials.
-pub fn read(path: &Path) -> anyhow::Result<Value> {
+pub fn read(path: &Path) -> Result<Value> {
     read_as(path, Reading::Kubectl)
 }
 
 /// Like [`read`], but ignores further YAML documents and repeated keys, as kubectl does.
-pub fn read_first(path: &Path) -> anyhow::Result<Value> {
+pub fn read_first(path: &Path) -> Result<Value> {
     read_as(path, Reading::Kubeconfig)
 }
 
-fn read_as(path: &Path, reading: Reading) -> anyhow::Result<Value> {
-    let config = crate::text::read_file(path).and_then(|it| parse(&it, reading));
-    config.with_context(|| format!("could not read kubeconfig {}", path.display()))
+fn read_as(path: &Path, reading: Reading) -> Result<Value> {
+    let failed = || format!("could not read kubeconfig {}", path.display());
+    let bytes = std::fs::read(path).with_context(failed)?;
+    parse(&yaml::decode_text(&bytes).with_context(failed)?, reading).with_context(failed)
 }
 
-fn parse(text: &str, reading: Reading) -> anyhow::Result<Value> {
+fn parse(text: &str, reading: Reading) -> Result<Value> {
     let documents = yaml::documents(text, reading).map_err(|it| {
         let fault = if it.reason.contains("duplicate") { "repeats a key" } else { "is not valid" };
-        anyhow!("line {} {fault}", it.line)
+        CommandError::refused(format!("line {} {fault}", it.line))
     })?;
     let is_whole = documents.len() <= 1 || reading == Reading::Kubeconfig;
-    ensure!(is_whole, "it has more than one YAML document");
+    require(is_whole, "it has more than one YAML document")?;
     let config = documents.into_iter().next().map_or_else(|| json!({}), |it| it.value);
     let is_config = config.is_object() && config.get("kind").is_none_or(|it| it == "Config");
-    ensure!(is_config, "it is not a kubeconfig");
+    require(is_config, "it is not a kubeconfig")?;
     for Section { list, .. } in [CLUSTERS, CONTEXTS, USERS] {
-        ensure!(config[list].is_array() || config[list].is_null(), "{list} is not a list");
+        require(
+            config[list].is_array() || config[list].is_null(),
+            format!("{list} is not a list"),
+        )?;
     }
     Ok(config)
 }

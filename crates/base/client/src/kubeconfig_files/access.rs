@@ -2,18 +2,18 @@
 //!
 //! Entries stay plain JSON, so that fields of newer clients are kept.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
-use anyhow::{Context as _, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_client::{
-    Client,
-    kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
-};
-use kogge_model::{Resource, object};
+use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{Loaded, document};
+use crate::{
+    Client,
+    command_error::{Context as _, Result, require},
+    kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
+};
 
 /// It has no `Debug`, since it holds credentials.
 #[derive(Clone)]
@@ -29,15 +29,15 @@ pub struct Access {
 
 impl Access {
     /// Reads a context, with the certificates and keys of the files that it names.
-    pub fn read(kubeconfig: &Loaded, context: Option<&str>) -> anyhow::Result<Self> {
+    pub fn read(kubeconfig: &Loaded, context: Option<&str>) -> Result<Self> {
         let found = Self::of(&kubeconfig.config, context).and_then(Self::embed_files);
         found.with_context(|| format!("could not use kubeconfig {kubeconfig}"))
     }
 
     /// The context of a single cluster leads to its hub.
-    pub fn of(config: &Value, context: Option<&str>) -> anyhow::Result<Self> {
+    pub fn of(config: &Value, context: Option<&str>) -> Result<Self> {
         let name = context.unwrap_or_else(|| object::text(config, "/current-context"));
-        ensure!(!name.is_empty(), "it has no current context; set one with --context");
+        require(!name.is_empty(), "it has no current context; set one with --context")?;
         let context = CONTEXTS.find(config, name);
         let context = context
             .with_context(|| format!("it has no context {name:?}; set one with --context"))?;
@@ -50,12 +50,12 @@ impl Access {
         let user = user.map_or_else(|| json!({}), document::without_mark);
         let mut hub = document::without_mark(hub);
         hub["server"] = server.trim_end_matches('/').into();
-        hub["server"] = kogge_client::kubeconfig::server_url(&hub, &user).into();
+        hub["server"] = crate::kubeconfig::server_url(&hub, &user).into();
         let namespace = context["namespace"].as_str().filter(|it| !it.is_empty());
         Ok(Self { hub, user, namespace: namespace.map(str::to_owned), cluster })
     }
 
-    fn embed_files(mut self) -> anyhow::Result<Self> {
+    fn embed_files(mut self) -> Result<Self> {
         embed(&mut self.hub, "certificate-authority")?;
         embed(&mut self.user, "client-certificate")?;
         embed(&mut self.user, "client-key")?;
@@ -63,7 +63,7 @@ impl Access {
     }
 
     /// Takes the tokens of an `auth-provider` from its file again. A client may have refreshed them.
-    pub fn reload_tokens(&mut self) -> anyhow::Result<()> {
+    pub fn reload_tokens(&mut self) -> Result<()> {
         let origin = &self.user[ORIGIN];
         let file = Path::new(object::text(origin, "/file"));
         if file.is_file()
@@ -81,15 +81,15 @@ impl Access {
 
     /// Returns a kubeconfig with only this context.
     pub fn kubeconfig(&self) -> Value {
-        kogge_client::kubeconfig::single("hub", &self.hub, &self.user)
+        crate::kubeconfig::single("hub", &self.hub, &self.user)
     }
 
-    pub async fn client(&self) -> anyhow::Result<Client> {
-        Ok(kogge_client::from_kubeconfig(&self.kubeconfig().to_string(), None).await?)
+    pub async fn client(&self) -> Result<Client> {
+        Ok(crate::from_kubeconfig(&self.kubeconfig().to_string(), None).await?)
     }
 }
 
-fn embed(entry: &mut Value, field: &str) -> anyhow::Result<()> {
+fn embed(entry: &mut Value, field: &str) -> Result<()> {
     let removed = entry.as_object_mut().and_then(|it| it.remove(field));
     let Some(Value::String(path)) = removed.filter(|it| it != "") else { return Ok(()) };
     let data = format!("{field}-data");
@@ -100,21 +100,4 @@ fn embed(entry: &mut Value, field: &str) -> anyhow::Result<()> {
         entry[data] = STANDARD.encode(bytes).into();
     }
     Ok(())
-}
-
-/// Returns the sorted names of a hub's clusters.
-pub async fn cluster_names(hub: &Client) -> anyhow::Result<Vec<String>> {
-    const TIMEOUT: Duration = Duration::from_secs(15);
-    let resource = Resource::new("cluster.karmada.io", "v1alpha1", "Cluster", "clusters", false);
-    let listed = tokio::time::timeout(TIMEOUT, hub.list(&resource, "", "")).await;
-    match listed.map_err(|_| anyhow!("the hub did not answer within {TIMEOUT:?}"))? {
-        Err(error) if error.is_not_found() => {
-            Err(anyhow!("the server is not a hub; select the fleet's context with --context"))
-        }
-        listed => {
-            let mut names: Vec<String> = listed?.iter().map(|it| object::name(it).into()).collect();
-            names.sort();
-            Ok(names)
-        }
-    }
 }

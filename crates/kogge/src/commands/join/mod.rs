@@ -19,6 +19,7 @@ use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::{
     Apply, Client, Credentials,
+    kubeconfig::file_or_data,
     kubeconfig_files::{Access, Loaded},
 };
 use kogge_hub::{
@@ -118,11 +119,11 @@ pub async fn connect(path: &Path, context: Option<&str>) -> anyhow::Result<(Clie
     let client = loaded.client(context).await?;
     let cluster = Access::read(&loaded, context)?.hub;
     let field = |name: &str| cluster[name].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
-    let ca = field("certificate-authority-data");
-    let ca = ca.map(|it| STANDARD.decode(it.split_whitespace().collect::<String>())).transpose();
     let address = Credentials {
         server: text(&cluster, "/server").to_owned(),
-        ca: ca.context("certificate-authority-data is not base64")?,
+        ca: file_or_data(&cluster, "certificate-authority")
+            .map_err(|why| anyhow!(why))?
+            .filter(|it| !it.is_empty()),
         token: String::new(),
         insecure_skip_tls_verification: cluster["insecure-skip-tls-verify"] == true,
         tls_server_name: field("tls-server-name"),

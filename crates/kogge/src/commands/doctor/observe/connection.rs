@@ -2,11 +2,13 @@
 
 use std::{io, net::SocketAddr, sync::Arc};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::{FutureExt as _, future::select_ok};
 use jiff::Timestamp;
 use kogge_client::{
-    Address, Client, Proxy, Stream, kubeconfig::Settings, kubeconfig_files::Access, tls_config,
+    Address, Client, Proxy, Stream,
+    kubeconfig::{Settings, file_or_data},
+    kubeconfig_files::Access,
+    tls_config,
 };
 use kogge_hub::diagnosis::Validity;
 use kogge_model::{chain, object};
@@ -98,7 +100,7 @@ pub async fn open(access: &Access) -> Fact<(Connection, Fact<Client>)> {
         name,
         proxy: proxy.ok().flatten(),
         progress,
-        authority: embedded(&access.hub, "/certificate-authority-data")
+        authority: embedded(&access.hub, "certificate-authority")
             .into_iter()
             .max_by_key(|it| it.validity.until),
         credential: credential(&access.user),
@@ -107,7 +109,7 @@ pub async fn open(access: &Access) -> Fact<(Connection, Fact<Client>)> {
 }
 
 fn credential(user: &Value) -> Credential {
-    match embedded(user, "/client-certificate-data").first() {
+    match embedded(user, "client-certificate").first() {
         Some(certificate) => Credential::Certificate(certificate.validity),
         None => Validity::of_token(object::text(user, "/token"))
             .map_or(Credential::Other, Credential::Token),
@@ -200,7 +202,7 @@ fn trust(error: Option<io::Error>) -> Trust {
 }
 
 fn embedded(entry: &Value, field: &str) -> Vec<Certificate> {
-    certificates(&STANDARD.decode(object::text(entry, field)).unwrap_or_default())
+    certificates(&file_or_data(entry, field).ok().flatten().unwrap_or_default())
 }
 
 /// Returns the valid certificates of a PEM text.

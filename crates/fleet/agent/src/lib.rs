@@ -21,6 +21,7 @@ mod faults;
 mod gossip;
 mod guard;
 mod heal_backoff;
+pub mod identity;
 mod inventory;
 mod leave;
 pub mod link;

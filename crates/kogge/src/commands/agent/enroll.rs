@@ -8,16 +8,18 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_agent::identity::{self, Identity};
 use kogge_apiserver::pki;
 use kogge_hub::pull::{AUTHORITY_PATH, CLUSTERS, INTRODUCTION, Introduction, SIGNER, user_of};
+use kogge_model::chain;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::{
+    hub_client,
     hub_proxy::HubProxy,
-    identity::{self, Identity},
     request::{REQUEST_TIMEOUT, Refused, Signer, certificate},
 };
 use crate::clock;
@@ -61,10 +63,7 @@ impl Pending {
     /// disk when this returns.
     fn open(dir: &Path, token_id: &str, cluster: &str) -> anyhow::Result<Self> {
         let stored: Option<Self> = identity::read(&Self::path(dir)).unwrap_or_else(|error| {
-            tracing::warn!(
-                error = format!("{error:#}"),
-                "the agent creates a new certificate request"
-            );
+            tracing::warn!(error = chain(&error), "the agent creates a new certificate request");
             None
         });
         if let Some(stored) = stored.filter(|it| it.token_id == token_id) {
@@ -111,7 +110,7 @@ pub async fn enroll(
 ) -> anyhow::Result<Identity> {
     let authority = authority(hub, &token.pin).await?;
     let bearer = json!({"token": format!("{}.{}", token.id, token.secret)});
-    let client = identity::signer(hub, &authority, &bearer).await?;
+    let client = hub_client::signer(hub, &authority, &bearer).await?;
     let (certificate, key) = request(dir, &client, &token.id, introduction).await?;
     let facts = pki::certificate_info(&certificate)?;
     let hub_id = facts.uri.as_deref().and_then(|it| it.strip_prefix("kogge://"));
@@ -138,18 +137,19 @@ pub async fn enroll(
 /// this returns. It has the hub's present CA, for which the agent's own CA vouches in the handshake.
 pub async fn renew(dir: &Path, identity: &Identity, proxy: &HubProxy) -> anyhow::Result<Identity> {
     let failed = "could not get the hub's CA";
-    let hub = identity.client(proxy).await?;
+    let hub = hub_client::certified(identity, proxy).await?;
     let authority = timeout(REQUEST_TIMEOUT, hub.raw(AUTHORITY_PATH)).await.context(failed)?;
     let authority = authority.context(failed)?;
     pki::key_id(&authority).context(failed)?;
-    let client = identity.signer(proxy).await?;
+    let client = hub_client::certified_signer(identity, proxy).await?;
     let introduction = Introduction {
         name: identity.name.clone(),
         id: identity.cluster_id.clone(),
         ..Introduction::default()
     };
     let (certificate, key) = request(dir, &client, "", &introduction).await?;
-    let renewed = Identity { authority, ..identity.renewed(certificate, key, clock::now())? };
+    let (issued, expires) = (clock::now(), pki::certificate_info(&certificate)?.expires);
+    let renewed = Identity { authority, certificate, key, issued, expires, ..identity.clone() };
     renewed.write(dir)?;
     identity::remove(&Pending::path(dir))?;
     Ok(renewed)
@@ -176,7 +176,7 @@ async fn request(
 async fn authority(hub: &str, pin: &str) -> anyhow::Result<String> {
     // The server is not verified yet. That is safe, since the request contains no secret and the
     // response is checked against the hash.
-    let client = identity::unverified(hub).await?;
+    let client = hub_client::unverified(hub).await?;
     let pem = client.raw(AUTHORITY_PATH).await;
     let pem = pem
         .with_context(|| format!("could not get the certificate authority of the hub at {hub}"))?;

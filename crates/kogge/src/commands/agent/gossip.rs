@@ -12,7 +12,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use jiff::Timestamp;
-use kogge_agent::Announcement;
+use kogge_agent::{Announcement, identity};
 use kogge_gossip::{MemberInfo, Name};
 use kogge_hub::{
     Admission,
@@ -23,7 +23,7 @@ use kogge_net::{Gossip, MemberKey, Options, StartError};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::sleep};
 
-use super::{hub_proxy::HubProxy, identity};
+use super::{hub_client, hub_proxy::HubProxy};
 use crate::{
     clock,
     gossip_port::{self, GossipPort},
@@ -278,7 +278,7 @@ async fn request_admission(
     // Read each time, since the agent renews its certificate every day.
     let agent = identity::Identity::read(agent_dir)?.context("the agent's identity is missing")?;
     let body = serde_json::to_vec(&AdmissionRequest { key: key.public() })?;
-    let client = agent.client(proxy).await?;
+    let client = hub_client::certified(&agent, proxy).await?;
     let response = client.post_bytes(&admission_path(&agent.name), body).await?;
     serde_json::from_str(&response).context("the hub's response is not an admission")
 }

@@ -5,12 +5,11 @@ use std::{collections::BTreeSet, path::Path, str::FromStr, time::Duration};
 
 use anyhow::Context as _;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_agent::identity::Identity;
 use kogge_client::{Apply, Client};
 use kogge_model::Resource;
 use serde_json::{Value, json};
 use tokio::time::sleep;
-
-use super::identity::Identity;
 
 const IDENTITY: &str = "identity.json";
 

@@ -11,6 +11,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use kogge_agent::{
     CachedLink,
+    identity::Identity,
     link::{Desired, HubLink, Report},
     metrics::{self, Connection, GossipSums, Sample},
     remote_link::{HubContact, RemoteLink},
@@ -20,7 +21,7 @@ use kogge_model::locks;
 use kogge_net::Gossip;
 use tokio::{sync::watch, time::timeout};
 
-use super::{hub_proxy::HubProxy, identity::Identity};
+use super::hub_proxy::HubProxy;
 
 /// The wait for the gossip's view. After that, the sample goes without it.
 const GOSSIP_TIMEOUT: Duration = Duration::from_secs(1);

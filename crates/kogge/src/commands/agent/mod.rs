@@ -2,15 +2,15 @@
 //! is down.
 //!
 //! Reading order: this file starts and stops the agent, `startup` finds its identity, `enroll` gets
-//! certificates with a `request` each, `identity` and `identity_secret` store them, `cluster` and
-//! `hub_proxy` connect to both ends. `upkeep` has the loops beside the agent. `status` serves health
-//! checks and `metrics`. `standby` waits while another agent serves the cluster.
+//! certificates with a `request` each, `identity_secret` keeps a copy of them, `cluster`,
+//! `hub_client` and `hub_proxy` connect to both ends. `upkeep` has the loops beside the agent.
+//! `status` serves health checks and `metrics`. `standby` waits while another agent serves the cluster.
 
 pub mod cluster;
 mod enroll;
 mod gossip;
+mod hub_client;
 mod hub_proxy;
-pub mod identity;
 mod identity_secret;
 mod metrics;
 mod request;
@@ -30,6 +30,7 @@ use anyhow::{Context as _, anyhow};
 use kogge_agent::{
     CachedLink, Config, GossipTap, Namespaces,
     election::Leadership,
+    identity::Identity,
     remote_link::{Dismissal, RemoteLink},
     summary::SummaryLink,
 };
@@ -39,7 +40,6 @@ use tokio::sync::watch;
 use self::{
     cluster::Cluster,
     hub_proxy::HubProxy,
-    identity::Identity,
     identity_secret::ObjectName,
     metrics::AgentMetrics,
     status::Status,
@@ -205,7 +205,7 @@ impl Running<'_> {
         let Self { dir, args, cluster, .. } = *self;
         let (name, hub) = (identity.name.clone(), identity.hub.clone());
         let proxy = Arc::new(HubProxy::open(&hub).await?);
-        let client = identity.client(&proxy).await?;
+        let client = hub_client::certified(&identity, &proxy).await?;
         let remote = Arc::new(RemoteLink::new(&name, &identity.hub_id, client, remembered(dir)));
         let cached = Arc::new(CachedLink::open(remote.clone(), dir, &identity.hub_id)?);
         let metrics = AgentMetrics::new(&identity, cached.clone(), remote.clone(), proxy.clone());

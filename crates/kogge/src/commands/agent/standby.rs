@@ -5,13 +5,14 @@ use std::{path::Path, sync::Once, time::Duration};
 use kogge_agent::{
     CachedLink,
     election::{Candidate, Leadership},
+    identity,
     summary::{ApiServers, OwnPod},
 };
 use kogge_client::{Address, Credentials};
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::{cluster::Cluster, gossip, identity, identity_secret::ObjectName, status::Status};
+use super::{cluster::Cluster, gossip, identity_secret::ObjectName, status::Status};
 use crate::clock;
 
 /// The file with the agent's name in the Lease. The lock of the directory makes it unique.

@@ -3,6 +3,7 @@
 use std::{io, path::Path, time::Duration};
 
 use anyhow::{Context as _, bail};
+use kogge_agent::identity::{self, Identity};
 use kogge_apiserver::pki;
 use kogge_client::Client;
 use kogge_hub::pull::{AUTHORITY_PATH, Introduction};
@@ -14,7 +15,6 @@ use super::{
     cluster::Cluster,
     enroll::{self, Token},
     gossip,
-    identity::{self, Identity},
     identity_secret::IdentitySecret,
     upkeep::REMEMBERED,
 };

@@ -5,18 +5,14 @@ use std::{path::Path, time::Duration};
 
 use kogge_agent::{
     GossipTap,
+    identity::{self, Identity},
     remote_link::{HubContact, RecoveryHints, RemoteLink},
 };
 use kogge_apiserver::pki;
+use kogge_model::chain;
 use tokio::time::{sleep, timeout};
 
-use super::{
-    enroll,
-    hub_proxy::HubProxy,
-    identity::{self, Identity},
-    metrics::AgentMetrics,
-    request,
-};
+use super::{enroll, hub_client, hub_proxy::HubProxy, metrics::AgentMetrics, request};
 use crate::clock;
 
 /// The file with a copy of some of the hub's state. The hub needs it if it loses its store, or
@@ -57,7 +53,7 @@ pub(super) async fn report_route(proxy: &HubProxy, remote: &RemoteLink, tap: &Go
 /// Reads the copy of the hub's state. The agent also starts without it.
 pub(super) fn remembered(dir: &Path) -> RecoveryHints {
     let read = identity::read(&dir.join(REMEMBERED)).unwrap_or_else(|error| {
-        tracing::warn!(error = format!("{error:#}"), "could not read the copy of the hub's state");
+        tracing::warn!(error = chain(&error), "could not read the copy of the hub's state");
         None
     });
     read.unwrap_or_default()
@@ -69,10 +65,7 @@ pub(super) async fn remember(dir: &Path, remote: &RemoteLink) {
     while remembered.changed().await.is_ok() {
         let now = remembered.borrow_and_update().clone();
         if let Err(error) = identity::write(&dir.join(REMEMBERED), &now) {
-            tracing::warn!(
-                error = format!("{error:#}"),
-                "could not store the copy of the hub's state"
-            );
+            tracing::warn!(error = chain(&error), "could not store the copy of the hub's state");
         }
         sleep(REMEMBER_INTERVAL).await;
     }
@@ -118,6 +111,6 @@ async fn renew(
     proxy: &HubProxy,
 ) -> anyhow::Result<Identity> {
     let renewed = enroll::renew(dir, identity, proxy).await?;
-    remote.use_client(renewed.client(proxy).await?);
+    remote.use_client(hub_client::certified(&renewed, proxy).await?);
     Ok(renewed)
 }

@@ -1,6 +1,7 @@
 //! The rules for an agent: its machine, its hub and its cluster.
 
 use jiff::Timestamp;
+use kogge_agent::identity::Identity;
 use kogge_api::gossip::FleetReport;
 
 use super::{
@@ -11,16 +12,13 @@ use super::{
     machine,
     time::NEW_TOKEN,
 };
-use crate::commands::{
-    agent::identity::Identity,
-    doctor::{
-        observe::{
-            Fact,
-            agent::{Agent, Cluster, Hub, Membership, Peer},
-            hub::Server,
-        },
-        report::{Check, Finding, Outcome, failed, ok, section, skipped, warning},
+use crate::commands::doctor::{
+    observe::{
+        Fact,
+        agent::{Agent, Cluster, Hub, Membership, Peer},
+        hub::Server,
     },
+    report::{Check, Finding, Outcome, failed, ok, section, skipped, warning},
 };
 
 const GRANT: &str = "bind the ClusterRole of the chart kogge-agent to the agent's account";

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
+use kogge_agent::identity::Identity;
 use kogge_api::gossip::FleetReport;
 use kogge_client::{
     Client,
@@ -15,7 +15,6 @@ use kogge_hub::{
     pull::GOSSIP_PATH,
 };
 use kogge_model::{Resource, chain, object, well_known::KUBE_SYSTEM};
-use serde_json::json;
 
 use super::{
     Fact, ask,
@@ -24,7 +23,7 @@ use super::{
     limited,
     machine::{self, Directory},
 };
-use crate::{clock, commands::agent::identity::Identity, kubeconfig::Target};
+use crate::{clock, kubeconfig::Target};
 
 pub struct Agent {
     pub now: Timestamp,
@@ -69,16 +68,7 @@ pub async fn agent(dir: &Path, target: &Target) -> Agent {
 }
 
 async fn hub(identity: &Identity) -> Peer<Hub> {
-    let encode = |pem: &str| STANDARD.encode(pem);
-    let access = Access {
-        hub: json!({"server": identity.hub,
-            "certificate-authority-data": encode(&identity.authority)}),
-        user: json!({"client-certificate-data": encode(&identity.certificate),
-            "client-key-data": encode(&identity.key)}),
-        namespace: None,
-        cluster: None,
-    };
-    connect(Ok(access), async |client| {
+    connect(Ok(identity.access()), async |client| {
         let (server, membership) = tokio::join!(hub::server(client), limited(membership(client)));
         Hub { server, membership }
     })

@@ -1,17 +1,16 @@
 //! The agent's identity file: its cluster's name in the fleet, its certificate and key, and its
-//! hub.
+//! hub. The functions for JSON files also serve the agent's other files.
 
 use std::{fmt, fs, io, path::Path};
 
-use anyhow::Context as _;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use kogge_apiserver::pki;
-use kogge_client::{Address, Client};
+use kogge_client::{
+    command_error::{Context as _, Result},
+    kubeconfig_files::Access,
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use serde_json::{Value, json};
-
-use super::hub_proxy::HubProxy;
+use serde_json::json;
 
 const FILE: &str = "identity.json";
 
@@ -46,51 +45,27 @@ impl fmt::Debug for Identity {
 }
 
 impl Identity {
-    pub fn read(dir: &Path) -> anyhow::Result<Option<Self>> {
+    pub fn read(dir: &Path) -> Result<Option<Self>> {
         read(&dir.join(FILE))
     }
 
-    pub fn write(&self, dir: &Path) -> anyhow::Result<()> {
+    pub fn write(&self, dir: &Path) -> Result<()> {
         write(&dir.join(FILE), self)
-    }
-
-    /// Returns this identity with a new certificate and key.
-    pub fn renewed(
-        &self,
-        certificate: String,
-        key: String,
-        now: Timestamp,
-    ) -> anyhow::Result<Self> {
-        let facts = pki::certificate_info(&certificate)?;
-        Ok(Self { certificate, key, issued: now, expires: facts.expires, ..self.clone() })
     }
 
     pub fn renewal_is_due(&self) -> Timestamp {
         renewal_is_due(self.issued, self.expires)
     }
 
-    /// Returns a client of the hub that uses the certificate and connects directly or through a
-    /// relay.
-    pub async fn client(&self, proxy: &HubProxy) -> anyhow::Result<Client> {
-        client_of(&self.hub, &self.kubeconfig(proxy)?).await
-    }
-
-    /// Returns such a client for certificate requests.
-    pub async fn signer(&self, proxy: &HubProxy) -> anyhow::Result<kube::Client> {
-        signer_of(&self.hub, &self.kubeconfig(proxy)?).await
-    }
-
-    fn kubeconfig(&self, proxy: &HubProxy) -> anyhow::Result<String> {
+    /// Returns the hub's address and the agent's credentials as entries of a kubeconfig.
+    pub fn access(&self) -> Access {
+        let authority = STANDARD.encode(&self.authority);
+        let hub = json!({"server": self.hub, "certificate-authority-data": authority});
         let user = json!({
             "client-certificate-data": STANDARD.encode(&self.certificate),
             "client-key-data": STANDARD.encode(&self.key),
         });
-        let cluster = json!({
-            "server": format!("https://{}", proxy.address()),
-            "tls-server-name": self.hub.parse::<Address>()?.host,
-            "certificate-authority-data": STANDARD.encode(&self.authority),
-        });
-        Ok(kubeconfig(&cluster, &user))
+        Access { hub, user, namespace: None, cluster: None }
     }
 }
 
@@ -100,39 +75,8 @@ pub fn renewal_is_due(issued: Timestamp, expires: Timestamp) -> Timestamp {
     issued.saturating_add(life * 2 / 3).unwrap_or(expires)
 }
 
-/// Returns a client that does not verify the hub, for agents without the hub's certificate
-/// authority. It must not send secrets.
-pub async fn unverified(hub: &str) -> anyhow::Result<Client> {
-    let cluster = json!({"server": hub, "insecure-skip-tls-verify": true});
-    client_of(hub, &kubeconfig(&cluster, &json!({}))).await
-}
-
-/// Returns a client for certificate requests.
-pub async fn signer(hub: &str, authority: &str, user: &Value) -> anyhow::Result<kube::Client> {
-    let authority = STANDARD.encode(authority);
-    let cluster = json!({"server": hub, "certificate-authority-data": authority});
-    signer_of(hub, &kubeconfig(&cluster, user)).await
-}
-
-fn kubeconfig(cluster: &Value, user: &Value) -> String {
-    kogge_client::kubeconfig::single("hub", cluster, user).to_string()
-}
-
-fn unusable(hub: &str) -> String {
-    format!("could not use the hub's address {hub}")
-}
-
-async fn client_of(hub: &str, kubeconfig: &str) -> anyhow::Result<Client> {
-    kogge_client::from_kubeconfig(kubeconfig, None).await.with_context(|| unusable(hub))
-}
-
-/// Returns a client whose errors include the hub's `Retry-After`.
-async fn signer_of(hub: &str, kubeconfig: &str) -> anyhow::Result<kube::Client> {
-    kogge_client::kube_client(kubeconfig).await.with_context(|| unusable(hub))
-}
-
 /// Reads a JSON file of the agent. `None` if it does not exist.
-pub fn read<T: DeserializeOwned>(path: &Path) -> anyhow::Result<Option<T>> {
+pub fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     let failed = || format!("could not read {}", path.display());
     match fs::read(path) {
         Ok(bytes) => Ok(Some(serde_json::from_slice(&bytes).with_context(failed)?)),
@@ -142,7 +86,7 @@ pub fn read<T: DeserializeOwned>(path: &Path) -> anyhow::Result<Option<T>> {
 }
 
 /// Removes a file of the agent, if it exists.
-pub fn remove(path: &Path) -> anyhow::Result<()> {
+pub fn remove(path: &Path) -> Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(error).with_context(|| format!("could not remove {}", path.display()))
@@ -152,7 +96,7 @@ pub fn remove(path: &Path) -> anyhow::Result<()> {
 }
 
 /// Writes a JSON file atomically, readable by its owner only.
-pub fn write<T: Serialize>(path: &Path, value: &T) -> anyhow::Result<()> {
+pub fn write<T: Serialize>(path: &Path, value: &T) -> Result<()> {
     let failed = || format!("could not write {}", path.display());
     let text = serde_json::to_vec_pretty(value).with_context(failed)?;
     kogge_files::replace(path, &text).with_context(failed)

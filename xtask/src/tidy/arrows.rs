@@ -87,6 +87,7 @@ const ABOVE: &[(&str, &[&str])] = &[
         ],
     ),
     ("web", &["client", "net", "plan", "survey", "why"]),
+    ("join", &["agent", "api", "client", "hub"]),
     ("fuzz", &["apiserver", "bucket", "git"]),
     ("testbed", &["testkit"]),
     ("testkit", &[]),

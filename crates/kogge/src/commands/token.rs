@@ -104,7 +104,7 @@ async fn create(hub: &Client, args: &Create, url: &str, out: &mut dyn Write) -> 
     let options = Apply { manager: "kogge-token", force: true, dry_run: false };
     let namespaces = Resource::namespaces();
     let failed = "could not write the token to the hub";
-    hub.apply(&namespaces, &join::namespace_object(), options).await.context(failed)?;
+    hub.apply(&namespaces, &kogge_join::namespace_object(), options).await.context(failed)?;
     let mut object = token_object(&id, &secret, expires, args.cluster.as_deref());
     if let Some(facts) = args.facts() {
         object["data"][TOKEN_FACTS] = STANDARD.encode(facts.to_string()).into();

@@ -9,7 +9,6 @@ use kogge_client::{Client, DeleteOptions, Error};
 use kogge_model::{Resource, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
-use super::join;
 use crate::kubeconfig::Target;
 
 /// Remove a cluster from the fleet. Its workloads keep running
@@ -56,7 +55,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     // The Cluster is deleted first: after that, no agent of the hub writes to the member.
     ignore_missing(hub.delete(&clusters, "", name, &DeleteOptions::default()).await)?;
     let secrets = Resource::secrets();
-    let secret = join::secret_name(name);
+    let secret = kogge_join::secret_name(name);
     ignore_missing(
         hub.delete(&secrets, SYSTEM_NAMESPACE, &secret, &DeleteOptions::default()).await,
     )?;

@@ -3,6 +3,7 @@
 use anyhow::Context as _;
 use kogge_api::{condition, reason};
 use kogge_client::{Client, Credentials};
+use kogge_join::{Facts, Join};
 use kogge_model::{
     command,
     object::{self, is_ready},
@@ -11,7 +12,6 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use super::requests::{find, merge, wait};
-use crate::commands::join::{Facts, Join};
 
 /// The hub sets these taints by its own observations.
 const HEALTH_TAINTS: [&str; 2] = [NOT_READY_TAINT, UNREACHABLE_TAINT];
@@ -44,7 +44,7 @@ impl Cluster {
         if let Some(address) = address.filter(|_| joined.is_none()) {
             let join =
                 Join { name: name.clone(), cluster: client.clone(), address, take_over: false };
-            let object = join.check(hub, &Facts::default()).await?;
+            let object = join.check(hub, Facts::default()).await?;
             joining = Some((join, object));
         }
         let facts = facts(original, stored.unwrap_or(&Value::Null));
@@ -56,7 +56,7 @@ impl Cluster {
     pub async fn join(&self, hub: &Client) -> anyhow::Result<()> {
         let name = &self.name;
         if let Some((join, object)) = &self.joining {
-            join.write(hub, object, None, std::future::pending())
+            join.write(hub, object, crate::commands::join::options(None), std::future::pending())
                 .await
                 .with_context(|| format!("could not join {name}"))?;
         }

@@ -9,7 +9,7 @@ use kogge_client::{
     kubeconfig_files::{Loaded, in_pod},
 };
 
-use crate::{commands::join, flags};
+use crate::flags;
 
 pub struct Cluster {
     pub client: Client,
@@ -52,12 +52,12 @@ impl Cluster {
 
     /// Checks the cluster's version and the agent's rights. Returns the cluster's id.
     pub async fn check(&self) -> anyhow::Result<String> {
-        join::check_version(&self.client).await?;
+        kogge_join::check_version(&self.client).await?;
         let denied = rights::denied(&self.client).await;
         let denied = denied.context("could not check the agent's rights")?;
         let denied: Vec<String> = denied.iter().map(ToString::to_string).collect();
         ensure!(denied.is_empty(), "the agent lacks rights on the cluster: {}", denied.join(", "));
-        join::cluster_id(&self.client).await
+        Ok(kogge_join::cluster_id(&self.client).await?)
     }
 }
 

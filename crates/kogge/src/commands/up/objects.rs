@@ -15,7 +15,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use super::members::Member;
-use crate::commands::{init, join};
+use crate::commands::init;
 
 /// The name of the sample's repository, source, Kustomization and namespace.
 pub const PROJECT: &str = "my-project";
@@ -28,7 +28,7 @@ pub async fn join(hub: &Client, members: &[Member]) -> anyhow::Result<()> {
         json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SYSTEM_NAMESPACE}});
     apply(hub, &namespace).await?;
     for member in members {
-        let secret = join::secret_name(&member.name);
+        let secret = kogge_join::secret_name(&member.name);
         let data = json!({
             "token": STANDARD.encode(&member.token),
             "caBundle": STANDARD.encode(&member.endpoint.admin.ca),

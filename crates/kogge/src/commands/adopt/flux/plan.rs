@@ -21,14 +21,11 @@ use super::{
 };
 use crate::{
     clock,
-    commands::{
-        adopt::{
-            Objects,
-            cluster::Cluster,
-            plan::Plan,
-            requests::{all, find},
-        },
-        join,
+    commands::adopt::{
+        Objects,
+        cluster::Cluster,
+        plan::Plan,
+        requests::{all, find},
     },
 };
 
@@ -75,8 +72,8 @@ async fn reach(
     file: &Path,
 ) -> anyhow::Result<(Cluster, String, Installation)> {
     names::cluster_name(name).map_err(|why| anyhow!("its name is not valid: {why}"))?;
-    let (client, address) = join::connect(file, None).await?;
-    let uid = join::check(&client).await?;
+    let (client, address) = kogge_join::connect(file, None).await?;
+    let uid = kogge_join::check(&client).await?;
     let found = Installation::read(&client).await.context("could not read Flux's objects")?;
     ensure!(found.flux.keys().any(marks::is_owner), "it has no Kustomization and no HelmRelease");
     let object = json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",

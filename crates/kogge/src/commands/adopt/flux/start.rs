@@ -4,14 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
 use kogge_client::{Client, Fault};
+use kogge_join::namespace_object;
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use super::marks::{self, KUSTOMIZATION, RELEASE};
-use crate::commands::{
-    adopt::requests::{all, create, find, merge, resource_of},
-    join::namespace_object,
-};
+use crate::commands::adopt::requests::{all, create, find, merge, resource_of};
 
 /// The annotation of an object that is suspended only until the takeover ends.
 const HELD: &str = "kogge.dev/adopting";

@@ -8,12 +8,9 @@ use kogge_client::{Client, Credentials};
 use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
-use crate::commands::{
-    adopt::{
-        cluster::{Cluster, is_joined},
-        requests::{find, merge, wait},
-    },
-    join,
+use crate::commands::adopt::{
+    cluster::{Cluster, is_joined},
+    requests::{find, merge, wait},
 };
 
 /// Karmada's rights on a cluster.
@@ -39,13 +36,15 @@ impl Access {
         let stored = find(hub, original).await?;
         let joined = stored.as_ref().filter(|it| is_joined(it));
         let (client, address) = match (file, joined) {
-            (Some(file), _) => join::connect(file, None).await.map(|it| (it.0, Some(it.1)))?,
+            (Some(file), _) => {
+                kogge_join::connect(file, None).await.map(|it| (it.0, Some(it.1)))?
+            }
             (None, Some(it)) if it["spec"]["syncMode"] != "Pull" => {
                 (kogge_hub::member_client(hub, it).await.map_err(|why| anyhow!(why))?, None)
             }
             (None, _) => connect(karmada, original).await.map(|it| (it.0, Some(it.1)))?,
         };
-        let uid = join::check(&client).await?;
+        let uid = kogge_join::check(&client).await?;
         let mut ids = stored.iter().chain([original]).map(|it| object::text(it, "/spec/id"));
         ensure!(ids.all(|it| it.is_empty() || it == uid), "its spec.id is that of another cluster");
         let is_karmadas_client = file.is_none() && address.is_some();
@@ -75,7 +74,7 @@ impl Access {
         }
         if self.is_karmadas_client && !self.roles.is_empty() {
             let failure = format!("another role lets Karmada write to {}; remove it", self.name);
-            wait(&failure, async || Ok(!join::has_every_right(&self.client).await?)).await?;
+            wait(&failure, async || Ok(!kogge_join::has_every_right(&self.client).await?)).await?;
         }
         Ok(())
     }

@@ -7,14 +7,12 @@ use kogge_api::{
     reason,
 };
 use kogge_hub::diagnosis::{Diagnosis, Rights, Validity};
+use kogge_join::OLDEST_MINOR;
 
 use super::{given, hub::kogge, minor, time};
-use crate::commands::{
-    doctor::{
-        observe::{Fact, hub::Hub},
-        report::{Check, Finding, Outcome, failed, ok, section, skipped, warning},
-    },
-    join::OLDEST_MINOR,
+use crate::commands::doctor::{
+    observe::{Fact, hub::Hub},
+    report::{Check, Finding, Outcome, failed, ok, section, skipped, warning},
 };
 
 const SECTION: &str = "clusters";

@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
-use anyhow::Context as _;
 use jiff::{SignedDuration, Timestamp};
-use kogge_client::Client;
+use kogge_client::{
+    Client,
+    command_error::{Context as _, Result},
+};
 use kogge_hub::ACCOUNT;
 use kogge_model::{
-    Resource, object,
+    Resource, chain, object,
     well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, RBAC_GROUP, SYSTEM_NAMESPACE},
 };
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::{changes::Changes, namespace_object};
-use crate::clock;
+use super::{Options, changes::Changes, namespace_object};
 
 /// The requested lifetime of the hub's token. The cluster may issue a shorter one.
 const TOKEN_SECONDS: u32 = 365 * 24 * 3600;
@@ -29,7 +30,11 @@ const SECRET: &str = "kogge-token";
 const FILLING: Duration = Duration::from_secs(15);
 
 /// Creates the account with the rights of cluster-admin. Returns a token for it.
-pub(super) async fn create(cluster: &Client, changes: &mut Changes) -> anyhow::Result<String> {
+pub(super) async fn create(
+    cluster: &Client,
+    options: Options,
+    changes: &mut Changes,
+) -> Result<String> {
     let account = json!({"apiVersion": "v1", "kind": "ServiceAccount",
         "metadata": {"name": ACCOUNT, "namespace": SYSTEM_NAMESPACE}});
     let binding = json!({
@@ -52,32 +57,33 @@ pub(super) async fn create(cluster: &Client, changes: &mut Changes) -> anyhow::R
     let token = response["status"]["token"].as_str();
     let token = token.context("the cluster's response contains no token")?.to_owned();
     let expires = object::text(&response, "/status/expirationTimestamp").parse::<Timestamp>();
-    let lifetime = expires.map_or(SHORTEST, |it| it.duration_since(clock::now()));
+    let lifetime = expires.map_or(SHORTEST, |it| it.duration_since((options.now)()));
     if SHORTEST <= lifetime {
         return Ok(token);
     }
     let hours = (lifetime.as_mins() + 30) / 60;
     Ok(match from_secret(cluster, changes).await {
         Ok(lasting) => {
-            eprintln!(
+            (options.report)(&format!(
                 "The cluster limits tokens to {hours}h, so the hub uses the lasting token of \
                  Secret {SYSTEM_NAMESPACE}/{SECRET}."
-            );
+            ));
             lasting
         }
         Err(error) => {
-            eprintln!(
+            (options.report)(&format!(
                 "warning: the cluster limits tokens to {hours}h, and issues no lasting one: \
-                 {error:#}. The hub renews its token. After a longer outage of the hub, or its \
-                 restore from an older backup, run kogge join again."
-            );
+                 {}. The hub renews its token. After a longer outage of the hub, or its \
+                 restore from an older backup, run kogge join again.",
+                chain(&error)
+            ));
             token
         }
     })
 }
 
 /// Returns the token that Kubernetes writes into a Secret for the account.
-async fn from_secret(cluster: &Client, changes: &mut Changes) -> anyhow::Result<String> {
+async fn from_secret(cluster: &Client, changes: &mut Changes) -> Result<String> {
     let secrets = Resource::secrets();
     let secret = json!({"apiVersion": "v1", "kind": "Secret",
         "type": ACCOUNT_TOKEN_TYPE,

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
 use kogge_api::condition;
-use kogge_client::Client;
+use kogge_client::{
+    Client,
+    command_error::{Context as _, Result, refuse},
+};
 use kogge_model::{Resource, object};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -32,7 +34,7 @@ impl<'a> Readiness<'a> {
         Self { hub, clusters, name, was_ready, had_agent }
     }
 
-    pub async fn wait(&self, limit: Duration) -> anyhow::Result<()> {
+    pub async fn wait(&self, limit: Duration) -> Result<()> {
         let start = Instant::now();
         if self.was_ready {
             sleep(STALE).await;
@@ -51,7 +53,10 @@ impl<'a> Readiness<'a> {
                         super::use_agent(self.name)
                     )
                 };
-                bail!("the cluster is not Ready after {}s: {fault}; {advice}", limit.as_secs());
+                return refuse(format!(
+                    "the cluster is not Ready after {}s: {fault}; {advice}",
+                    limit.as_secs()
+                ));
             }
             sleep(POLL_INTERVAL).await;
         }

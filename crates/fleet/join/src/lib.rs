@@ -1,0 +1,241 @@
+//! Adds a cluster that the hub dials to a fleet, for `kogge join` and for takeovers.
+//!
+//! A join uses the cluster's kubeconfig once, to create an `account` for the hub there. The hub
+//! stores only the token of that account. All `checks` run before the first write. The join ends
+//! when the cluster is `ready`. A join that fails before that undoes its `changes`.
+
+mod account;
+mod changes;
+mod checks;
+mod ready;
+
+use std::{collections::BTreeMap, path::Path, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use jiff::Timestamp;
+use kogge_client::{
+    Apply, Client, Credentials,
+    command_error::{CommandError, Context as _, Result, refuse},
+    kubeconfig::file_or_data,
+    kubeconfig_files::{Access, Loaded},
+};
+use kogge_hub::{ENDPOINT, EndpointRecord, pull::set_location};
+use kogge_model::{Resource, chain, command, object::text, well_known::SYSTEM_NAMESPACE};
+use serde_json::{Value, json};
+
+pub use self::checks::{OLDEST_MINOR, check, check_version, cluster_id, has_every_right};
+use self::{
+    changes::Changes,
+    checks::{refuse_duplicate, refuse_foreign},
+    ready::Readiness,
+};
+
+const APPLY: Apply<'_> = Apply { manager: "kogge-join", force: true, dry_run: false };
+
+/// The time for the hub to reach a cluster directly, before it tries the kubeconfig's proxy.
+const WITHOUT_PROXY: Duration = Duration::from_secs(10);
+
+/// Returns a client for a context of a cluster's kubeconfig, and the address for the hub, which has
+/// no token yet.
+pub async fn connect(path: &Path, context: Option<&str>) -> Result<(Client, Credentials)> {
+    let loaded = Loaded::file(path)?.direct(context)?;
+    if loaded.context(context).is_err() {
+        return refuse(format!("{loaded} has no current context; set one with --cluster-context"));
+    }
+    let client = loaded.client(context).await?;
+    let cluster = Access::read(&loaded, context)?.hub;
+    let field = |name: &str| cluster[name].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+    let address = Credentials {
+        server: text(&cluster, "/server").to_owned(),
+        ca: file_or_data(&cluster, "certificate-authority")
+            .map_err(CommandError::refused)?
+            .filter(|it| !it.is_empty()),
+        token: String::new(),
+        insecure_skip_tls_verification: cluster["insecure-skip-tls-verify"] == true,
+        tls_server_name: field("tls-server-name"),
+        proxy_url: field("proxy-url"),
+    };
+    Ok((client, address))
+}
+
+/// The properties by which policies select a cluster.
+#[derive(Clone, Copy, Default)]
+pub struct Facts<'a> {
+    pub labels: &'a [(String, String)],
+    /// The region, the zone and the provider.
+    pub location: [Option<&'a str>; 3],
+}
+
+#[derive(Clone, Copy)]
+pub struct Options {
+    /// The time in which the cluster must be Ready. With `None` the join does not wait.
+    pub timeout: Option<Duration>,
+    pub now: fn() -> Timestamp,
+    /// Shows a line of progress, or a warning, to the user.
+    pub report: fn(&str),
+}
+
+/// A cluster that is about to join.
+pub struct Join {
+    pub name: String,
+    /// A client with the rights of cluster-admin.
+    pub cluster: Client,
+    /// The server and its settings. The token is not used.
+    pub address: Credentials,
+    pub take_over: bool,
+}
+
+impl Join {
+    /// Runs all checks and writes nothing. Returns the Cluster object for [`Self::write`].
+    pub async fn check(&self, hub: &Client, facts: Facts<'_>) -> Result<Value> {
+        let uid = check(&self.cluster).await?;
+        refuse_duplicate(hub, &self.name, &uid).await?;
+        let object = cluster_object(&self.name, facts, &self.address, &uid);
+        let dry_run = Apply { dry_run: true, ..APPLY };
+        hub.apply(&clusters(hub).await?, &object, dry_run)
+            .await
+            .context("the hub rejects the cluster")?;
+        if !self.take_over {
+            refuse_foreign(hub, &self.cluster, &self.name).await?;
+        }
+        Ok(object)
+    }
+
+    /// Joins the cluster, or changes nothing. The end of `stop` undoes the join too.
+    pub async fn write(
+        &self,
+        hub: &Client,
+        object: &Value,
+        options: Options,
+        stop: impl Future<Output = ()>,
+    ) -> Result<()> {
+        let mut changes = Changes::default();
+        let joined = tokio::select! {
+            joined = self.try_write(hub, object, options, &mut changes) => joined,
+            () = stop => refuse("the command was interrupted"),
+        };
+        let Err(error) = joined else { return Ok(()) };
+        match changes.undo().await {
+            Ok(()) => Err(error).with_context(|| format!("{} was not joined", self.name)),
+            Err(second) => refuse(format!(
+                "{}; the join could not be undone: {}",
+                chain(&error),
+                second.chain()
+            )),
+        }
+    }
+
+    async fn try_write(
+        &self,
+        hub: &Client,
+        object: &Value,
+        options: Options,
+        changes: &mut Changes,
+    ) -> Result<()> {
+        let token = account::create(&self.cluster, options, changes).await?;
+        let credentials = Credentials { token, ..self.address.clone() };
+        if options.timeout.is_some() {
+            self.try_token(&credentials).await?;
+        }
+        let (secrets, clusters) = (Resource::secrets(), clusters(hub).await?);
+        let readiness = Readiness::before(hub, &clusters, &self.name).await;
+        let failed = "could not write the cluster to the hub";
+        // Not recorded: other joins keep their Secrets in this namespace.
+        hub.apply(&Resource::namespaces(), &namespace_object(), APPLY).await.context(failed)?;
+        // The proxy may serve only the user's machine, so the hub first tries without it.
+        let direct = Credentials { proxy_url: None, ..credentials.clone() };
+        changes.apply(hub, &secrets, &secret_object(&self.name, &direct)).await.context(failed)?;
+        changes.apply(hub, &clusters, object).await.context(failed)?;
+        if self.take_over {
+            release(&self.cluster, changes).await?;
+        }
+        let Some(timeout) = options.timeout else { return Ok(()) };
+        (options.report)(&format!("Waiting until {} is Ready.", self.name));
+        if credentials != direct && readiness.wait(WITHOUT_PROXY.min(timeout)).await.is_err() {
+            let proxied = secret_object(&self.name, &credentials);
+            hub.apply(&secrets, &proxied, APPLY).await.context(failed)?;
+        }
+        readiness.wait(timeout).await
+    }
+
+    /// A proxy in front of the API server, such as Rancher's, may accept only its own tokens.
+    async fn try_token(&self, credentials: &Credentials) -> Result<()> {
+        let client = kogge_client::from_token(credentials, None).await?;
+        match client.raw("/api").await {
+            Err(error) if error.is_unauthorized() => refuse(format!(
+                "{} refuses the token of the hub's ServiceAccount; use a kubeconfig with the API \
+                 server's own address, or {}",
+                credentials.server,
+                use_agent(&self.name)
+            )),
+            // The hub reports other faults, and some pass within moments.
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Advice for a cluster that the hub cannot dial.
+fn use_agent(name: &str) -> String {
+    format!("join it with kogge agent: {run}", run = command!("kogge token create {}", name))
+}
+
+async fn clusters(hub: &Client) -> Result<Resource, kogge_client::Error> {
+    hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await
+}
+
+/// Removes the other hub's name from the cluster's inventory. The next agent then owns the cluster.
+async fn release(cluster: &Client, changes: &mut Changes) -> Result<()> {
+    let config_maps = Resource::config_maps();
+    let patch = json!({"data": {"hub": null}});
+    let name = kogge_agent::INVENTORY;
+    let failed = "could not take over the cluster from the other hub";
+    changes.record(cluster, &config_maps, SYSTEM_NAMESPACE, name).await.context(failed)?;
+    match cluster.merge(&config_maps, SYSTEM_NAMESPACE, name, None, &patch).await {
+        Err(error) if !error.is_not_found() => Err(error).context(failed),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the namespace of kogge's own objects.
+pub fn namespace_object() -> Value {
+    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SYSTEM_NAMESPACE}})
+}
+
+fn secret_object(cluster: &str, credentials: &Credentials) -> Value {
+    let Credentials { server, ca, token, tls_server_name, proxy_url, .. } = credentials;
+    let fields = [
+        ("token", Some(token.as_bytes())),
+        ("caBundle", ca.as_deref()),
+        ("tlsServerName", tls_server_name.as_deref().map(str::as_bytes)),
+        ("proxyURL", proxy_url.as_deref().map(str::as_bytes)),
+    ];
+    let data: BTreeMap<&str, String> =
+        fields.into_iter().filter_map(|(key, it)| Some((key, STANDARD.encode(it?)))).collect();
+    let insecure = credentials.insecure_skip_tls_verification;
+    let record = EndpointRecord::new(server, insecure, token.as_bytes());
+    json!({"apiVersion": "v1", "kind": "Secret", "data": data,
+        "metadata": {"name": secret_name(cluster), "namespace": SYSTEM_NAMESPACE,
+            "annotations": {ENDPOINT: record.text()}}})
+}
+
+fn cluster_object(name: &str, facts: Facts<'_>, address: &Credentials, uid: &str) -> Value {
+    let labels: BTreeMap<&String, &String> = facts.labels.iter().map(|(k, v)| (k, v)).collect();
+    let mut cluster = json!({
+        "apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
+        "metadata": {"name": name, "labels": labels},
+        "spec": {
+            "id": uid, "syncMode": "Push", "apiEndpoint": address.server,
+            "secretRef": {"namespace": SYSTEM_NAMESPACE, "name": secret_name(name)},
+        },
+    });
+    if address.insecure_skip_tls_verification {
+        cluster["spec"]["insecureSkipTLSVerification"] = true.into();
+    }
+    set_location(&mut cluster, facts.location);
+    cluster
+}
+
+/// Returns the name of the Secret on the hub that contains a cluster's token.
+pub fn secret_name(cluster: &str) -> String {
+    format!("cluster-{cluster}")
+}

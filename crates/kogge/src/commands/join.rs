@@ -1,0 +1,97 @@
+//! `kogge join`: adds a cluster to the fleet. The crate `join` has the steps.
+
+use std::{io::Write, path::PathBuf, time::Duration};
+
+use kogge_join::{Join, Options, connect};
+use kogge_model::{command, duration::parse_flag, well_known::CLUSTER_ADMINS};
+
+use crate::{clock, flags, kubeconfig::Target, stop::Stop};
+
+/// The properties by which policies select a cluster.
+#[derive(Debug, Default, clap::Args)]
+pub struct Facts {
+    /// Region, for policies that select clusters or spread replicas by region
+    #[arg(long)]
+    pub region: Option<String>,
+    /// Zone
+    #[arg(long)]
+    pub zone: Option<String>,
+    /// Cloud provider
+    #[arg(long)]
+    pub provider: Option<String>,
+    /// Labels of the Cluster, as a=b,c=d
+    #[arg(long, value_delimiter = ',', value_parser = label)]
+    pub labels: Vec<(String, String)>,
+}
+
+/// Add a cluster to the fleet
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Name of the cluster in the fleet
+    #[arg(value_parser = flags::cluster_name)]
+    name: String,
+    /// Kubeconfig of the cluster, with the rights of cluster-admin. Used once, not stored
+    #[arg(long, value_name = "FILE")]
+    cluster_kubeconfig: PathBuf,
+    /// Context in the cluster's kubeconfig [default: the current one]
+    #[arg(long, value_name = "CONTEXT")]
+    cluster_context: Option<String>,
+    #[command(flatten)]
+    facts: Facts,
+    /// Take over the cluster from a hub that no longer exists. This hub's policies decide which of
+    /// that hub's objects stay
+    #[arg(long)]
+    take_over: bool,
+    /// Undo the join if the cluster is not Ready after this time
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_flag)]
+    timeout: Duration,
+    /// Neither try the hub's token nor wait until the cluster is Ready
+    #[arg(long, conflicts_with = "timeout")]
+    no_wait: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    let hub = args.target.client().await?;
+    let (cluster, address) =
+        connect(&args.cluster_kubeconfig, args.cluster_context.as_deref()).await?;
+    let join = Join { name: args.name.clone(), cluster, address, take_over: args.take_over };
+    let Facts { region, zone, provider, labels } = &args.facts;
+    let location = [region, zone, provider].map(Option::as_deref);
+    let object = join.check(&hub, kogge_join::Facts { labels, location }).await?;
+    let (timeout, mut stop) = ((!args.no_wait).then_some(args.timeout), Stop::listen()?);
+    join.write(&hub, &object, options(timeout), stop.requested()).await?;
+    writeln!(out, "{} joined the fleet", args.name)?;
+    let bind = command!(
+        "kubectl create clusterrolebinding fleet-admins --clusterrole=cluster-admin --group={}",
+        CLUSTER_ADMINS
+    );
+    eprintln!(
+        "To allow logs and exec for the hub's administrators, run this on the cluster:\n  {bind}"
+    );
+    Ok(())
+}
+
+pub fn options(timeout: Option<Duration>) -> Options {
+    Options { timeout, now: clock::now, report: |line| eprintln!("{line}") }
+}
+
+/// Parses `KEY=VALUE`.
+fn label(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
+    pair.map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .ok_or_else(|| format!("{text} is not a label; write KEY=VALUE"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_are_pairs() {
+        assert_eq!(label("tier=gold"), Ok(("tier".into(), "gold".into())));
+        assert!(label("tier").is_err());
+        assert!(label("=x").is_err());
+    }
+}

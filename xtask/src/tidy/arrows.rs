@@ -88,6 +88,7 @@ const ABOVE: &[(&str, &[&str])] = &[
     ),
     ("web", &["client", "net", "plan", "survey", "why"]),
     ("join", &["agent", "api", "client", "hub"]),
+    ("migrate", &["agent", "api", "client", "git", "hub", "join", "release"]),
     ("fuzz", &["apiserver", "bucket", "git"]),
     ("testbed", &["testkit"]),
     ("testkit", &[]),

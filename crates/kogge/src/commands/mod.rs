@@ -23,7 +23,6 @@ pub mod init;
 pub mod join;
 pub mod kubeconfig;
 pub mod man;
-mod placing;
 pub mod plan;
 mod preview;
 pub mod reference;

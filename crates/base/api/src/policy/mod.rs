@@ -5,6 +5,7 @@
 
 mod marks;
 mod overrides;
+pub mod placing;
 mod propagation;
 mod quota;
 mod selector;

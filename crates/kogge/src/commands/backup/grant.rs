@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, io::Write, time::Duration};
 
 use anyhow::{Context as _, ensure};
+use kogge_api::policy::placing;
 use kogge_client::{Apply, Client};
 use kogge_model::{
     ObjectKey, Resource, command, object,
@@ -13,7 +14,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use super::{access::hub::Hub, follow::poll, request};
-use crate::{commands::placing, kubeconfig::Target};
+use crate::kubeconfig::Target;
 
 const CLUSTER_NAMES: &str = "/spec/placement/clusterAffinity/clusterNames";
 

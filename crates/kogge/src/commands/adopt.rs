@@ -1,0 +1,134 @@
+//! `kogge adopt`: takes over the running objects of another tool. The crate `migrate` has the steps.
+
+use std::{io::Write, path::PathBuf};
+
+use anyhow::{Context as _, ensure};
+use kogge_migrate::adopt::{Request, Source, Takeover};
+
+use super::join;
+use crate::{
+    clock,
+    kubeconfig::{self, Target},
+};
+
+/// Take over clusters and running workloads from another tool
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Karmada(KarmadaArgs),
+    Flux(FluxArgs),
+}
+
+/// Take over Karmada's clusters, policies and workloads, without restarting a pod
+///
+/// Without --yes the command prints its plan and changes nothing. With --yes it joins the clusters,
+/// makes Karmada's access to them read-only, and copies policies and templates to the hub. Each
+/// workload keeps its clusters and its replicas on each. Nothing is deleted.
+///
+/// If the plan has risks, such as an object that would change on a cluster, the command lists them
+/// and exits with 1. An interrupted run can be repeated.
+#[derive(Debug, clap::Args)]
+struct KarmadaArgs {
+    /// Kubeconfig of Karmada's API server, with the right to read everything
+    #[arg(long, value_name = "FILE")]
+    karmada_kubeconfig: PathBuf,
+    /// Context in Karmada's kubeconfig [default: the current one]
+    #[arg(long, value_name = "CONTEXT")]
+    karmada_context: Option<String>,
+    /// Kubeconfig of a cluster, in place of Karmada's credentials. Clusters in pull mode need it.
+    /// Can be repeated
+    #[arg(long, value_name = "NAME=FILE", value_parser = named_file)]
+    cluster_kubeconfig: Vec<(String, PathBuf)>,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+/// Take over the clusters and workloads of Flux, without restarting a pod
+///
+/// Without --yes the command prints its plan and changes nothing. With --yes it joins the clusters,
+/// stops Flux on each, and moves sources, Kustomizations, HelmReleases and notifications to the hub.
+/// New policies keep each object on its clusters. Nothing is deleted.
+///
+/// If the plan has risks, such as an object that would change on a cluster, the command lists them
+/// and exits with 1. An interrupted run can be repeated.
+#[derive(Debug, clap::Args)]
+struct FluxArgs {
+    /// Name and kubeconfig of a cluster that runs Flux, with the rights of cluster-admin. Repeat it
+    /// for each cluster
+    #[arg(long, value_name = "NAME=FILE", value_parser = named_file, required = true)]
+    cluster_kubeconfig: Vec<(String, PathBuf)>,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+#[derive(Debug, clap::Args)]
+struct Consent {
+    /// Carry the plan out
+    #[arg(long)]
+    yes: bool,
+    /// Accept the risks that the plan lists. Pods may restart
+    #[arg(long)]
+    force: bool,
+}
+
+fn named_file(text: &str) -> Result<(String, PathBuf), &'static str> {
+    let (name, file) = text.split_once('=').ok_or("write NAME=FILE")?;
+    Ok((name.to_owned(), file.into()))
+}
+
+pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    let hub = args.target.client().await?;
+    let (source, files, consent) = match &args.command {
+        Command::Karmada(args) => {
+            let context = args.karmada_context.as_deref();
+            let karmada = kubeconfig::from_file(&args.karmada_kubeconfig, context).await?;
+            (Source::Karmada(karmada), &args.cluster_kubeconfig, &args.consent)
+        }
+        Command::Flux(args) => (Source::Flux, &args.cluster_kubeconfig, &args.consent),
+    };
+    let (locked_out, next) = match source {
+        Source::Karmada(_) => (
+            "Karmada's access to the clusters is read-only",
+            "Point your tools at the hub, then uninstall Karmada",
+        ),
+        Source::Flux => (
+            "Flux applies and deletes nothing any more",
+            "See: kubectl get kustomizations,helmreleases -A",
+        ),
+    };
+    let request = Request { hub, source, files: files.clone(), now: clock::now };
+    let takeover = Box::pin(Takeover::plan(request)).await?;
+    write!(out, "{}", takeover.report())?;
+    ensure!(
+        consent.force || !takeover.has_risks(),
+        "the plan has risks, so nothing was changed; resolve them, or accept them with --force"
+    );
+    if !consent.yes {
+        return Ok(writeln!(out, "Nothing was changed. To carry this plan out, add --yes")?);
+    }
+    let done = Box::pin(carry_out(&takeover, locked_out, out)).await;
+    done.context("the takeover is incomplete; run the command again to finish it")?;
+    Ok(writeln!(out, "kogge manages the estate. {next}")?)
+}
+
+async fn carry_out(
+    takeover: &Takeover,
+    locked_out: &str,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    takeover.join(join::options(None)).await?;
+    writeln!(out, "The clusters are ready in the fleet")?;
+    if takeover.lock_out().await? {
+        writeln!(out, "{locked_out}")?;
+    }
+    let handed_over = takeover.hand_over().await?;
+    writeln!(out, "The hub has the policies and templates")?;
+    Ok(takeover.finish(handed_over).await?)
+}

@@ -1,0 +1,109 @@
+//! Flux's kinds, labels and field managers. Pure.
+
+use kogge_api::policy::placing::owner_labels;
+use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
+use serde_json::Value;
+
+use crate::adopt::tool::{ADOPTED, Tool, Unplaced};
+
+pub const KUSTOMIZATION: &str = "Kustomization";
+pub const RELEASE: &str = "HelmRelease";
+
+/// The label selector for Flux's own controllers, definitions and roles. Users give the first label
+/// to their monitors and dashboards too.
+pub const COMPONENTS: &str = "app.kubernetes.io/part-of=flux,app.kubernetes.io/instance";
+
+/// The label of the objects that the takeover has suspended or scaled to zero on a cluster.
+pub const STOPPED: &str = "kogge.dev/stopped";
+
+/// The kinds of Flux that a hub runs, with their groups.
+const KINDS: [(&str, &str); 9] = [
+    (KUSTOMIZATION, "kustomize"),
+    (RELEASE, "helm"),
+    ("GitRepository", "source"),
+    ("OCIRepository", "source"),
+    ("HelmRepository", "source"),
+    ("HelmChart", "source"),
+    ("Alert", "notification"),
+    ("Provider", "notification"),
+    ("Receiver", "notification"),
+];
+
+pub static FLUX: Tool = Tool {
+    name: "Flux",
+    owns,
+    is_manager: |it| successor(it).is_some(),
+    is_record: is_owner_label,
+    // The hub's Kustomizations and HelmReleases set the same labels.
+    is_removed: |_| false,
+    unplaced: |_| Unplaced::Needed,
+};
+
+fn owns(live: &Value) -> bool {
+    let has_manager = object::items(live, "/metadata/managedFields").iter().any(FLUX.is_manager);
+    let is_kogges = [ADOPTED, MANAGED_LABEL].iter().any(|it| object::label(live, it).is_some());
+    owner(live).is_some() && !is_component(live) && (has_manager || !is_kogges)
+}
+
+/// Returns the hub's field manager in place of an entry of `managedFields` that is Flux's.
+pub fn successor(entry: &Value) -> Option<&'static str> {
+    match object::text(entry, "/manager") {
+        _ if entry["subresource"].is_string() => None,
+        "kustomize-controller" => Some(manager(KUSTOMIZATION)),
+        // Flux may have taken over a release of the helm program.
+        "helm-controller" | "helm" => Some(manager(RELEASE)),
+        _ => None,
+    }
+}
+
+/// Returns the field manager with which the hub applies the objects of an owner of this kind.
+pub fn manager(kind: &str) -> &'static str {
+    if kind == RELEASE { "helm" } else { "kogge-kustomization" }
+}
+
+/// Returns `None` unless a hub runs the kind.
+pub fn key(kind: &str, namespace: &str, name: &str) -> Option<ObjectKey> {
+    let (_, group) = KINDS.iter().find(|it| it.0 == kind)?;
+    Some(ObjectKey::new(&format!("{group}.toolkit.fluxcd.io"), kind, namespace, name))
+}
+
+pub fn is_fluxs_group(group: &str) -> bool {
+    group.ends_with(".fluxcd.io")
+}
+
+/// Whether objects of this kind apply other objects.
+pub fn is_owner(key: &ObjectKey) -> bool {
+    is_fluxs_group(&key.group) && [KUSTOMIZATION, RELEASE].contains(&key.kind.as_str())
+}
+
+pub fn is_owner_label(name: &str) -> bool {
+    [KUSTOMIZATION, RELEASE].iter().any(|it| owner_labels(it).contains(&name))
+}
+
+/// Returns the HelmRelease or the Kustomization that the labels of an object name.
+pub fn owner(object: &Value) -> Option<ObjectKey> {
+    [RELEASE, KUSTOMIZATION].into_iter().find_map(|kind| {
+        let [namespace, name] = owner_labels(kind).map(|it| object::label(object, it));
+        key(kind, namespace?, name?)
+    })
+}
+
+pub fn is_stored_release(object: &Value) -> bool {
+    object["type"] == "helm.sh/release.v1"
+}
+
+pub fn is_component(object: &Value) -> bool {
+    COMPONENTS.split(',').all(|rule| match rule.split_once('=') {
+        Some((name, value)) => object::label(object, name) == Some(value),
+        None => object::label(object, rule).is_some(),
+    })
+}
+
+/// Whether a Kustomization neither creates nor changes this object.
+pub fn is_ignored(object: &Value) -> bool {
+    [("reconcile", "disabled"), ("ssa", "ignore")].iter().any(|(name, value)| {
+        let name = format!("kustomize.toolkit.fluxcd.io/{name}");
+        let found = [object::annotation(object, &name), object::label(object, &name)];
+        found.into_iter().flatten().any(|it| it.eq_ignore_ascii_case(value))
+    })
+}

@@ -1,0 +1,22 @@
+//! Moves the objects of each cluster's Flux to the hub while its pods keep running.
+//!
+//! The hub first gets the objects as they run. Its Kustomizations and HelmReleases start last, and
+//! find nothing to change. The plan proves that: its hub in memory also fetches and applies Git.
+//!
+//! Reading order: `installation` reads one cluster, and `marks` and `manifest` one object. `estate`
+//! combines the clusters, with `edits`, `policies`, `rights` and `risks`. `stop` ends Flux's work
+//! on a cluster, and `start` begins that of a hub.
+
+mod edits;
+mod estate;
+mod installation;
+mod manifest;
+mod marks;
+pub mod plan;
+mod policies;
+mod rights;
+mod risks;
+pub mod start;
+pub mod stop;
+#[cfg(test)]
+mod tests;

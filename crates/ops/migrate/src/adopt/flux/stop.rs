@@ -1,0 +1,72 @@
+//! Stops the Flux of a cluster, so that it can neither revert nor prune nor uninstall anything.
+//!
+//! There are two locks. The controllers do not run. If somebody starts them again, they find only
+//! suspended objects, and Flux deletes nothing together with a suspended object.
+
+use kogge_client::{
+    Client,
+    command_error::{Context as _, Result},
+};
+use kogge_model::{object, well_known::FLUX_FINALIZER};
+use serde_json::{Value, json};
+
+use super::{
+    installation::{Installation, controllers},
+    marks::{self, STOPPED},
+    start::owners,
+};
+use crate::adopt::{
+    cluster::Cluster,
+    requests::{all, find, merge, wait},
+};
+
+/// Describes the effect of [`apply`] for the plan.
+pub fn describe(found: &Installation) -> Vec<String> {
+    let count = found.flux.keys().filter(|it| marks::is_owner(it)).count();
+    let scaled = found.controllers.iter().map(|it| format!("{} is scaled to 0", object::name(it)));
+    scaled.chain([format!("{count} Kustomizations and HelmReleases are suspended")]).collect()
+}
+
+pub async fn apply(Cluster { name, client, .. }: &Cluster) -> Result<()> {
+    let stopped = async {
+        // First, since a Kustomization may apply the controllers' replicas.
+        suspend(client, false).await?;
+        for it in controllers(client).await? {
+            scale_down(client, &it).await?;
+        }
+        // An apply that was under way may have added or resumed an object.
+        suspend(client, true).await
+    };
+    stopped.await.with_context(|| format!("could not stop Flux on {name}"))
+}
+
+/// Without controllers, Flux's finalizer would block the deletion of a namespace.
+async fn suspend(cluster: &Client, removes_finalizer: bool) -> Result<()> {
+    let owners = owners(cluster).await?;
+    let patches = owners.iter().map(|it| {
+        let mut patch = json!({"spec": {"suspend": true}, "metadata": {}});
+        if it["spec"]["suspend"] != true {
+            patch["metadata"]["labels"][STOPPED] = "true".into();
+        }
+        if removes_finalizer {
+            let all = object::items(it, "/metadata/finalizers").iter();
+            patch["metadata"]["finalizers"] =
+                all.filter(|it| *it != FLUX_FINALIZER).cloned().collect();
+        }
+        merge(cluster, it, patch)
+    });
+    Ok(all(patches).await.map(drop)?)
+}
+
+async fn scale_down(cluster: &Client, controller: &Value) -> Result<()> {
+    if controller["spec"]["replicas"] != 0 {
+        let patch = json!({"metadata": {"labels": {STOPPED: "true"}}, "spec": {"replicas": 0}});
+        merge(cluster, controller, patch).await?;
+    }
+    let has_no_pods = |it: Value| {
+        let count = |field| object::number(&it["status"], field).unwrap_or_default();
+        count("/replicas") + count("/terminatingReplicas") == 0
+    };
+    let failure = format!("{} still has pods", object::name(controller));
+    wait(&failure, async || Ok(find(cluster, controller).await?.is_none_or(has_no_pods))).await
+}

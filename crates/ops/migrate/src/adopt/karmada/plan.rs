@@ -1,0 +1,68 @@
+//! Plans the takeover of Karmada's estate.
+
+use std::path::PathBuf;
+
+use kogge_client::{
+    Client,
+    command_error::{Context as _, Result, require},
+};
+use kogge_model::object;
+use serde_json::Value;
+
+use super::{clusters::Access, estate::Estate, imports, marks::KARMADA};
+use crate::adopt::{Request, cluster::Cluster, plan::Plan, requests::all};
+
+pub async fn new(karmada: &Client, request: &Request) -> Result<(Plan, Vec<Access>)> {
+    let Estate { clusters, items, sent, notes } = Estate::read(karmada).await?;
+    let reached = reach_all((karmada, &request.hub), &clusters, &request.files).await?;
+    let (clusters, access): (_, Vec<_>) = reached.into_iter().unzip();
+    let mut plan = Plan::new(&KARMADA, clusters, items);
+    plan.notes = notes;
+    check_clusters(&mut plan, &access);
+    let rehearsal = plan.rehearse(request).await?;
+    plan.observe(&rehearsal, &sent).await?;
+    for (name, sent) in sent.iter().filter(|it| plan.steps.contains_key(it.0)) {
+        plan.risks.extend(imports::risks(name, sent, &plan.items));
+    }
+    Ok((plan, access))
+}
+
+fn check_clusters(plan: &mut Plan, access: &[Access]) {
+    for (Cluster { object, .. }, Access { name, missing_role, .. }) in
+        plan.clusters.iter().zip(access)
+    {
+        if let Some(role) = missing_role {
+            plan.risks.insert(format!(
+                "{name} has no ClusterRole {role}, so Karmada keeps its rights there; \
+                     make its role read-only yourself"
+            ));
+        }
+        if object::items(object, "/spec/taints").iter().any(|it| it["effect"] == "NoExecute") {
+            plan.risks.insert(format!(
+                "{name} has a NoExecute taint; kogge moves workloads that do not tolerate it"
+            ));
+        }
+    }
+}
+
+async fn reach_all(
+    servers: (&Client, &Client),
+    clusters: &[Value],
+    files: &[(String, PathBuf)],
+) -> Result<Vec<(Cluster, Access)>> {
+    for (name, _) in files {
+        let exists = clusters.iter().any(|it| object::name(it) == name);
+        require(exists, format!("--cluster-kubeconfig: Karmada has no cluster {name:?}"))?;
+    }
+    all(clusters.iter().map(|cluster| async move {
+        let name = object::name(cluster);
+        let file = files.iter().find(|it| it.0 == name).map(|it| it.1.as_path());
+        Access::reach(servers, cluster, file).await.with_context(|| match file {
+            Some(file) => format!("could not use {} for cluster {name}", file.display()),
+            None => {
+                format!("could not use cluster {name} without --cluster-kubeconfig {name}=FILE")
+            }
+        })
+    }))
+    .await
+}

@@ -1,0 +1,28 @@
+//! Takes over the running objects of another tool.
+//!
+//! `karmada` and `flux` read an estate and lock their `tool` out. The other modules are shared.
+//! `plan` loads the estate into a hub in memory. `observe` tries that hub's works on the clusters
+//! with dry runs, and `decide` chooses an action for each object. `report` describes the plan. Then
+//! `takeover` joins each `cluster`, `handover` writes to the clusters and `copy` to the hub.
+
+mod cluster;
+mod copy;
+mod decide;
+mod flux;
+mod handover;
+mod karmada;
+mod observe;
+mod plan;
+mod report;
+mod requests;
+mod takeover;
+mod tool;
+
+use std::collections::BTreeMap;
+
+use kogge_model::ObjectKey;
+use serde_json::Value;
+
+pub use self::takeover::{HandedOver, Request, Source, Takeover};
+
+type Objects = BTreeMap<ObjectKey, Value>;

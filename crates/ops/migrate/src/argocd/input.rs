@@ -1,0 +1,105 @@
+//! Reads Argo CD's objects and local copies of repositories.
+
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_client::{
+    Client,
+    command_error::{Context as _, Result},
+};
+use kogge_model::{Resource, object};
+use serde_json::Value;
+
+const API_VERSION: &str = "argoproj.io/v1alpha1";
+const SECRET_TYPE: &str = "argocd.argoproj.io/secret-type";
+
+/// The server and the name of the cluster that runs Argo CD.
+pub const IN_CLUSTER: (&str, &str) = ("https://kubernetes.default.svc", "in-cluster");
+
+/// The files of a repository by their path. Only YAML and JSON files have their content.
+pub type Checkout = BTreeMap<String, String>;
+
+/// It has no `Debug`, since it contains Secrets.
+pub struct Input {
+    pub objects: Vec<Value>,
+    /// By [`normalized`] URL.
+    pub checkouts: BTreeMap<String, Checkout>,
+    /// Names in the fleet, by Argo CD's name or server.
+    pub clusters: BTreeMap<String, String>,
+    pub default_branch: String,
+    pub namespace: String,
+    pub overwrites: bool,
+}
+
+impl Input {
+    pub fn all(&self, kind: &str) -> impl Iterator<Item = &Value> {
+        self.objects.iter().filter(move |it| it["apiVersion"] == API_VERSION && it["kind"] == kind)
+    }
+
+    /// `kind` is `cluster`, `repository` or `repo-creds`.
+    pub fn secrets(&self, kind: &str) -> impl Iterator<Item = &Value> {
+        self.objects.iter().filter(move |it| object::label(it, SECRET_TYPE) == Some(kind))
+    }
+
+    pub fn checkout(&self, url: &str) -> Option<&Checkout> {
+        self.checkouts.get(&normalized(url))
+    }
+
+    /// The server and the name of each cluster that Argo CD has.
+    pub fn known_clusters(&self) -> impl Iterator<Item = (String, String)> {
+        let stored = self.secrets("cluster").map(|it| (data(it, "server"), data(it, "name")));
+        stored.chain([(IN_CLUSTER.0.to_owned(), IN_CLUSTER.1.to_owned())])
+    }
+}
+
+/// Returns a value of a Secret, or an empty string.
+pub fn data(secret: &Value, key: &str) -> String {
+    let decoded = || String::from_utf8(STANDARD.decode(secret["data"][key].as_str()?).ok()?).ok();
+    secret["stringData"][key].as_str().map(str::to_owned).or_else(decoded).unwrap_or_default()
+}
+
+/// Returns the form in which Argo CD compares the URLs of repositories.
+pub fn normalized(url: &str) -> String {
+    url.trim().trim_end_matches('/').trim_end_matches(".git").to_lowercase()
+}
+
+pub async fn from_cluster(client: &Client) -> Result<Vec<Value>> {
+    let mut objects = Vec::new();
+    for kind in ["Application", "ApplicationSet", "AppProject"] {
+        let list = async { client.list(&client.resource(API_VERSION, kind).await?, "", "").await };
+        objects.extend(list.await.with_context(|| format!("could not list Argo CD's {kind}s"))?);
+    }
+    let secrets = client.list(&Resource::secrets(), "", SECRET_TYPE).await;
+    objects.extend(secrets.context("could not list Argo CD's clusters and repositories")?);
+    Ok(objects)
+}
+
+pub fn checkouts(given: &[(String, PathBuf)]) -> Result<BTreeMap<String, Checkout>> {
+    let read = |(url, directory): &(String, PathBuf)| {
+        let mut files = Checkout::new();
+        read_directory(directory, "", &mut files)
+            .with_context(|| format!("--checkout: could not read {}", directory.display()))?;
+        Ok((normalized(url), files))
+    };
+    given.iter().map(read).collect()
+}
+
+/// Follows no symlink, since its content would be copied to the output.
+fn read_directory(directory: &Path, prefix: &str, files: &mut Checkout) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let (kind, name) = (entry.file_type()?, entry.file_name().to_string_lossy().into_owned());
+        if kind.is_dir() && name != ".git" {
+            read_directory(&entry.path(), &format!("{prefix}{name}/"), files)?;
+        } else if kind.is_file() {
+            let is_data = [".yaml", ".yml", ".json"].iter().any(|it| name.ends_with(it));
+            let content = if is_data { fs::read(entry.path())? } else { Vec::new() };
+            files.insert(format!("{prefix}{name}"), String::from_utf8_lossy(&content).into_owned());
+        }
+    }
+    Ok(())
+}

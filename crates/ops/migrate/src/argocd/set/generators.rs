@@ -1,0 +1,185 @@
+//! The generators of an ApplicationSet: list, clusters, matrix and merge.
+
+use kogge_model::{
+    Selector, labels_of,
+    yaml::{self, Reading},
+};
+use serde_json::{Value, json};
+
+use super::{git, template::Style};
+use crate::argocd::{
+    app::sanitized,
+    fields::{Fields, flatten, is_set, merge, scalar},
+    input::{IN_CLUSTER, Input, data},
+};
+
+/// Replaces the name and the server of a cluster if the generator stays a label selector.
+pub const ANY_CLUSTER: &str = "kogge0any0cluster";
+
+/// Argo CD's own label on the Secrets of its clusters. No Cluster has it.
+const SECRET_TYPE: &str = "argocd.argoproj.io/secret-type";
+
+/// The parameters for one Application.
+pub struct Params {
+    pub values: Value,
+    pub selector: Option<Value>,
+}
+
+pub struct Generators<'a> {
+    pub input: &'a Input,
+    pub style: Style,
+    /// Whether the clusters generator yields its selector instead of the present clusters.
+    pub keeps_selector: bool,
+}
+
+impl Generators<'_> {
+    pub fn params(&self, generator: &mut Fields) -> Result<Vec<Params>, String> {
+        let filter = selector(generator, "selector")?;
+        let kinds = ["list", "clusters", "git", "matrix", "merge"];
+        let Some(kind) = kinds.into_iter().find(|it| generator.get(it).is_object()) else {
+            let known = format!("kogge converts only the generators {}", kinds.join(", "));
+            return Err(generator.about("", &known));
+        };
+        let own = generator.take(kind);
+        let mut all = generator.nested(kind, own, |it| match kind {
+            "list" => list(it).map(|all| all.into_iter().map(|it| self.of(&it)).collect()),
+            "clusters" => self.clusters(it),
+            "git" => self.with_values(git::params(it, self.input, self.style)?, it),
+            "matrix" => self.matrix(it),
+            _ => self.merged(it),
+        })?;
+        all.retain(|it| filter.matches(&labels_of(&flat(&it.values))));
+        Ok(all)
+    }
+
+    /// Plain templates have no nested parameters. Their names contain the dots.
+    fn of(&self, values: &Value) -> Params {
+        let values = if self.style == Style::Plain { flat(values) } else { values.clone() };
+        Params { values, selector: None }
+    }
+
+    /// Adds the generator's `values`, which are templates themselves.
+    fn with_values(&self, all: Vec<Value>, generator: &mut Fields) -> Result<Vec<Params>, String> {
+        let values = generator.take("values");
+        let extended = all.into_iter().map(|mut it| {
+            if values.is_object() {
+                let rendered = self.style.render_all(&values, &self.of(&it).values);
+                it["values"] = rendered.map_err(|why| generator.about("values", &why))?;
+            }
+            Ok(self.of(&it))
+        });
+        extended.collect()
+    }
+
+    fn clusters(&self, generator: &mut Fields) -> Result<Vec<Params>, String> {
+        if generator.flag("flatList") {
+            return Err(generator.about("flatList", "kogge does not evaluate loops"));
+        }
+        if self.keeps_selector {
+            let mut wanted = generator.take("selector");
+            if let Some(Value::Object(labels)) = wanted.get_mut("matchLabels") {
+                labels.remove(SECRET_TYPE);
+            }
+            generator.note("selector", "now selects the Clusters of the fleet by their labels");
+            let any = cluster(ANY_CLUSTER, ANY_CLUSTER, &Value::Null);
+            let all = self.with_values(vec![any], generator)?.into_iter();
+            return Ok(all.map(|it| Params { selector: Some(wanted.clone()), ..it }).collect());
+        }
+        let has_selector = is_set(generator.get("selector"));
+        let (wanted, mut all) = (selector(generator, "selector")?, Vec::new());
+        if self.input.secrets("cluster").next().is_none() {
+            let why =
+                "the template differs by cluster, so the input needs Argo CD's cluster Secrets";
+            return Err(generator.about("", why));
+        }
+        for it in self.input.secrets("cluster") {
+            if wanted.matches(&labels_of(&it["metadata"]["labels"])) {
+                all.push(cluster(&data(it, "server"), &data(it, "name"), it));
+            }
+        }
+        if !has_selector && all.iter().all(|it| it["server"] != IN_CLUSTER.0) {
+            all.push(cluster(IN_CLUSTER.0, IN_CLUSTER.1, &Value::Null));
+        }
+        generator.note("", "is expanded once, so later clusters get nothing");
+        self.with_values(all, generator)
+    }
+
+    /// The second generator may use the parameters of the first one, and these win.
+    fn matrix(&self, generator: &mut Fields) -> Result<Vec<Params>, String> {
+        let Ok([first, second]) = <[Value; 2]>::try_from(generator.list("generators")) else {
+            return Err(generator.about("generators", "a matrix needs two generators"));
+        };
+        let mut all = Vec::new();
+        for outer in generator.nested("generators[0]", first, |it| self.params(it))? {
+            let second = self.interpolated(&second, &outer.values);
+            let second = second.map_err(|why| generator.about("generators[1]", &why))?;
+            for mut it in generator.nested("generators[1]", second, |it| self.params(it))? {
+                merge(&mut it.values, outer.values.clone());
+                all.push(Params { selector: it.selector.or(outer.selector.clone()), ..it });
+            }
+        }
+        Ok(all)
+    }
+
+    /// A generator's `values` may also use its own parameters, so they can stay for later.
+    fn interpolated(&self, generator: &Value, params: &Value) -> Result<Value, String> {
+        let mut generator = generator.clone();
+        let pointers = ["/clusters/values", "/git/values"];
+        let values = pointers.map(|it| generator.pointer_mut(it).map(Value::take));
+        let mut generator = self.style.render_all(&generator, params)?;
+        let strict =
+            if self.style == Style::Plain { self.style } else { Style::Go { is_strict: true } };
+        for (pointer, values) in pointers.into_iter().zip(values) {
+            if let (Some(target), Some(Value::Object(values))) =
+                (generator.pointer_mut(pointer), values)
+            {
+                let render = |(name, it)| (name, strict.render_all(&it, params).unwrap_or(it));
+                *target = values.into_iter().map(render).collect();
+            }
+        }
+        Ok(generator)
+    }
+
+    fn merged(&self, generator: &mut Fields) -> Result<Vec<Params>, String> {
+        let keys: Vec<String> = generator.list("mergeKeys").iter().map(scalar).collect();
+        let mut lists = generator.each("generators", |it| self.params(it)).into_iter();
+        let (Some(base), false) = (lists.next(), keys.is_empty()) else {
+            return Err(generator.about("", "it needs mergeKeys and generators"));
+        };
+        let mut base = base?;
+        for other in lists.collect::<Result<Vec<_>, _>>()?.into_iter().flatten() {
+            let is_match =
+                |it: &&mut Params| keys.iter().all(|key| it.values[key] == other.values[key]);
+            if let Some(found) = base.iter_mut().find(is_match) {
+                merge(&mut found.values, other.values);
+            }
+        }
+        Ok(base)
+    }
+}
+
+fn list(generator: &mut Fields) -> Result<Vec<Value>, String> {
+    let mut elements = generator.list("elements");
+    let documents = yaml::documents(&generator.text("elementsYaml"), Reading::Kubectl);
+    for it in documents.map_err(|_| generator.about("elementsYaml", "it is not valid YAML"))? {
+        elements.extend(it.value.as_array().into_iter().flatten().cloned());
+    }
+    let is_valid = elements.iter().all(Value::is_object);
+    if is_valid { Ok(elements) } else { Err(generator.about("elements", "each must be a map")) }
+}
+
+fn cluster(server: &str, name: &str, secret: &Value) -> Value {
+    let map = |name: &str| json!(labels_of(&secret["metadata"][name]));
+    json!({"name": name, "nameNormalized": sanitized(name), "server": server,
+        "project": data(secret, "project"),
+        "metadata": {"labels": map("labels"), "annotations": map("annotations")}})
+}
+
+fn selector(generator: &mut Fields, field: &str) -> Result<Selector, String> {
+    let selector = Selector::from_value(&generator.take(field));
+    selector.map_err(|error| generator.about(field, &error.to_string()))
+}
+
+fn flat(values: &Value) -> Value {
+    flatten(values, true).into_iter().map(|(name, it)| (name, scalar(&it))).collect()
+}

@@ -12,6 +12,16 @@ use anyhow::{Context as _, bail};
 /// so that a copy of the store contains no keys.
 pub const ENCRYPTION_FILE: &str = "hub/encryption.yaml";
 
+/// The files of a hub that other users must not read.
+pub const PRIVATE_FILES: [&str; 6] = [
+    "kubeconfig",
+    "hub/pki/ca.key",
+    "hub/pki/rotated.json",
+    "hub/gossip/fleet.json",
+    "hub/store/store.redb",
+    ENCRYPTION_FILE,
+];
+
 /// The directory in which `kogge restore --data-dir` writes a hub until it is whole.
 pub const RESTORING: &str = "restore.part";
 

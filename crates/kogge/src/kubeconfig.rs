@@ -93,10 +93,6 @@ pub struct Target {
 }
 
 impl Target {
-    pub fn new(kubeconfig: PathBuf, context: Option<String>) -> Self {
-        Self { kubeconfig: Some(kubeconfig), context, loaded: OnceLock::new() }
-    }
-
     /// Returns a client of the hub. Reads the same files as kubectl, and that of `kogge up`.
     pub async fn client(&self) -> anyhow::Result<kogge_client::Client> {
         Ok(self.load()?.client(self.context.as_deref()).await?)

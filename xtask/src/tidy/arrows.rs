@@ -89,6 +89,7 @@ const ABOVE: &[(&str, &[&str])] = &[
     ("web", &["client", "net", "plan", "survey", "why"]),
     ("join", &["agent", "api", "client", "hub"]),
     ("migrate", &["agent", "api", "client", "git", "hub", "join", "release"]),
+    ("doctor", &["agent", "api", "client", "hub", "join", "release"]),
     ("fuzz", &["apiserver", "bucket", "git"]),
     ("testbed", &["testkit"]),
     ("testkit", &[]),

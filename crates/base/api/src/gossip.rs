@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+/// The fleet detects failed clusters only if others can connect to this many of its agents.
+pub const MIN_DIALABLE: usize = 3;
+
 /// The view of the member `from`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -1,6 +1,6 @@
 //! `kogge gossip`: prints the state of the fleet as the hub or another member sees it.
 
-pub mod table;
+mod table;
 
 use std::{
     io::{self, IsTerminal as _, Write},

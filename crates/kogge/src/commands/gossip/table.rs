@@ -1,13 +1,12 @@
 //! Formats a gossip report as a table.
 
-use kogge_api::gossip::{AmountReport, CapacityReport, FleetReport, MemberReport, ServicesReport};
+use kogge_api::gossip::{
+    AmountReport, CapacityReport, FleetReport, MIN_DIALABLE, MemberReport, ServicesReport,
+};
 use kogge_model::{
     names::is_hub,
     text::{self, count},
 };
-
-/// The fleet detects failed clusters only if others can connect to this many of its agents.
-pub const MIN_DIALABLE: usize = 3;
 
 const NARROW: [&str; 7] =
     ["NAME", "STATE", "HEALTH", "INCARNATION", "LAST SEEN", "ROUND TRIP", "CONFIRMED BY"];

@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use kogge_hub::diagnosis::Validity;
 
 use super::*;
-use crate::commands::doctor::report::Status::{Failed, Ok as Passed, Skipped, Warning};
+use crate::report::Status::{Failed, Ok as Passed, Skipped, Warning};
 
 const DAY: i64 = 24;
 

@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use kogge_hub::diagnosis::Validity;
 use kogge_model::CERTIFICATE_GRACE;
 
-use crate::commands::doctor::report::{Outcome, failed, ok, warning};
+use crate::report::{Outcome, failed, ok, warning};
 
 const NOTICEABLE_OFFSET_SECONDS: u64 = 30;
 

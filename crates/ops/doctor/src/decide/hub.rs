@@ -1,6 +1,6 @@
 //! The rules for a hub, as a user sees it.
 
-use kogge_api::gossip::FleetReport;
+use kogge_api::gossip::{FleetReport, MIN_DIALABLE};
 use kogge_hub::{RECOVERED, Recovering};
 
 use super::{
@@ -8,16 +8,13 @@ use super::{
     connection::{self, Side},
     given, minor,
 };
-use crate::commands::{
-    doctor::{
-        observe::{
-            Fact, User,
-            hub::{Hub, Login},
-            machine::Program,
-        },
-        report::{Check, Outcome, failed, ok, skipped, warning},
+use crate::{
+    observe::{
+        Fact, User,
+        hub::{Hub, Login},
+        machine::Program,
     },
-    gossip::table::MIN_DIALABLE,
+    report::{Check, Outcome, failed, ok, skipped, warning},
 };
 
 /// The oldest kubectl that the hub is tested with.

@@ -8,22 +8,34 @@ pub mod machine;
 use std::{path::Path, time::Duration};
 
 use jiff::Timestamp;
-use kogge_client::Error;
+use kogge_client::{
+    Error,
+    kubeconfig_files::{Access, Loaded},
+};
+use kogge_model::chain;
 use tokio::time::timeout;
 
-pub use self::{agent::agent, machine::Listen};
+pub use self::agent::agent;
 use self::{
     connection::Connection,
     hub::Hub,
-    machine::{Machine, Program},
+    machine::{HubSetup, Machine, Program},
 };
-use crate::{clock, kubeconfig::Target};
 
 /// The time limit of one step. It is longer than the hub's limit for a diagnosis.
 const TIMEOUT: Duration = Duration::from_secs(12);
 
 /// A value, or the reason why it is unknown.
 pub type Fact<T> = Result<T, String>;
+
+pub type Clock = fn() -> Timestamp;
+
+/// The flags `--kubeconfig` and `--context`.
+#[derive(Clone, Copy)]
+pub struct Kubeconfig<'a> {
+    pub file: Option<&'a Path>,
+    pub context: Option<&'a str>,
+}
 
 /// The facts for a user of a hub.
 pub struct User {
@@ -40,13 +52,13 @@ pub struct HubMachine {
     pub user: Option<User>,
 }
 
-pub async fn user(target: &Target) -> User {
+pub async fn user(access: Fact<Access>, now: Clock) -> User {
     let remote = async {
-        let access = target.access().map_err(|it| format!("{it:#}"))?;
+        let access = access?;
         let (connection, client) = connection::open(&access).await?;
         let namespace = access.namespace.as_deref().unwrap_or("default");
         let hub = match client {
-            Ok(client) => Ok(hub::hub(&client, namespace).await),
+            Ok(client) => Ok(hub::hub(&client, namespace, now).await),
             Err(reason) => Err(reason),
         };
         Ok((connection, hub))
@@ -56,17 +68,22 @@ pub async fn user(target: &Target) -> User {
         Ok((connection, hub)) => (Ok(connection), hub),
         Err(error) => (Err(error), Err("the kubeconfig cannot be used".to_owned())),
     };
-    User { now: clock::now(), connection, hub, kubectl }
+    User { now: now(), connection, hub, kubectl }
 }
 
 /// Observes a hub's machine and, with the admin's kubeconfig by default, the hub that runs there.
-pub async fn hub_machine(dir: &Path, listen: Listen, target: &Target) -> HubMachine {
-    let machine = machine::machine(dir, listen).await;
-    let kubeconfig = target.kubeconfig.clone().unwrap_or_else(|| dir.join("kubeconfig"));
-    let target = Target::new(kubeconfig, target.context.clone());
-    let user =
-        if machine.directory.is_in_use == Ok(true) { Some(user(&target).await) } else { None };
-    HubMachine { machine, user }
+pub async fn hub_machine(
+    setup: &HubSetup<'_>,
+    kubeconfig: Kubeconfig<'_>,
+    now: Clock,
+) -> HubMachine {
+    let machine = machine::machine(setup, now).await;
+    if machine.directory.is_in_use != Ok(true) {
+        return HubMachine { machine, user: None };
+    }
+    let loaded = Loaded::file(kubeconfig.file.unwrap_or(&setup.dir.join("kubeconfig")));
+    let access = loaded.and_then(|it| Access::read(&it, kubeconfig.context));
+    HubMachine { machine, user: Some(user(access.map_err(|it| chain(&it)), now).await) }
 }
 
 /// Runs a step within the time limit. The step is boxed, since callers join many large ones.

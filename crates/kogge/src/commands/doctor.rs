@@ -1,23 +1,29 @@
-//! `kogge doctor`: finds common faults of an installation, and names a cure for each.
-//!
-//! Reading order: `observe` collects facts within time limits and changes nothing, `decide` turns
-//! them into findings without IO, and `report` prints these.
-
-mod decide;
-mod observe;
-mod report;
+//! `kogge doctor`: finds common faults of an installation. The crate `doctor` has the checks.
 
 use std::{
     io::Write,
-    net::{IpAddr, Ipv4Addr},
-    path::PathBuf,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    path::{Path, PathBuf},
 };
 
 use anyhow::ensure;
 use clap::{ArgGroup, ValueEnum};
+use kogge_client::{
+    Address,
+    kubeconfig_files::{Access, Loaded},
+};
+use kogge_doctor::{
+    HubSetup, Kubeconfig,
+    report::{self, Status},
+};
 
-use self::{observe::Listen, report::Status};
-use crate::{data_dir, kubeconfig::Target};
+use super::hub;
+use crate::{
+    clock::now,
+    data_dir,
+    gossip_port::{GossipPort, HUB_PORT},
+    kubeconfig::Target,
+};
 
 /// Check connections, clocks, certificates, rights, ports and versions
 ///
@@ -63,14 +69,15 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Some(dir) => Ok(dir.clone()),
         None => data_dir::default().map(|it| it.join(default)),
     };
+    let target = &args.target;
+    let kubeconfig =
+        Kubeconfig { file: target.kubeconfig.as_deref(), context: target.context.as_deref() };
     let findings = if args.agent {
-        decide::agent(&Box::pin(observe::agent(&dir("agent")?, &args.target)).await)
+        kogge_doctor::agent(&dir("agent")?, kubeconfig, now).await
     } else if args.hub {
-        let address = args.bind_address.unwrap_or(Ipv4Addr::LOCALHOST.into());
-        let listen = Listen { address, port: args.port, gossip_port: args.gossip_port };
-        decide::hub_machine(&observe::hub_machine(&dir("")?, listen, &args.target).await)
+        kogge_doctor::hub_machine(&hub_setup(args, &dir("")?), kubeconfig, now).await
     } else {
-        decide::user(&observe::user(&args.target).await)
+        kogge_doctor::user(target.access().map_err(|it| format!("{it:#}")), now).await
     };
     let text = match args.output {
         Output::Text => report::text(&findings),
@@ -81,4 +88,18 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let failed = report::count(&findings, Status::Failed);
     ensure!(failed == 0, "{failed} of {} checks failed", findings.len());
     Ok(written?)
+}
+
+/// Takes the ports of the last start by default, since users and agents have stored these.
+fn hub_setup<'a>(args: &Args, dir: &'a Path) -> HubSetup<'a> {
+    let address = args.bind_address.unwrap_or(Ipv4Addr::LOCALHOST.into());
+    let last = || {
+        let loaded = Loaded::file(&dir.join("kubeconfig")).ok()?;
+        let access = Access::read(&loaded, None).ok()?;
+        access.server().parse::<Address>().ok()?.dial.rsplit_once(':')?.1.parse().ok()
+    };
+    let api = SocketAddr::new(address, args.port.or_else(last).unwrap_or(hub::PORT));
+    let last = || GossipPort::open(&dir.join("hub/gossip"), HUB_PORT).candidates()[0];
+    let gossip = SocketAddr::new(address, args.gossip_port.unwrap_or_else(last));
+    HubSetup { dir, private_files: &data_dir::PRIVATE_FILES, api, gossip }
 }

@@ -10,7 +10,7 @@ use kogge_hub::diagnosis::{Diagnosis, Rights, Validity};
 use kogge_join::OLDEST_MINOR;
 
 use super::{given, hub::kogge, minor, time};
-use crate::commands::doctor::{
+use crate::{
     observe::{Fact, hub::Hub},
     report::{Check, Finding, Outcome, failed, ok, section, skipped, warning},
 };

@@ -12,7 +12,7 @@ use super::{
     machine,
     time::NEW_TOKEN,
 };
-use crate::commands::doctor::{
+use crate::{
     observe::{
         Fact,
         agent::{Agent, Cluster, Hub, Membership, Peer},

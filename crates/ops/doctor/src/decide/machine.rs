@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 
 use super::{connection::NEW_AUTHORITY, given, time};
-use crate::commands::doctor::{
+use crate::{
     observe::machine::{Directory, Machine, Port, Program},
     report::{Check, Outcome, failed, ok, skipped, warning},
 };

@@ -17,13 +17,12 @@ use kogge_hub::{
 use kogge_model::{Resource, chain, object, well_known::KUBE_SYSTEM};
 
 use super::{
-    Fact, ask,
+    Clock, Fact, Kubeconfig, ask,
     connection::{self, Connection},
     hub::{self, Server},
     limited,
     machine::{self, Directory},
 };
-use crate::{clock, kubeconfig::Target};
 
 pub struct Agent {
     pub now: Timestamp,
@@ -58,18 +57,19 @@ pub struct Cluster {
     pub rights: Fact<Rights>,
 }
 
-pub async fn agent(dir: &Path, target: &Target) -> Agent {
+pub async fn agent(dir: &Path, kubeconfig: Kubeconfig<'_>, now: Clock) -> Agent {
     let directory = machine::directory(dir, "lock", &["identity.json", "kept.key"]);
     // The errors of a parser may quote a part of the key.
     let identity = Identity::read(dir).map_err(|it| it.to_string());
-    let hub = async { Some(hub(identity.as_ref().ok()?.as_ref()?).await) };
-    let (hub, cluster) = tokio::join!(hub, cluster(target));
-    Agent { now: clock::now(), directory, identity, hub, cluster }
+    let hub = async { Some(hub(identity.as_ref().ok()?.as_ref()?, now).await) };
+    let (hub, cluster) = tokio::join!(hub, cluster(kubeconfig, now));
+    Agent { now: now(), directory, identity, hub, cluster }
 }
 
-async fn hub(identity: &Identity) -> Peer<Hub> {
+async fn hub(identity: &Identity, now: Clock) -> Peer<Hub> {
     connect(Ok(identity.access()), async |client| {
-        let (server, membership) = tokio::join!(hub::server(client), limited(membership(client)));
+        let (server, membership) =
+            tokio::join!(hub::server(client, now), limited(membership(client)));
         Hub { server, membership }
     })
     .await
@@ -86,25 +86,24 @@ async fn membership(hub: &Client) -> Fact<Membership> {
     }
 }
 
-async fn cluster(target: &Target) -> Peer<Cluster> {
-    let context = target.context.as_deref();
-    let access = match Loaded::find(target.kubeconfig.as_deref(), None).transpose() {
+async fn cluster(Kubeconfig { file, context }: Kubeconfig<'_>, now: Clock) -> Peer<Cluster> {
+    let access = match Loaded::find(file, None).transpose() {
         Some(loaded) => loaded.and_then(|it| Access::read(&it.direct(context)?, context)),
         None => match in_pod().await {
             Ok(Some(client)) => {
-                return Peer { connection: None, answers: Ok(ask_cluster(&client).await) };
+                return Peer { connection: None, answers: Ok(ask_cluster(&client, now).await) };
             }
             Ok(None) => refuse("the cluster's kubeconfig was not found"),
             Err(error) => Err(error),
         },
     };
-    connect(access.map_err(|it| chain(&it)), ask_cluster).await
+    connect(access.map_err(|it| chain(&it)), async |client| ask_cluster(client, now).await).await
 }
 
-async fn ask_cluster(client: &Client) -> Cluster {
+async fn ask_cluster(client: &Client, now: Clock) -> Cluster {
     let namespaces = Resource::namespaces();
     let (server, system, rights) = tokio::join!(
-        hub::server(client),
+        hub::server(client, now),
         ask(client.get(&namespaces, "", KUBE_SYSTEM)),
         ask(diagnosis::agent_rights(client)),
     );

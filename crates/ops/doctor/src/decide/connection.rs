@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::{given, time};
-use crate::commands::doctor::{
+use crate::{
     observe::{
         Fact,
         connection::{Certificate, Connection, Credential, Progress, Trust},

@@ -15,8 +15,7 @@ use kogge_model::{Resource, object};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{Fact, ask, limited};
-use crate::clock;
+use super::{Clock, Fact, ask, limited};
 
 /// The number of clusters that are examined at the same time.
 const CONCURRENCY: usize = 16;
@@ -50,7 +49,7 @@ pub struct Hub {
     pub agent_certificates: Fact<BTreeMap<String, Timestamp>>,
 }
 
-pub async fn server(client: &Client) -> Server {
+pub async fn server(client: &Client, now: Clock) -> Server {
     let readiness = limited(async {
         match client.raw("/readyz").await.map_err(|it| it.fault) {
             Ok(_) => Ok(None),
@@ -62,7 +61,7 @@ pub async fn server(client: &Client) -> Server {
         limited(async { Ok(login(client).await) }),
         get::<Value>(client, "/version"),
         readiness,
-        limited(diagnosis::clock_offset(client, "/version", clock::now)),
+        limited(diagnosis::clock_offset(client, "/version", now)),
     );
     let version = version.map(|it| object::text(&it, "/gitVersion").to_owned());
     Server { login: login.unwrap_or_else(Login::Unknown), version, readiness, clock_offset }
@@ -89,7 +88,7 @@ async fn login(client: &Client) -> Login {
     }
 }
 
-pub async fn hub(client: &Client, namespace: &str) -> Hub {
+pub async fn hub(client: &Client, namespace: &str, now: Clock) -> Hub {
     let needed = [
         ("list", "cluster.karmada.io", "clusters", ""),
         ("create", "apps", "deployments", namespace),
@@ -97,7 +96,7 @@ pub async fn hub(client: &Client, namespace: &str) -> Hub {
         ("list", "", "pods", namespace),
     ];
     let (server, missing_rights, recovery, gossip, clusters, metrics) = tokio::join!(
-        server(client),
+        server(client, now),
         ask(diagnosis::missing_rights(client, &needed)),
         get(client, RECOVERY_PATH),
         get(client, GOSSIP_PATH),

@@ -4,47 +4,29 @@ use std::{
     env,
     fs::{self, File, TryLockError},
     io,
-    net::{IpAddr, SocketAddr, TcpListener, UdpSocket},
+    net::{SocketAddr, TcpListener, UdpSocket},
     os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
 };
 
 use jiff::Timestamp;
-use kogge_client::{
-    Address,
-    kubeconfig_files::{Access, Loaded},
-};
 use kogge_model::object;
 use rustix::fs::{Access as Mode, access, statvfs};
 use tokio::process::Command;
 
 use super::{
-    Fact,
+    Clock, Fact,
     connection::{Certificate, certificates},
     limited,
 };
-use crate::{
-    clock,
-    commands::hub,
-    data_dir::ENCRYPTION_FILE,
-    gossip_port::{GossipPort, HUB_PORT},
-};
 
-const PRIVATE_FILES: [&str; 6] = [
-    "kubeconfig",
-    "hub/pki/ca.key",
-    "hub/pki/rotated.json",
-    "hub/gossip/fleet.json",
-    "hub/store/store.redb",
-    ENCRYPTION_FILE,
-];
-
-/// The flags with which the hub will start.
-#[derive(Clone, Copy, Debug)]
-pub struct Listen {
-    pub address: IpAddr,
-    pub port: Option<u16>,
-    pub gossip_port: Option<u16>,
+/// The data directory of a hub, and the addresses on which it will listen.
+pub struct HubSetup<'a> {
+    pub dir: &'a Path,
+    /// Relative to `dir`.
+    pub private_files: &'a [&'a str],
+    pub api: SocketAddr,
+    pub gossip: SocketAddr,
 }
 
 pub struct Machine {
@@ -82,10 +64,11 @@ pub struct Port {
 /// The version of a program. `None` if it is not on the PATH.
 pub type Program = Option<Fact<String>>;
 
-pub async fn machine(dir: &Path, listen: Listen) -> Machine {
-    let directory = directory(dir, "hub/store/lock", &PRIVATE_FILES);
+pub async fn machine(setup: &HubSetup<'_>, now: Clock) -> Machine {
+    let dir = setup.dir;
+    let directory = directory(dir, "hub/store/lock", setup.private_files);
     let ports = match &directory.is_in_use {
-        Ok(false) => Ok(ports(dir, listen)),
+        Ok(false) => Ok(ports(setup.api, setup.gossip)),
         Ok(true) => Err("the running hub holds its ports".to_owned()),
         Err(error) => Err(error.clone()),
     };
@@ -106,16 +89,7 @@ pub async fn machine(dir: &Path, listen: Listen) -> Machine {
     let authority = pem.and_then(|it| first(it).ok_or("hub/pki/ca.crt is invalid".to_owned()));
     let temporary = (env::temp_dir(), unwritable(&env::temp_dir()));
     let helm_fault = usable.err();
-    Machine {
-        now: clock::now(),
-        directory,
-        authority,
-        temporary,
-        ports,
-        helm,
-        helm_fault,
-        kustomize,
-    }
+    Machine { now: now(), directory, authority, temporary, ports, helm, helm_fault, kustomize }
 }
 
 /// Examines a data directory, which need not exist yet. The paths of files are relative to it.
@@ -163,16 +137,7 @@ fn is_locked(path: &Path) -> Fact<bool> {
     }
 }
 
-/// Tries the ports of the last start by default, since users and agents have stored these.
-fn ports(dir: &Path, listen: Listen) -> [Port; 2] {
-    let last = || {
-        let loaded = Loaded::file(&dir.join("kubeconfig")).ok()?;
-        let access = Access::read(&loaded, None).ok()?;
-        access.server().parse::<Address>().ok()?.dial.rsplit_once(':')?.1.parse().ok()
-    };
-    let api = SocketAddr::new(listen.address, listen.port.or_else(last).unwrap_or(hub::PORT));
-    let last = || GossipPort::open(&dir.join("hub/gossip"), HUB_PORT).candidates()[0];
-    let gossip = SocketAddr::new(listen.address, listen.gossip_port.unwrap_or_else(last));
+fn ports(api: SocketAddr, gossip: SocketAddr) -> [Port; 2] {
     let both = TcpListener::bind(gossip).and_then(|_| UdpSocket::bind(gossip));
     [
         Port { address: api, error: TcpListener::bind(api).err() },

@@ -16,7 +16,8 @@ use crate::{
 
 /// Use many Kubernetes clusters as one
 #[derive(Debug, Parser)]
-#[command(name = "kogge", version, max_term_width = 100, after_long_help = examples::KOGGE)]
+#[command(name = "kogge", version = env!("KOGGE_VERSION"))]
+#[command(max_term_width = 100, after_long_help = examples::KOGGE)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,

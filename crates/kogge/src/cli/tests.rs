@@ -58,6 +58,13 @@ fn every_flag_for_a_time_takes_days() {
 }
 
 #[test]
+fn version_is_the_second_word_and_may_have_a_commit() {
+    let line = Cli::command().render_version();
+    let rest = line.trim_end().strip_prefix(concat!("kogge ", env!("CARGO_PKG_VERSION"))).unwrap();
+    assert!(rest.is_empty() || (rest.starts_with(" (") && rest.ends_with(')')), "{line}");
+}
+
+#[test]
 fn help_warns_of_deletions() {
     let deletes = [
         (&["agent"][..], "deletes"),

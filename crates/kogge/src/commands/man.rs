@@ -20,6 +20,8 @@ pub fn run(args: &Args, kogge: Command, out: &mut dyn Write) -> anyhow::Result<(
     let directory = &args.directory;
     let failed = || format!("could not write manual pages to {}", directory.display());
     fs::create_dir_all(directory).with_context(failed)?;
+    // The pages of a release are equal, whatever its commit is.
+    let kogge = kogge.version(env!("CARGO_PKG_VERSION"));
     clap_mangen::generate_to(kogge, directory).with_context(failed)?;
     writeln!(out, "The manual pages are in {}", directory.display())?;
     Ok(())

@@ -22,7 +22,8 @@ pub fn install(binary: &Path, version: &str) -> Option<Fleet> {
     fleet.step("the hub runs on eu-1", |it| {
         // The charts of an older binary name the image of its version.
         let printed = std::process::Command::new(binary).arg("--version").output()?.stdout;
-        it.use_binary(binary, &[String::from_utf8(printed)?.trim().trim_start_matches("kogge ")])?;
+        let printed = String::from_utf8(printed)?;
+        it.use_binary(binary, &[printed.split_whitespace().nth(1).unwrap_or_default()])?;
         it.install_hub("eu-1")
     });
     fleet.step("eu-1 has joined by the agent's chart", |it| it.join_by_chart("eu-1", ""));

@@ -1,7 +1,21 @@
-//! Kinds as users name them.
+//! Finds the resources of kinds, and reads the objects of the hub's own kinds.
 
+use kogge_api::{Kind, read};
 use kogge_client::{Client, Error};
 use kogge_model::Resource;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+/// Returns the resource of one of the hub's kinds. The error names a kind that the server lacks.
+pub async fn served(client: &Client, kind: Kind) -> Result<Resource, Error> {
+    client.resource(&kind.api_version(), kind.name).await
+}
+
+/// Reads objects through their type. Prints a warning for each one that cannot be read.
+pub fn readable<T: DeserializeOwned>(objects: &[Value]) -> Vec<T> {
+    let read = |it| read(it).inspect_err(|error| eprintln!("warning: {error}")).ok();
+    objects.iter().filter_map(read).collect()
+}
 
 /// Finds a kind by the names that kubectl accepts: `deploy`, `deploy.apps`, and with a served
 /// version `deploy.v1.apps` or, in the core group, `cm.v1.`.

@@ -1,8 +1,9 @@
 //! The checks before a join: the cluster's version, the user's rights, and other owners.
 
+use kogge_api::{fleet::Cluster, read};
 use kogge_client::{
     Client,
-    command_error::{Context as _, Result, refuse},
+    command_error::{CommandError, Context as _, Result, refuse},
 };
 use kogge_hub::pull::IDENTITY_PATH;
 use kogge_model::{Resource, command, well_known::KUBE_SYSTEM};
@@ -68,8 +69,8 @@ pub(super) async fn refuse_duplicate(hub: &Client, name: &str, uid: &str) -> Res
     for member in
         hub.list(&clusters, "", "").await.context("could not list the fleet's clusters")?
     {
-        let other = kogge_model::object::name(&member);
-        let id = member.pointer("/spec/id").and_then(Value::as_str).unwrap_or("");
+        let member: Cluster = read(&member).map_err(CommandError::refused)?;
+        let (other, id) = (member.metadata.name, member.spec.id);
         if other != name && id == uid {
             return refuse(format!(
                 "this cluster is already a member, as {other}; to rename it, first run: {run}",

@@ -13,6 +13,7 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
+use kogge_api::{fleet::SyncMode, kind::CLUSTER};
 use kogge_client::{
     Apply, Client, Credentials,
     command_error::{CommandError, Context as _, Result, refuse},
@@ -180,7 +181,7 @@ fn use_agent(name: &str) -> String {
 }
 
 async fn clusters(hub: &Client) -> Result<Resource, kogge_client::Error> {
-    hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await
+    hub.resource(&CLUSTER.api_version(), CLUSTER.name).await
 }
 
 /// Removes the other hub's name from the cluster's inventory. The next agent then owns the cluster.
@@ -201,7 +202,8 @@ pub fn namespace_object() -> Value {
     json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SYSTEM_NAMESPACE}})
 }
 
-fn secret_object(cluster: &str, credentials: &Credentials) -> Value {
+/// Returns the Secret on the hub with a cluster's credentials.
+pub fn secret_object(cluster: &str, credentials: &Credentials) -> Value {
     let Credentials { server, ca, token, tls_server_name, proxy_url, .. } = credentials;
     let fields = [
         ("token", Some(token.as_bytes())),
@@ -221,10 +223,10 @@ fn secret_object(cluster: &str, credentials: &Credentials) -> Value {
 fn cluster_object(name: &str, facts: Facts<'_>, address: &Credentials, uid: &str) -> Value {
     let labels: BTreeMap<&String, &String> = facts.labels.iter().map(|(k, v)| (k, v)).collect();
     let mut cluster = json!({
-        "apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
+        "apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name,
         "metadata": {"name": name, "labels": labels},
         "spec": {
-            "id": uid, "syncMode": "Push", "apiEndpoint": address.server,
+            "id": uid, "syncMode": SyncMode::Push, "apiEndpoint": address.server,
             "secretRef": {"namespace": SYSTEM_NAMESPACE, "name": secret_name(name)},
         },
     });

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use kogge_api::condition;
+use kogge_api::{
+    condition, find_condition,
+    fleet::{Cluster, SyncMode},
+    read,
+};
 use kogge_client::{
     Client,
-    command_error::{Context as _, Result, refuse},
+    command_error::{CommandError, Context as _, Result, refuse},
 };
-use kogge_model::{Resource, object};
-use serde_json::Value;
+use kogge_model::Resource;
 use tokio::time::{Instant, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -28,9 +31,10 @@ pub(super) struct Readiness<'a> {
 impl<'a> Readiness<'a> {
     /// Call this before the join writes to the hub.
     pub async fn before(hub: &'a Client, clusters: &'a Resource, name: &'a str) -> Self {
-        let before = hub.get(clusters, "", name).await.unwrap_or_default();
+        let before = hub.get(clusters, "", name).await.ok();
+        let before: Cluster = before.and_then(|it| read(&it).ok()).unwrap_or_default();
         let (was_ready, had_agent) =
-            (fault(&before).is_none(), before["spec"]["syncMode"] == "Pull");
+            (fault(&before).is_none(), before.spec.sync_mode == SyncMode::Pull);
         Self { hub, clusters, name, was_ready, had_agent }
     }
 
@@ -42,6 +46,7 @@ impl<'a> Readiness<'a> {
         loop {
             let cluster = self.hub.get(self.clusters, "", self.name).await;
             let cluster = cluster.context("could not read the cluster's state on the hub")?;
+            let cluster = read(&cluster).map_err(CommandError::refused)?;
             let Some(fault) = fault(&cluster) else { return Ok(()) };
             if limit <= start.elapsed() {
                 let advice = if self.had_agent {
@@ -64,10 +69,9 @@ impl<'a> Readiness<'a> {
 }
 
 /// Returns the reason why a cluster is not Ready.
-fn fault(cluster: &Value) -> Option<String> {
-    let Some(ready) = object::condition(cluster, condition::READY) else {
+fn fault(cluster: &Cluster) -> Option<String> {
+    let Some(ready) = find_condition(&cluster.status.conditions, condition::READY) else {
         return Some("the hub has not examined it".to_owned());
     };
-    let text = |pointer| object::text(ready, pointer);
-    (ready["status"] != "True").then(|| format!("{}: {}", text("/reason"), text("/message")))
+    (!ready.is_true()).then(|| format!("{}: {}", ready.reason, ready.message))
 }

@@ -5,22 +5,29 @@
 use std::io::Write;
 
 use anyhow::{Context as _, bail};
-use kogge_api::{condition, reason};
+use kogge_api::{
+    Condition, Kind,
+    condition::{DEAD, FAILOVER, FAILOVER_HELD, READY},
+    find_condition,
+    fleet::{Cluster, Taint},
+    kind::{BINDING, CLUSTER, CLUSTER_BINDING},
+    reason,
+    work::ResourceBinding,
+};
 use kogge_client::Client;
 use kogge_model::{
-    ObjectKey,
-    object::{self, condition, is_true, text},
     text::Table,
     well_known::{APPROVE_FAILOVER, UNREACHABLE_TAINT},
 };
 use kogge_plan::{Approval, Request};
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde_json::json;
 
 use super::preview::DryRun;
-use crate::kubeconfig::Target;
-
-const CLUSTER_VERSION: &str = "cluster.karmada.io/v1alpha1";
-const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
+use crate::{
+    kinds::{readable, served},
+    kubeconfig::Target,
+};
 
 /// Show failed clusters, and approve moving their workloads
 #[derive(Debug, clap::Args)]
@@ -61,17 +68,16 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     match &args.command {
         Command::Status(args) => {
             let client = args.target.client().await?;
-            let clusters = list(&client, CLUSTER_VERSION, "Cluster").await?;
-            let mut bindings = list(&client, BINDING_VERSION, "ResourceBinding").await?;
-            bindings.extend(list(&client, BINDING_VERSION, "ClusterResourceBinding").await?);
+            let clusters = list(&client, CLUSTER).await?;
+            let mut bindings = list(&client, BINDING).await?;
+            bindings.extend(list(&client, CLUSTER_BINDING).await?);
             out.write_all(show(&clusters, &bindings).as_bytes())?;
         }
         Command::Approve(args) => {
             let client = args.target.client().await?;
-            let clusters = list(&client, CLUSTER_VERSION, "Cluster").await?;
+            let clusters = list(&client, CLUSTER).await?;
             let names = chosen(&clusters, &args.clusters)?;
-            let objects = clusters.iter().filter(|it| names.contains(&object::name(it)));
-            let objects = objects.map(ObjectKey::of).collect();
+            let objects = names.iter().map(|it| CLUSTER.key("", it)).collect();
             let approval =
                 Approval { objects, annotation: APPROVE_FAILOVER.into(), value: "true".into() };
             if !args.dry_run.show(&client, &Request::Approval(approval), out).await? {
@@ -89,16 +95,15 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn list(client: &Client, api_version: &str, kind: &str) -> anyhow::Result<Vec<Value>> {
-    let failed = || format!("could not list every {kind}");
-    let resource = client.resource(api_version, kind).await.with_context(failed)?;
-    client.list(&resource, "", "").await.with_context(failed)
+async fn list<T: DeserializeOwned>(client: &Client, kind: Kind) -> anyhow::Result<Vec<T>> {
+    let failed = || format!("could not list every {}", kind.name);
+    let resource = served(client, kind).await.with_context(failed)?;
+    Ok(readable(&client.list(&resource, "", "").await.with_context(failed)?))
 }
 
 async fn approve(client: &Client, name: &str) -> anyhow::Result<()> {
-    let resource = client.resource(CLUSTER_VERSION, "Cluster").await?;
     let approval = json!({"metadata": {"annotations": {APPROVE_FAILOVER: "true"}}});
-    let written = client.merge(&resource, "", name, None, &approval).await;
+    let written = client.merge(&CLUSTER.resource(), "", name, None, &approval).await;
     written.with_context(|| format!("could not approve the failover of {name}"))?;
     Ok(())
 }
@@ -107,8 +112,8 @@ async fn approve(client: &Client, name: &str) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// If the failover of a named cluster, or of any cluster at all, is not held.
-fn chosen<'a>(clusters: &'a [Value], named: &[String]) -> anyhow::Result<Vec<&'a str>> {
-    let held = clusters.iter().filter(|it| is_true(it, condition::FAILOVER_HELD)).map(object::name);
+fn chosen<'a>(clusters: &'a [Cluster], named: &[String]) -> anyhow::Result<Vec<&'a str>> {
+    let held = clusters.iter().filter(|it| is_held(it)).map(|it| it.metadata.name.as_str());
     let held: Vec<&str> = held.collect();
     let Some(other) = named.iter().find(|it| !held.contains(&it.as_str())) else {
         if held.is_empty() {
@@ -124,12 +129,14 @@ fn is_in(named: &[String], name: &str) -> bool {
     named.iter().any(|it| it == name)
 }
 
-fn show(clusters: &[Value], bindings: &[Value]) -> String {
-    let failed: Vec<&Value> = clusters.iter().filter(|it| has_failed(it)).collect();
+fn show(clusters: &[Cluster], bindings: &[ResourceBinding]) -> String {
+    let failed: Vec<&Cluster> = clusters.iter().filter(|it| has_failed(it)).collect();
     let mut rows = vec![["CLUSTER", "STATE", "SINCE", "WHY"].map(str::to_owned)];
     rows.extend(failed.iter().map(|it| cluster_row(it)));
-    let moves: Vec<_> =
-        bindings.iter().filter_map(|it| Some((it, condition(it, condition::FAILOVER)?))).collect();
+    let moves: Vec<_> = bindings
+        .iter()
+        .filter_map(|it| Some((it, find_condition(&it.status.conditions, FAILOVER)?)))
+        .collect();
     if failed.is_empty() && moves.is_empty() {
         return format!("0 of {} clusters have failed, and no workload moves\n", clusters.len());
     }
@@ -142,77 +149,81 @@ fn show(clusters: &[Value], bindings: &[Value]) -> String {
         }
         text.push_str(&Table::NARROW.format(&rows));
     }
-    let is_any_held = failed.iter().any(|it| is_true(it, condition::FAILOVER_HELD));
-    if is_any_held {
+    if clusters.iter().any(is_held) {
         text.push_str("\nWorkloads stay on held clusters. To move them: kogge failover approve\n");
     }
     text
 }
 
-fn has_failed(cluster: &Value) -> bool {
-    is_true(cluster, condition::DEAD)
-        || is_true(cluster, condition::FAILOVER_HELD)
-        || unreachable(cluster).is_some()
+/// Returns a condition of a cluster if it is true.
+fn active<'a>(cluster: &'a Cluster, kind: &str) -> Option<&'a Condition> {
+    find_condition(&cluster.status.conditions, kind).filter(|it| it.is_true())
+}
+
+fn is_held(cluster: &Cluster) -> bool {
+    active(cluster, FAILOVER_HELD).is_some()
+}
+
+fn has_failed(cluster: &Cluster) -> bool {
+    active(cluster, DEAD).is_some() || is_held(cluster) || unreachable(cluster).is_some()
 }
 
 /// Returns the taint of an unreachable cluster.
-fn unreachable(cluster: &Value) -> Option<&Value> {
-    let taints = cluster.pointer("/spec/taints").and_then(Value::as_array);
-    taints?.iter().find(|it| it["key"] == UNREACHABLE_TAINT)
+fn unreachable(cluster: &Cluster) -> Option<&Taint> {
+    cluster.spec.taints.iter().find(|it| it.key == UNREACHABLE_TAINT)
 }
 
-fn cluster_row(cluster: &Value) -> [String; 4] {
-    let dead = condition(cluster, condition::DEAD).filter(|it| it["status"] == "True");
-    let held = condition(cluster, condition::FAILOVER_HELD).filter(|it| it["status"] == "True");
-    let seen =
-        condition(cluster, condition::DEAD).filter(|it| it["reason"] == reason::SEEN_BY_OTHERS);
+fn cluster_row(cluster: &Cluster) -> [String; 4] {
+    let condition = |kind| find_condition(&cluster.status.conditions, kind);
+    let (dead, held) = (active(cluster, DEAD), active(cluster, FAILOVER_HELD));
+    let seen = condition(DEAD).filter(|it| it.reason == reason::SEEN_BY_OTHERS);
     let (state, why) = match (held, dead) {
-        (Some(held), _) => ("held", held),
-        (None, Some(dead)) => ("dead", dead),
-        _ => ("unreachable", seen.or(condition(cluster, condition::READY)).unwrap_or(&Value::Null)),
+        (Some(_), _) => ("held", held),
+        (None, Some(_)) => ("dead", dead),
+        _ => ("unreachable", seen.or(condition(READY))),
     };
     let since = match dead.or(held) {
-        Some(it) => text(it, "/lastTransitionTime"),
-        None => unreachable(cluster).map_or("", |it| text(it, "/timeAdded")),
+        Some(it) => it.last_transition_time,
+        None => unreachable(cluster).and_then(|it| it.time_added),
     };
-    let since = if since.is_empty() { "-" } else { since };
-    [object::name(cluster), state, since, text(why, "/message")].map(str::to_owned)
+    let since = since.map_or_else(|| "-".to_owned(), |it| it.to_string());
+    let why = why.map(|it| it.message.clone()).unwrap_or_default();
+    [cluster.metadata.name.clone(), state.to_owned(), since, why]
 }
 
 /// Returns a row for each cluster that the workload moves off.
-fn move_rows(binding: &Value, condition: &Value) -> Vec<[String; 4]> {
-    let resource = text(binding, "/spec/resource/apiVersion");
-    let group = resource.split_once('/').map_or("", |it| it.0);
-    let field = |name: &str| text(binding, &format!("/spec/resource/{name}"));
-    let key = ObjectKey::new(group, field("kind"), field("namespace"), field("name"));
-    let state = text(condition, "/reason");
-    let lines = text(condition, "/message").lines();
+fn move_rows(binding: &ResourceBinding, condition: &Condition) -> Vec<[String; 4]> {
+    let key = binding.spec.resource.key();
     let row = |line: &str| {
         let (cluster, why) = line.split_once(": ").unwrap_or(("", line));
-        [key.to_string(), state.to_owned(), cluster.to_owned(), why.to_owned()]
+        [key.to_string(), condition.reason.clone(), cluster.to_owned(), why.to_owned()]
     };
-    lines.map(row).collect()
+    condition.message.lines().map(row).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use kogge_api::read;
+
     use super::*;
 
-    fn cluster(name: &str, dead: bool, held: bool) -> Value {
+    fn cluster(name: &str, dead: bool, held: bool) -> Cluster {
         let status = |it: bool| if it { "True" } else { "False" };
-        json!({"metadata": {"name": name}, "status": {"conditions": [
+        read(&json!({"metadata": {"name": name}, "spec": {}, "status": {"conditions": [
             {"type": "Dead", "status": status(dead), "lastTransitionTime": "2026-01-01T00:00:00Z",
              "message": format!("{name} was declared dead by a, b, c")},
             {"type": "FailoverHeld", "status": status(held),
-             "message": "workloads stay on it: 2 of 3 clusters have failed"}]}})
+             "message": "workloads stay on it: 2 of 3 clusters have failed"}]}}))
+        .unwrap()
     }
 
-    fn binding() -> Value {
-        json!({
+    fn binding() -> ResourceBinding {
+        read(&json!({
             "spec": {"resource": {"apiVersion": "apps/v1", "kind": "Deployment",
                 "namespace": "shop", "name": "web"}},
             "status": {"conditions": [{"type": "Failover", "status": "True", "reason": "Moved",
-                "message": "eu: it was moved away 10 s after eu was declared dead"}]}})
+                "message": "eu: it was moved away 10 s after eu was declared dead"}]}}))
+        .unwrap()
     }
 
     #[test]

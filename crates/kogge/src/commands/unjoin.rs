@@ -4,12 +4,19 @@ use std::io::Write;
 
 use anyhow::{Context as _, anyhow, bail};
 use kogge_agent::Namespaces;
-use kogge_api::reason;
+use kogge_api::{
+    fleet::{Cluster, Federation, SyncMode},
+    kind::{CLUSTER, FEDERATION},
+    read, reason,
+};
 use kogge_client::{Client, DeleteOptions, Error};
 use kogge_model::{Resource, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
-use crate::kubeconfig::Target;
+use crate::{
+    kinds::{readable, served},
+    kubeconfig::Target,
+};
 
 /// Remove a cluster from the fleet. Its workloads keep running
 ///
@@ -30,12 +37,14 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let hub = args.target.client().await?;
     let name = &args.name;
     refuse_listed(&hub, name).await?;
-    let clusters = hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await?;
+    let clusters = served(&hub, CLUSTER).await?;
     let cluster = hub
         .get(&clusters, "", name)
         .await
         .with_context(|| format!("could not read cluster {name} from the hub"))?;
-    if cluster.pointer("/spec/syncMode") == Some(&"Pull".into()) {
+    // `connect` reports a Cluster that cannot be read, so that --force can remove it.
+    let typed: Cluster = read(&cluster).unwrap_or_default();
+    if typed.spec.sync_mode == SyncMode::Pull {
         // The hub notifies the cluster's agent, which then stops.
         ignore_missing(hub.delete(&clusters, "", name, &DeleteOptions::default()).await)?;
         writeln!(out, "{name} left the fleet; its agent stops, its workloads keep running")?;
@@ -60,7 +69,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         hub.delete(&secrets, SYSTEM_NAMESPACE, &secret, &DeleteOptions::default()).await,
     )?;
     // Labels of another hub, or of another Cluster of this hub, must stay.
-    if let Some(member) = member.filter(|_| !has_other_owner(&cluster)) {
+    if let Some(member) = member.filter(|_| !has_other_owner(&typed)) {
         clean(&member).await.with_context(|| format!("could not remove kogge from {name}"))?;
     }
     writeln!(out, "{name} left the fleet; its workloads keep running")?;
@@ -69,21 +78,19 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 
 /// Refuses a cluster that a Federation lists, since the hub would add it again.
 async fn refuse_listed(hub: &Client, name: &str) -> anyhow::Result<()> {
-    let federations = hub.resource("federation.k8s.io/v1beta1", "Federation").await?;
-    for federation in hub.list(&federations, "", "").await? {
-        let members = federation["members"].as_array();
-        if members.into_iter().flatten().any(|it| it["name"] == name) {
-            let federation = kogge_model::object::name(&federation);
+    let federations = served(hub, FEDERATION).await?;
+    for federation in readable::<Federation>(&hub.list(&federations, "", "").await?) {
+        if federation.members.iter().any(|it| it.name == name) {
+            let federation = federation.metadata.name;
             bail!("Federation {federation} lists {name}; remove it from that list first");
         }
     }
     Ok(())
 }
 
-fn has_other_owner(cluster: &Value) -> bool {
-    let conditions = cluster.pointer("/status/conditions").and_then(Value::as_array);
+fn has_other_owner(cluster: &Cluster) -> bool {
     let reasons = [reason::OWNED_BY_ANOTHER_HUB, reason::DUPLICATE];
-    conditions.into_iter().flatten().any(|it| reasons.iter().any(|reason| it["reason"] == *reason))
+    cluster.status.conditions.iter().any(|it| reasons.contains(&it.reason.as_str()))
 }
 
 /// Returns a client of the member, with the hub's credentials. Fails if the member does not

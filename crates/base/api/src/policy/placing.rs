@@ -5,12 +5,14 @@ use kogge_model::well_known::{
 };
 use serde_json::{Value, json};
 
+use crate::kind::{CLUSTER_POLICY, HELM_RELEASE};
+
 /// The priority of these policies. It is above that of a policy for everything.
 pub const PRIORITY: i64 = 10;
 
 /// Returns the labels with the namespace and the name of an object's owner of this kind.
 pub fn owner_labels(kind: &str) -> [&'static str; 2] {
-    if kind == "HelmRelease" {
+    if kind == HELM_RELEASE.name {
         [HELM_RELEASE_NAMESPACE, HELM_RELEASE_NAME]
     } else {
         [KUSTOMIZATION_NAMESPACE, KUSTOMIZATION_NAME]
@@ -26,7 +28,7 @@ pub fn owner_selector(kind: &str, namespace: &str, name: &str) -> Value {
 
 /// Only a ClusterPropagationPolicy places objects without a namespace, or in a reserved one.
 pub fn policy(name: &str, selectors: &[Value], affinity: &Value) -> Value {
-    json!({"apiVersion": "policy.karmada.io/v1alpha1", "kind": "ClusterPropagationPolicy",
+    json!({"apiVersion": CLUSTER_POLICY.api_version(), "kind": CLUSTER_POLICY.name,
         "metadata": {"name": name},
         "spec": {"priority": PRIORITY, "resourceSelectors": selectors,
             "placement": {"clusterAffinity": affinity}}})

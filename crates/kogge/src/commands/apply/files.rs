@@ -9,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kogge_api::kind::POLICY;
 use kogge_model::yaml::{self, Reading};
 pub use kogge_plan::Manifest;
 
@@ -48,7 +49,7 @@ pub fn read_path(path: &Path, recursive: bool, found: &mut Found) {
         })
     } else {
         let manifests = content(path).and_then(|bytes| {
-            let has_policy = || String::from_utf8_lossy(&bytes).contains("policy.karmada.io");
+            let has_policy = || String::from_utf8_lossy(&bytes).contains(POLICY.group);
             objects(&bytes, path).inspect_err(|_| found.lacks_policy |= has_policy())
         });
         manifests.map(|all| all.into_iter().for_each(|it| found.add(it)))

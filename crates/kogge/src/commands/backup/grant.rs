@@ -3,10 +3,15 @@
 use std::{collections::BTreeSet, io::Write, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use kogge_api::policy::placing;
+use kogge_api::{
+    kind::CLUSTER_POLICY,
+    policy::{PropagationPolicy, placing},
+    read,
+    work::ResourceBinding,
+};
 use kogge_client::{Apply, Client};
 use kogge_model::{
-    ObjectKey, Resource, command, object,
+    ObjectKey, command, object,
     terminal::printable,
     well_known::{BACKUP_USER, RBAC_GROUP, RESTORE_USER},
     yaml,
@@ -15,8 +20,6 @@ use serde_json::{Value, json};
 
 use super::{access::hub::Hub, follow::poll, request};
 use crate::kubeconfig::Target;
-
-const CLUSTER_NAMES: &str = "/spec/placement/clusterAffinity/clusterNames";
 
 /// The time for the agents to apply the objects. A cluster that is away gets them when it returns.
 const DELIVERY_TIME: Duration = Duration::from_secs(20);
@@ -55,8 +58,8 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let hub = Hub::connect(target).await?;
     let patterns =
         if args.cluster.is_empty() { hub.context_cluster.as_slice() } else { &args.cluster };
-    let old = placing_policy(&hub.client, right).await?;
-    let granted = grant(&hub.client, right, patterns, old.as_ref(), &right.rbac()).await?;
+    let old = granted_clusters(&hub.client, right).await?;
+    let granted = grant(&hub.client, right, patterns, old.as_deref(), &right.rbac()).await?;
     Ok(writeln!(out, "{granted}")?)
 }
 
@@ -64,43 +67,46 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
 /// failure is only a warning, since the owners of the clusters may have granted it.
 pub async fn for_backup(hub: &Client, patterns: &[String]) {
     let right = Right::Read;
-    let Ok(old) = placing_policy(hub, right).await else { return };
+    let Ok(old) = granted_clusters(hub, right).await else { return };
     let rbac = match &old {
         None => right.rbac().to_vec(),
         Some(old) if covers(hub, old, patterns).await => return,
         // The user may have narrowed the role.
         Some(_) => Vec::new(),
     };
-    match grant(hub, right, patterns, old.as_ref(), &rbac).await {
+    match grant(hub, right, patterns, old.as_deref(), &rbac).await {
         Ok(granted) => eprintln!("{granted}"),
         Err(error) => eprintln!("warning: {}", printable(&format!("{error:#}"))),
     }
 }
 
-async fn placing_policy(hub: &Client, right: Right) -> anyhow::Result<Option<Value>> {
-    match hub.get(&policies(), "", right.name()).await {
+/// Returns the clusters that the policy for a right names, or `None` without that policy.
+async fn granted_clusters(hub: &Client, right: Right) -> anyhow::Result<Option<Vec<String>>> {
+    match hub.get(&CLUSTER_POLICY.resource(), "", right.name()).await {
         Err(error) if error.is_not_found() => Ok(None),
-        found => Ok(Some(found?)),
+        found => {
+            let affinity = read::<PropagationPolicy>(&found?)?.spec.placement.cluster_affinity;
+            Ok(Some(affinity.unwrap_or_default().cluster_names))
+        }
     }
 }
 
 /// A policy without names selects all clusters, or has a selector that the user wrote.
-async fn covers(hub: &Client, policy: &Value, patterns: &[String]) -> bool {
-    let named = object::items(policy, CLUSTER_NAMES);
+async fn covers(hub: &Client, named: &[String], patterns: &[String]) -> bool {
     if named.is_empty() || patterns.is_empty() {
         return named.is_empty();
     }
     let wanted = request::clusters(hub, patterns).await.unwrap_or_default();
-    wanted.iter().all(|name| named.iter().any(|it| it == name))
+    wanted.iter().all(|name| named.contains(name))
 }
 
-/// Adds clusters to the `old` policy, writes `rbac`, and waits for the clusters. Returns the
+/// Adds clusters to the `old` ones of the policy, writes `rbac`, and waits for the clusters. Returns the
 /// sentence for the user.
 async fn grant(
     hub: &Client,
     right: Right,
     patterns: &[String],
-    old: Option<&Value>,
+    old: Option<&[String]>,
     rbac: &[Value],
 ) -> anyhow::Result<String> {
     let clusters = request::clusters(hub, patterns).await?;
@@ -128,12 +134,11 @@ async fn lacking(hub: &Client, right: Right, clusters: &[String]) -> anyhow::Res
         let key = kogge_hub::binding_of(&ObjectKey::of(&object));
         let resource = hub.resource_of_kind(&key.group, &key.kind).await?;
         let binding = match hub.get(&resource, "", &key.name).await {
-            Err(error) if error.is_not_found() => Value::Null,
-            binding => binding?,
+            Err(error) if error.is_not_found() => ResourceBinding::default(),
+            binding => read(&binding?)?,
         };
-        let shares = object::items(&binding, "/status/aggregatedStatus");
-        let has =
-            |name: &str| shares.iter().any(|it| it["clusterName"] == name && it["applied"] == true);
+        let shares = binding.status.aggregated_status;
+        let has = |name: &str| shares.iter().any(|it| it.cluster_name == name && it.applied);
         lacking.extend(clusters.iter().filter(|it| !has(it)).cloned());
     }
     Ok(lacking.into_iter().collect())
@@ -154,11 +159,6 @@ fn undelivered(right: Right, clusters: &[String]) -> String {
         clusters.join(", "),
         run = command!("kogge why clusterrolebinding/{}", right.name())
     )
-}
-
-fn policies() -> Resource {
-    let (kind, plural) = ("ClusterPropagationPolicy", "clusterpropagationpolicies");
-    Resource::new("policy.karmada.io", "v1alpha1", kind, plural, false)
 }
 
 impl Right {
@@ -194,14 +194,12 @@ impl Right {
         ]
     }
 
-    /// Returns the policy for the clusters of the `old` one and the `added` ones. `None` adds all.
-    fn policy(self, old: Option<&Value>, added: Option<&[String]>) -> Value {
-        let old = old.map(|it| object::items(it, CLUSTER_NAMES));
+    /// Returns the policy for the `old` clusters and the `added` ones. `None` adds all.
+    fn policy(self, old: Option<&[String]>, added: Option<&[String]>) -> Value {
         let affinity = match (old, added) {
             (Some([]), _) | (_, None) => json!({}),
             (old, Some(added)) => {
-                let old = old.into_iter().flatten().filter_map(Value::as_str);
-                let names: BTreeSet<_> = old.chain(added.iter().map(String::as_str)).collect();
+                let names: BTreeSet<_> = old.into_iter().flatten().chain(added).collect();
                 json!({"clusterNames": names})
             }
         };
@@ -221,11 +219,13 @@ mod tests {
 
     #[test]
     fn grant_only_adds_clusters() {
-        let grant = |old, name: &str| Right::Write.policy(old, Some(&[name.to_owned()]));
-        let affinity = |it: &Value| it["spec"]["placement"]["clusterAffinity"].clone();
-        let (eu, all) = (grant(None, "eu"), Right::Write.policy(None, None));
-        assert_eq!(affinity(&grant(Some(&eu), "us")), json!({"clusterNames": ["eu", "us"]}));
-        assert_eq!(affinity(&grant(Some(&all), "us")), json!({}));
-        assert_eq!(affinity(&Right::Write.policy(Some(&eu), None)), json!({}));
+        let affinity = |old: Option<&[String]>, added: Option<&[String]>| {
+            Right::Write.policy(old, added)["spec"]["placement"]["clusterAffinity"].clone()
+        };
+        let (eu, us) = (["eu".to_owned()], ["us".to_owned()]);
+        assert_eq!(affinity(None, Some(&eu)), json!({"clusterNames": ["eu"]}));
+        assert_eq!(affinity(Some(&eu), Some(&us)), json!({"clusterNames": ["eu", "us"]}));
+        assert_eq!(affinity(Some(&[]), Some(&us)), json!({}));
+        assert_eq!(affinity(Some(&eu), None), json!({}));
     }
 }

@@ -8,6 +8,11 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_api::{
+    fleet::{Cluster, SyncMode},
+    kind::CLUSTER,
+    read,
+};
 use kogge_apiserver::{
     authn::revocation::Revoked,
     pki::{self, CertificateInfo},
@@ -17,7 +22,7 @@ use kogge_client::kubeconfig_files::{Access, Loaded};
 use kogge_hub::pull::{credentials::REVOCATIONS_PATH, user_of};
 use kogge_model::{command, object};
 
-use crate::{flags, kubeconfig::Target};
+use crate::{flags, kinds::served, kubeconfig::Target};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -62,9 +67,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         }
     }
     if let Some(name) = agent {
-        let clusters = hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await?;
+        let clusters = served(&hub, CLUSTER).await?;
         match hub.get(&clusters, "", name).await {
-            Ok(it) if it["spec"]["syncMode"] == "Pull" => {}
+            Ok(it) if read::<Cluster>(&it)?.spec.sync_mode == SyncMode::Pull => {}
             Ok(_) => eprintln!("warning: the hub dials cluster {name}, so it has no certificate"),
             Err(it) if it.is_not_found() => eprintln!("warning: the fleet has no cluster {name}"),
             // The revocation needs no right on the Cluster.

@@ -3,8 +3,14 @@
 use std::path::Path;
 
 use anyhow::{Context as _, bail};
-use kogge_api::flux::{Kustomization, STRICT_SUBSTITUTE};
-use kogge_model::yaml::{self, Reading};
+use kogge_api::{
+    flux::{Kustomization, STRICT_SUBSTITUTE},
+    kind::KUSTOMIZATION,
+};
+use kogge_model::{
+    object,
+    yaml::{self, Reading},
+};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
@@ -122,8 +128,7 @@ fn extend(target: &mut Value, added: Value) {
 pub fn read(file: &Path, name: Option<&str>) -> anyhow::Result<(Kustomization, Option<String>)> {
     let (all, file) = (documents(file)?, file.display());
     let is_wanted = |it: &&Value| {
-        let version = it["apiVersion"].as_str().unwrap_or_default();
-        version.starts_with("kustomize.toolkit.fluxcd.io/")
+        object::group(it) == KUSTOMIZATION.group
             && name.is_none_or(|name| it["metadata"]["name"] == name)
     };
     let found = match all.iter().filter(is_wanted).collect::<Vec<_>>()[..] {

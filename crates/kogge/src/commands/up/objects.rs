@@ -3,11 +3,13 @@
 use std::{fs, path::Path};
 
 use anyhow::Context as _;
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use kogge_client::{Apply, Client};
+use kogge_api::{
+    fleet::SyncMode,
+    kind::{AUTOSCALER, CLUSTER, CLUSTER_POLICY, GIT_REPOSITORY, KUSTOMIZATION},
+};
+use kogge_client::{Apply, Client, Credentials};
 use kogge_git::Author;
-use kogge_hub::{ENDPOINT, EndpointRecord};
 use kogge_model::{
     well_known::{OS_LABEL, SYSTEM_NAMESPACE},
     yaml::{self, Reading},
@@ -24,30 +26,23 @@ const APPLY: Apply<'_> = Apply { manager: "kogge-up", force: true, dry_run: fals
 
 /// Writes the members' Clusters and Secrets. Runs at each start, since members get new ports.
 pub async fn join(hub: &Client, members: &[Member]) -> anyhow::Result<()> {
-    let namespace =
-        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SYSTEM_NAMESPACE}});
-    apply(hub, &namespace).await?;
+    apply(hub, &kogge_join::namespace_object()).await?;
     for member in members {
         let secret = kogge_join::secret_name(&member.name);
-        let data = json!({
-            "token": STANDARD.encode(&member.token),
-            "caBundle": STANDARD.encode(&member.endpoint.admin.ca),
-        });
-        let record = EndpointRecord::new(member.url(), false, member.token.as_bytes());
-        apply(
-            hub,
-            &json!({"apiVersion": "v1", "kind": "Secret", "data": data,
-            "metadata": {"name": secret, "namespace": SYSTEM_NAMESPACE,
-                "annotations": {ENDPOINT: record.text()}}}),
-        )
-        .await?;
+        let credentials = Credentials {
+            server: member.url().to_owned(),
+            ca: Some(member.endpoint.admin.ca.clone().into()),
+            token: member.token.clone(),
+            ..Credentials::default()
+        };
+        apply(hub, &kogge_join::secret_object(&member.name, &credentials)).await?;
         apply(
             hub,
             &json!({
-                "apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
+                "apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name,
                 "metadata": {"name": member.name},
                 "spec": {
-                    "syncMode": "Push", "apiEndpoint": member.url(),
+                    "syncMode": SyncMode::Push, "apiEndpoint": member.url(),
                     "provider": "simulator", "region": member.region,
                     "secretRef": {"namespace": SYSTEM_NAMESPACE, "name": secret},
                 },
@@ -89,7 +84,7 @@ fn sample_objects(url: &str) -> [Value; 4] {
     let metadata = json!({"name": PROJECT, "namespace": SYSTEM_NAMESPACE});
     [
         json!({
-            "apiVersion": "policy.karmada.io/v1alpha1", "kind": "ClusterPropagationPolicy",
+            "apiVersion": CLUSTER_POLICY.api_version(), "kind": CLUSTER_POLICY.name,
             "metadata": {"name": "everywhere"},
             "spec": {
                 "resourceSelectors": [{"apiVersion": "*", "kind": "*"}],
@@ -98,7 +93,7 @@ fn sample_objects(url: &str) -> [Value; 4] {
             },
         }),
         json!({
-            "apiVersion": "autoscaling/v1beta2", "kind": "ClusterAutoscaler",
+            "apiVersion": AUTOSCALER.api_version(), "kind": AUTOSCALER.name,
             "metadata": {"name": "kubernetes-autoscaler"},
             "spec": {
                 "scaleDownUnneededWorkloads": true,
@@ -108,12 +103,12 @@ fn sample_objects(url: &str) -> [Value; 4] {
             },
         }),
         json!({
-            "apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository",
+            "apiVersion": GIT_REPOSITORY.api_version(), "kind": GIT_REPOSITORY.name,
             "metadata": metadata,
             "spec": {"url": url, "interval": "2s", "ref": {"branch": "main"}},
         }),
         json!({
-            "apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization",
+            "apiVersion": KUSTOMIZATION.api_version(), "kind": KUSTOMIZATION.name,
             "metadata": metadata,
             "spec": {
                 "interval": "1m", "path": "./manifests", "prune": true,

@@ -2,7 +2,10 @@
 
 use std::{io::Write, time::Duration};
 
-use kogge_api::condition;
+use kogge_api::{
+    Kind, condition,
+    kind::{CLUSTER, KUSTOMIZATION},
+};
 use kogge_client::Client;
 use kogge_model::{
     object::{self, is_true},
@@ -12,6 +15,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{members::Member, objects::PROJECT};
+use crate::kinds::served;
 
 const POLL: Duration = Duration::from_millis(50);
 
@@ -22,8 +26,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 pub struct Step<'a> {
     /// The line that is printed when the step is done.
     text: &'a str,
-    api_version: &'a str,
-    kind: &'a str,
+    kind: Kind,
     namespace: &'a str,
     names: Vec<&'a str>,
     condition: &'a str,
@@ -32,8 +35,7 @@ pub struct Step<'a> {
 pub fn clusters(members: &[Member]) -> Step<'_> {
     Step {
         text: "clusters are Ready",
-        api_version: "cluster.karmada.io/v1alpha1",
-        kind: "Cluster",
+        kind: CLUSTER,
         namespace: "",
         names: members.iter().map(|it| it.name.as_str()).collect(),
         condition: condition::READY,
@@ -44,16 +46,14 @@ pub fn sample() -> [Step<'static>; 2] {
     [
         Step {
             text: "Git is synced",
-            api_version: "kustomize.toolkit.fluxcd.io/v1",
-            kind: "Kustomization",
+            kind: KUSTOMIZATION,
             namespace: SYSTEM_NAMESPACE,
             names: vec![PROJECT],
             condition: condition::READY,
         },
         Step {
             text: "the sample runs on every cluster",
-            api_version: "apps/v1",
-            kind: "Deployment",
+            kind: Kind::namespaced("apps", "v1", "Deployment", "deployments"),
             namespace: PROJECT,
             names: vec!["web"],
             condition: "Available",
@@ -81,7 +81,7 @@ async fn wait_for(
     step: &Step<'_>,
     deadline: Instant,
 ) -> anyhow::Result<Result<(), String>> {
-    let resource = hub.resource(step.api_version, step.kind).await?;
+    let resource = served(hub, step.kind).await?;
     for name in &step.names {
         loop {
             let found = hub.get(&resource, step.namespace, name).await.ok();
@@ -90,7 +90,7 @@ async fn wait_for(
             }
             if deadline < Instant::now() {
                 let message = found.map(|it| message(&it, step.condition)).unwrap_or_default();
-                return Ok(Err(format!("{} {name}: {message}", step.kind)));
+                return Ok(Err(format!("{} {name}: {message}", step.kind.name)));
             }
             tokio::time::sleep(POLL).await;
         }

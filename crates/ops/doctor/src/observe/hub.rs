@@ -4,7 +4,11 @@ use std::collections::BTreeMap;
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use kogge_api::{fleet::Cluster, gossip::FleetReport};
+use kogge_api::{
+    fleet::Cluster,
+    gossip::FleetReport,
+    kind::{CLUSTER, POLICY},
+};
 use kogge_client::{Client, Error, Fault, encode};
 use kogge_hub::{
     Recovering,
@@ -90,9 +94,9 @@ async fn login(client: &Client) -> Login {
 
 pub async fn hub(client: &Client, namespace: &str, now: Clock) -> Hub {
     let needed = [
-        ("list", "cluster.karmada.io", "clusters", ""),
+        ("list", CLUSTER.group, CLUSTER.plural, ""),
         ("create", "apps", "deployments", namespace),
-        ("create", "policy.karmada.io", "propagationpolicies", namespace),
+        ("create", POLICY.group, POLICY.plural, namespace),
         ("list", "", "pods", namespace),
     ];
     let (server, missing_rights, recovery, gossip, clusters, metrics) = tokio::join!(
@@ -108,8 +112,7 @@ pub async fn hub(client: &Client, namespace: &str, now: Clock) -> Hub {
 }
 
 async fn clusters(client: &Client) -> Fact<Vec<(Cluster, Fact<Diagnosis>)>> {
-    let resource = Resource::new("cluster.karmada.io", "v1alpha1", "Cluster", "clusters", false);
-    let listed = ask(client.list(&resource, "", "")).await?;
+    let listed = ask(client.list(&CLUSTER.resource(), "", "")).await?;
     let clusters: Vec<Cluster> =
         serde_json::from_value(listed.into()).map_err(|it| format!("invalid Cluster: {it}"))?;
     let examined = stream::iter(clusters).map(|cluster| async move {

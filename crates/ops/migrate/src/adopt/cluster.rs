@@ -1,9 +1,13 @@
 //! A cluster of the estate, and its join to the fleet.
 
-use kogge_api::{condition, reason};
+use kogge_api::{
+    Object, condition,
+    fleet::{ClusterSpec, SyncMode},
+    read, reason,
+};
 use kogge_client::{
     Client, Credentials,
-    command_error::{Context as _, Result},
+    command_error::{CommandError, Context as _, Result},
 };
 use kogge_join::{Facts, Join, Options};
 use kogge_model::{
@@ -22,7 +26,7 @@ pub struct Cluster {
     pub name: String,
     /// A client with the rights of cluster-admin.
     pub client: Client,
-    /// The Cluster object as it will be on the hub.
+    /// The Cluster object as it will be on the hub. It keeps all metadata of the original.
     pub object: Value,
     /// The join and its Cluster object, unless the cluster is in the fleet.
     pub joining: Option<(Join, Value)>,
@@ -41,7 +45,7 @@ impl Cluster {
         original: &Value,
         stored: Option<&Value>,
     ) -> Result<Self> {
-        let (name, joined) = (object::name(original).to_owned(), stored.filter(|it| is_joined(it)));
+        let (name, joined) = (object::name(original).to_owned(), joined(stored)?.and(stored));
         let mut joining = None;
         if let Some(address) = address.filter(|_| joined.is_none()) {
             let join =
@@ -72,8 +76,22 @@ impl Cluster {
     }
 }
 
-pub fn is_joined(cluster: &Value) -> bool {
-    cluster["spec"]["syncMode"] == "Pull" || is_ready(cluster)
+/// Returns the sync mode of a stored Cluster that is in the fleet.
+pub fn joined(stored: Option<&Value>) -> Result<Option<SyncMode>> {
+    let Some(stored) = stored else { return Ok(None) };
+    let (mode, is_ready) = (spec(stored)?.sync_mode, is_ready(stored));
+    Ok((mode == SyncMode::Pull || is_ready).then_some(mode))
+}
+
+/// Returns `spec.id` of a stored Cluster, or an empty text.
+pub fn stored_id(stored: Option<&Value>) -> Result<String> {
+    Ok(stored.map(spec).transpose()?.unwrap_or_default().id)
+}
+
+/// Reads the spec of a Cluster of the hub or of Karmada.
+pub fn spec(cluster: &Value) -> Result<ClusterSpec> {
+    let cluster: Object<ClusterSpec, Value> = read(cluster).map_err(CommandError::refused)?;
+    Ok(cluster.spec)
 }
 
 /// Combines the properties by which policies select a cluster. Values on the hub win.
@@ -109,6 +127,6 @@ fn expected(known: &Value, facts: &Value) -> Value {
         "metadata": known["metadata"], "spec": facts["spec"],
         "status": {"apiEnablements": known["status"]["apiEnablements"], "conditions": [ready]}});
     cluster["metadata"]["labels"] = facts["metadata"]["labels"].clone();
-    cluster["spec"]["syncMode"] = "Push".into();
+    cluster["spec"]["syncMode"] = json!(SyncMode::Push);
     cluster
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::kind::POLICY;
 use kogge_client::{
     Apply, Client, DeleteOptions, Error, Fault,
     command_error::{Context as _, Result, require},
@@ -52,7 +53,7 @@ impl Item {
     }
 
     pub fn is_policy(&self) -> bool {
-        self.key.group == "policy.karmada.io" && POLICIES.contains(&self.key.kind.as_str())
+        self.key.group == POLICY.group && POLICIES.contains(&self.key.kind.as_str())
     }
 
     /// A template follows all policies that may select it. The other kinds of Karmada and Flux

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use kogge_api::kind::{BINDING, CLUSTER, CLUSTER_BINDING, POLICY};
 use kogge_client::{
     Client,
     command_error::{CommandError, Context as _, Result},
@@ -45,7 +46,7 @@ impl Plan {
 
     /// Starts a hub in memory with the clusters and the objects that the hub will have.
     pub async fn rehearse(&mut self, Request { hub, now, .. }: &Request) -> Result<Rehearsal> {
-        let mut others = list(hub, "cluster.karmada.io", &["Cluster"]).await?;
+        let mut others = list(hub, CLUSTER.group, &[CLUSTER.name]).await?;
         others.retain(|it| self.clusters.iter().all(|own| own.name != object::name(it)));
         let rehearsal =
             start(self.clusters.iter().map(|it| &it.object).chain(&others), *now).await?;
@@ -92,8 +93,8 @@ impl Plan {
 
     /// Returns the items, in the hub's version where it has one, and the hub's own policies.
     async fn combine_with_hub(&mut self, hub: &Client) -> Result<Vec<Item>> {
-        let kinds = ["ResourceBinding", "ClusterResourceBinding"];
-        let bindings = list(hub, "work.karmada.io", &kinds).await?.into_iter();
+        let kinds = [BINDING.name, CLUSTER_BINDING.name];
+        let bindings = list(hub, BINDING.group, &kinds).await?.into_iter();
         let mut bindings: Objects =
             bindings.filter_map(|it| Some((kogge_hub::template_of(&it)?, it))).collect();
         let may_spread =
@@ -120,7 +121,7 @@ impl Plan {
                 self.tool.name
             ));
         }
-        let policies = list(hub, "policy.karmada.io", &POLICIES).await?;
+        let policies = list(hub, POLICY.group, &POLICIES).await?;
         let policies = policies.iter().map(|it| Item::new(it, None));
         expected.extend(policies.filter(|it| !self.on_hub.contains(&it.key)));
         Ok(expected)

@@ -6,7 +6,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_client::{
     Client,
     command_error::{Context as _, Result},
@@ -58,7 +57,7 @@ impl Input {
 
 /// Returns a value of a Secret, or an empty string.
 pub fn data(secret: &Value, key: &str) -> String {
-    let decoded = || String::from_utf8(STANDARD.decode(secret["data"][key].as_str()?).ok()?).ok();
+    let decoded = || String::from_utf8(object::secret_data(secret, key)?).ok();
     secret["stringData"][key].as_str().map(str::to_owned).or_else(decoded).unwrap_or_default()
 }
 

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::policy::placing::{owner_selector, policy};
+use kogge_api::{
+    kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION},
+    policy::placing::{owner_selector, policy},
+};
 use kogge_model::object::text;
 use serde_json::{Value, json};
 
@@ -83,9 +86,9 @@ impl<'a> Output<'a> {
 
     fn object(&self, kind: &str, name: &str, spec: &Value) -> Value {
         let version = match kind {
-            "Kustomization" => "kustomize.toolkit.fluxcd.io/v1",
-            "HelmRelease" => "helm.toolkit.fluxcd.io/v2",
-            _ => "source.toolkit.fluxcd.io/v1",
+            "Kustomization" => KUSTOMIZATION.api_version(),
+            "HelmRelease" => HELM_RELEASE.api_version(),
+            _ => GIT_REPOSITORY.api_version(),
         };
         json!({"apiVersion": version, "kind": kind, "spec": spec,
             "metadata": {"name": name, "namespace": self.input.namespace}})

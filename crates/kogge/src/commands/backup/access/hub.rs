@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_api::kind::FEDERATION;
 use kogge_backup::{Backup, names::API_VERSION};
 use kogge_bucket::{KEY_SECRET, Keys};
 use kogge_client::{Client, Error, Fault};
@@ -119,7 +120,7 @@ impl Hub {
 
 /// A cluster that runs Velero has its kinds too, but no Federations.
 pub async fn is_hub(client: &Client) -> Result<bool, Error> {
-    serves(client, "federation.k8s.io/v1beta1", "Federation").await
+    serves(client, &FEDERATION.api_version(), FEDERATION.name).await
 }
 
 async fn serves(client: &Client, api_version: &str, kind: &str) -> Result<bool, Error> {

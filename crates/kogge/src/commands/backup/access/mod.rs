@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
+use kogge_api::kind::CLUSTER;
 use kogge_backup::{Backup, BackupPhase};
 use kogge_bucket::{Error, File, Files, Keys, Location, Stored};
 use serde_json::json;
@@ -189,7 +190,7 @@ async fn saved_clusters(location: &Location, backup: &str) -> Option<Vec<String>
     let stored = location.open(backup, Keys::default()).await.ok()?;
     let list = stored.read(File::ResourceList).await.ok()??;
     let mut names: BTreeMap<String, Vec<String>> = serde_json::from_slice(&list).ok()?;
-    names.remove("cluster.karmada.io/v1alpha1/Cluster")
+    names.remove(&format!("{}/{}", CLUSTER.api_version(), CLUSTER.name))
 }
 
 /// Reads the Backup in `velero-backup.json`. Returns `None` if the backup is not complete.

@@ -3,14 +3,16 @@
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use jiff::Timestamp;
+use kogge_api::{
+    fleet::{Cluster, SyncMode},
+    kind::CLUSTER,
+};
 use kogge_backup::ObjectRef;
 use kogge_bucket::Objects;
 use kogge_hub::SavedHub;
 use kogge_model::{object, terminal::printable};
 use kogge_store::Revision;
 use serde_json::Value;
-
-const CLUSTERS: &str = "clusters.cluster.karmada.io";
 
 /// More writes than a hub makes after its last backup. Kubernetes' manual adds as many to etcd.
 const REVISION_GAP: Revision = 1_000_000_000;
@@ -75,8 +77,10 @@ fn parse(at: &ObjectRef, json: &[u8]) -> anyhow::Result<Value> {
 impl Totals {
     fn record(&mut self, at: ObjectRef, object: &Value) {
         self.objects += 1;
-        if at.resource == CLUSTERS {
-            let is_pulled = object["spec"]["syncMode"] == "Pull";
+        if at.resource == CLUSTER.qualified_plural() {
+            // The restore keeps a Cluster that cannot be read. The report lists it with the default mode.
+            let cluster: Cluster = kogge_api::read(object).unwrap_or_default();
+            let is_pulled = cluster.spec.sync_mode == SyncMode::Pull;
             if is_pulled { &mut self.pulled } else { &mut self.pushed }.push(at.name);
         }
     }

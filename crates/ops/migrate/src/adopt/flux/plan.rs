@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use kogge_api::kind::CLUSTER;
 use kogge_client::command_error::{CommandError, Context as _, Result, require};
 use kogge_hub::Rehearsal;
-use kogge_model::{ObjectKey, names, object};
+use kogge_model::{ObjectKey, names};
 use kogge_sync::diff::changed_fields;
 use serde_json::json;
 
@@ -17,7 +18,7 @@ use super::{
 };
 use crate::adopt::{
     Objects, Request,
-    cluster::Cluster,
+    cluster::{Cluster, stored_id},
     plan::Plan,
     requests::{all, find},
 };
@@ -72,10 +73,10 @@ async fn reach(
     let uid = kogge_join::check(&client).await?;
     let found = Installation::read(&client).await.context("could not read Flux's objects")?;
     require(found.flux.keys().any(marks::is_owner), "it has no Kustomization and no HelmRelease")?;
-    let object = json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
+    let object = json!({"apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name,
         "metadata": {"name": name, "creationTimestamp": now()}});
     let stored = find(hub, &object).await?;
-    let id = stored.as_ref().map_or("", |it| object::text(it, "/spec/id"));
+    let id = stored_id(stored.as_ref())?;
     require(id.is_empty() || id == uid, "another cluster is in the fleet under this name")?;
     let cluster = Cluster::new(hub, client, Some(address), &object, stored.as_ref()).await?;
     Ok((Cluster { lockout: stop::describe(&found), ..cluster }, uid, found))

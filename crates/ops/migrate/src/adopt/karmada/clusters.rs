@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_api::{
+    LocalReference,
+    fleet::{ClusterSpec, SyncMode},
+};
 use kogge_client::{
     Client, Credentials,
     command_error::{CommandError, Context as _, Result, require},
@@ -11,7 +14,7 @@ use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 use crate::adopt::{
-    cluster::{Cluster, is_joined},
+    cluster::{Cluster, joined, spec, stored_id},
     requests::{find, merge, wait},
 };
 
@@ -36,28 +39,26 @@ impl Access {
     ) -> Result<(Cluster, Self)> {
         let name = object::name(original).to_owned();
         let stored = find(hub, original).await?;
-        let joined = stored.as_ref().filter(|it| is_joined(it));
-        let (client, address) = match (file, joined) {
+        let (spec, joined) = (spec(original)?, joined(stored.as_ref())?);
+        let (client, address) = match (file, joined.zip(stored.as_ref())) {
             (Some(file), _) => {
                 kogge_join::connect(file, None).await.map(|it| (it.0, Some(it.1)))?
             }
-            (None, Some(it)) if it["spec"]["syncMode"] != "Pull" => {
-                (kogge_hub::member_client(hub, it).await.map_err(CommandError::refused)?, None)
+            (None, Some((SyncMode::Push, stored))) => {
+                (kogge_hub::member_client(hub, stored).await.map_err(CommandError::refused)?, None)
             }
-            (None, _) => connect(karmada, original).await.map(|it| (it.0, Some(it.1)))?,
+            (None, _) => connect(karmada, &spec).await.map(|it| (it.0, Some(it.1)))?,
         };
         let uid = kogge_join::check(&client).await?;
-        let mut ids = stored.iter().chain([original]).map(|it| object::text(it, "/spec/id"));
-        require(
-            ids.all(|it| it.is_empty() || it == uid),
-            "its spec.id is that of another cluster",
-        )?;
+        let is_same =
+            [&spec.id, &stored_id(stored.as_ref())?].iter().all(|it| it.is_empty() || **it == uid);
+        require(is_same, "its spec.id is that of another cluster")?;
         let is_karmadas_client = file.is_none() && address.is_some();
         // Karmada's credentials cannot write after the lockout, and the hub has none for an agent.
         require(!is_karmadas_client || joined.is_none(), "its agent dials the hub")?;
         let cluster = Cluster::new(hub, client.clone(), address, original, stored.as_ref()).await?;
-        let roles = roles(&client, original).await?;
-        let missing_role = missing_role(original, &roles);
+        let roles = roles(&client, role_names(&name, spec.sync_mode)).await?;
+        let missing_role = missing_role(&name, spec.sync_mode, &roles);
         let read_only = |it| format!("ClusterRole {} becomes read-only", object::name(it));
         let cluster = Cluster { lockout: roles.iter().map(read_only).collect(), ..cluster };
         Ok((cluster, Self { name, client, roles, missing_role, is_karmadas_client }))
@@ -86,20 +87,20 @@ impl Access {
 }
 
 /// Connects with the credentials that Karmada stores.
-async fn connect(karmada: &Client, cluster: &Value) -> Result<(Client, Credentials)> {
-    let text = |pointer| object::text(cluster, pointer);
-    require(text("/spec/syncMode") != "Pull", "it is in pull mode")?;
-    require(text("/spec/proxyURL").is_empty(), "kogge does not support its spec.proxyURL")?;
-    let (namespace, name) = (text("/spec/secretRef/namespace"), text("/spec/secretRef/name"));
-    require(!name.is_empty(), "it has no spec.secretRef")?;
+async fn connect(karmada: &Client, spec: &ClusterSpec) -> Result<(Client, Credentials)> {
+    require(spec.sync_mode != SyncMode::Pull, "it is in pull mode")?;
+    require(spec.proxy_url.is_empty(), "kogge does not support its spec.proxyURL")?;
+    let reference = spec.secret_ref.as_ref().filter(|it| !it.name.is_empty());
+    let LocalReference { name, namespace } = reference.context("it has no spec.secretRef")?;
+    let namespace = namespace.as_deref().unwrap_or_default();
     let secret = karmada.get(&Resource::secrets(), namespace, name).await?;
-    let data = |key: &str| STANDARD.decode(secret["data"][key].as_str()?).ok();
+    let data = |key: &str| object::secret_data(&secret, key);
     let token = data("token").with_context(|| format!("Secret {namespace}/{name} has no token"))?;
     let credentials = Credentials {
-        server: text("/spec/apiEndpoint").to_owned(),
+        server: spec.api_endpoint.clone(),
         ca: data("caBundle").filter(|it| !it.is_empty()),
         token: String::from_utf8_lossy(&token).trim().to_owned(),
-        insecure_skip_tls_verification: cluster["spec"]["insecureSkipTLSVerification"] == true,
+        insecure_skip_tls_verification: spec.insecure_skip_tls_verification,
         ..Credentials::default()
     };
     Ok((kogge_client::from_token(&credentials, None).await?, credentials))
@@ -107,22 +108,22 @@ async fn connect(karmada: &Client, cluster: &Value) -> Result<(Client, Credentia
 
 /// The roles that `karmadactl join` or `karmadactl register` creates. Karmada applies objects with
 /// the first one. Its agent also creates the role of push mode, but does not use it.
-fn role_names(cluster: &Value) -> Vec<String> {
-    let push = format!("karmada-controller-manager:karmada-{}", object::name(cluster));
-    let agent = (cluster["spec"]["syncMode"] == "Pull").then(|| "karmada-agent".to_owned());
+fn role_names(cluster: &str, mode: SyncMode) -> Vec<String> {
+    let push = format!("karmada-controller-manager:karmada-{cluster}");
+    let agent = (mode == SyncMode::Pull).then(|| "karmada-agent".to_owned());
     agent.into_iter().chain([push]).collect()
 }
 
 /// Names the role with which Karmada applies objects, unless it is among the `found` ones.
-pub fn missing_role(cluster: &Value, found: &[Value]) -> Option<String> {
-    let name = role_names(cluster).into_iter().next()?;
+pub fn missing_role(cluster: &str, mode: SyncMode, found: &[Value]) -> Option<String> {
+    let name = role_names(cluster, mode).into_iter().next()?;
     found.iter().all(|it| object::name(it) != name).then_some(name)
 }
 
-async fn roles(cluster: &Client, original: &Value) -> Result<Vec<Value>> {
+async fn roles(cluster: &Client, names: Vec<String>) -> Result<Vec<Value>> {
     let mut found = Vec::new();
     // The client may have its own rights from the last one.
-    for name in role_names(original) {
+    for name in names {
         let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
             "metadata": {"name": name}});
         found.extend(find(cluster, &role).await?);

@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::{
+    fleet::ClusterSpec,
+    kind::{BINDING, CLUSTER, WORK},
+    services,
+};
 use kogge_client::{
     Client,
     command_error::{Context as _, Result, require},
@@ -13,6 +18,7 @@ use serde_json::Value;
 use super::marks;
 use crate::adopt::{
     Objects,
+    cluster::spec,
     copy::Item,
     requests::{all, stored_kinds},
     tool,
@@ -43,7 +49,7 @@ impl Estate {
             .context("could not reach Karmada's API server, or it is older than Kubernetes 1.30")?;
         let is_hub = karmada.raw(IDENTITY_PATH).await.is_ok();
         require(
-            !is_hub && kinds.iter().any(|it| it.group == "cluster.karmada.io"),
+            !is_hub && kinds.iter().any(|it| it.group == CLUSTER.group),
             "--karmada-kubeconfig does not lead to Karmada's API server, or its aggregated API \
              server is down; select the context with --karmada-context",
         )?;
@@ -56,17 +62,18 @@ impl Estate {
             (Self::default(), Objects::new(), Objects::new());
         for it in objects {
             let key = ObjectKey::of(&it);
-            match (key.group.as_str(), key.kind.as_str()) {
-                ("work.karmada.io", "Work") => estate.add_work(&it),
+            match key {
+                _ if WORK.matches(&key) => estate.add_work(&it),
                 _ if object::is_deleting(&it) => {}
-                ("work.karmada.io", _) => {
+                _ if key.group == BINDING.group => {
                     bindings.extend(kogge_hub::template_of(&it).zip(Some(it)));
                 }
-                ("cluster.karmada.io", "Cluster") => estate.clusters.push(it),
+                _ if CLUSTER.matches(&key) => estate.clusters.push(it),
                 _ => drop(others.insert(key, it)),
             }
         }
-        let credentials: BTreeSet<_> = estate.clusters.iter().flat_map(credentials).collect();
+        let specs = estate.clusters.iter().map(spec).collect::<Result<Vec<_>>>()?;
+        let credentials: BTreeSet<_> = specs.into_iter().flat_map(credentials).collect();
         others.retain(|key, _| !credentials.contains(key) || bindings.contains_key(key));
         for (key, it) in others.iter().filter(|it| !is_derived(it.0, &others)) {
             match select(it, bindings.contains_key(key)) {
@@ -118,17 +125,14 @@ impl Estate {
 }
 
 /// The Secrets with Karmada's tokens for a cluster. They may be in any namespace.
-fn credentials(cluster: &Value) -> [ObjectKey; 2] {
-    ["secretRef", "impersonatorSecretRef"].map(|field| {
-        let text = |pointer| object::text(&cluster["spec"][field], pointer);
-        ObjectKey::new("", "Secret", text("/namespace"), text("/name"))
-    })
+fn credentials(spec: ClusterSpec) -> impl Iterator<Item = ObjectKey> {
+    let references = [spec.secret_ref, spec.impersonator_secret_ref].into_iter().flatten();
+    references.map(|it| ObjectKey::new("", "Secret", &it.namespace.unwrap_or_default(), &it.name))
 }
 
 /// Whether Karmada has created this Service for a ServiceImport. The hub computes its own.
 fn is_derived(key: &ObjectKey, all: &Objects) -> bool {
-    let import =
-        |name| ObjectKey::new("multicluster.x-k8s.io", "ServiceImport", &key.namespace, name);
+    let import = |name| ObjectKey::new(services::GROUP, "ServiceImport", &key.namespace, name);
     let name = key.name.strip_prefix("derived-").filter(|_| key.kind == "Service");
     name.is_some_and(|it| all.contains_key(&import(it)))
 }

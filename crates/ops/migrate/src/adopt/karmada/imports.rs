@@ -2,7 +2,11 @@
 //!
 //! The rehearsal reads no cluster, so it has no works for slices.
 
-use kogge_api::services::{EXPORT, GROUP};
+use kogge_api::{
+    read,
+    services::{EXPORT, GROUP},
+    work::ResourceBinding,
+};
 use kogge_model::{ObjectKey, object, well_known::SERVICE_NAME_LABEL};
 use serde_json::Value;
 
@@ -24,10 +28,10 @@ fn is_exported(slice: &Value, items: &[Item]) -> bool {
     let name = service.and_then(|it| it.strip_prefix("derived-")).unwrap_or_default();
     let export = ObjectKey::new(GROUP, EXPORT, object::namespace(slice), name);
     let binding = items.iter().find(|it| it.key == export).and_then(|it| it.binding.as_ref());
-    let is_source = |cluster: &Value| {
-        object::name(slice).starts_with(&format!("imported-{}-", object::text(cluster, "/name")))
-    };
-    binding.is_some_and(|it| object::items(it, "/spec/clusters").iter().any(is_source))
+    // A binding that cannot be read proves no export, so the plan lists the risk.
+    let binding = binding.and_then(|it| read::<ResourceBinding>(it).ok()).unwrap_or_default();
+    let is_source = |name: &str| object::name(slice).starts_with(&format!("imported-{name}-"));
+    binding.spec.clusters.iter().any(|it| is_source(&it.name))
 }
 
 #[cfg(test)]

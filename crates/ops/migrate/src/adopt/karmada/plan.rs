@@ -10,7 +10,12 @@ use kogge_model::object;
 use serde_json::Value;
 
 use super::{clusters::Access, estate::Estate, imports, marks::KARMADA};
-use crate::adopt::{Request, cluster::Cluster, plan::Plan, requests::all};
+use crate::adopt::{
+    Request,
+    cluster::{Cluster, spec},
+    plan::Plan,
+    requests::all,
+};
 
 pub async fn new(karmada: &Client, request: &Request) -> Result<(Plan, Vec<Access>)> {
     let Estate { clusters, items, sent, notes } = Estate::read(karmada).await?;
@@ -18,7 +23,7 @@ pub async fn new(karmada: &Client, request: &Request) -> Result<(Plan, Vec<Acces
     let (clusters, access): (_, Vec<_>) = reached.into_iter().unzip();
     let mut plan = Plan::new(&KARMADA, clusters, items);
     plan.notes = notes;
-    check_clusters(&mut plan, &access);
+    check_clusters(&mut plan, &access)?;
     let rehearsal = plan.rehearse(request).await?;
     plan.observe(&rehearsal, &sent).await?;
     for (name, sent) in sent.iter().filter(|it| plan.steps.contains_key(it.0)) {
@@ -27,7 +32,7 @@ pub async fn new(karmada: &Client, request: &Request) -> Result<(Plan, Vec<Acces
     Ok((plan, access))
 }
 
-fn check_clusters(plan: &mut Plan, access: &[Access]) {
+fn check_clusters(plan: &mut Plan, access: &[Access]) -> Result<()> {
     for (Cluster { object, .. }, Access { name, missing_role, .. }) in
         plan.clusters.iter().zip(access)
     {
@@ -37,12 +42,13 @@ fn check_clusters(plan: &mut Plan, access: &[Access]) {
                      make its role read-only yourself"
             ));
         }
-        if object::items(object, "/spec/taints").iter().any(|it| it["effect"] == "NoExecute") {
+        if spec(object)?.taints.iter().any(|it| it.effect == "NoExecute") {
             plan.risks.insert(format!(
                 "{name} has a NoExecute taint; kogge moves workloads that do not tolerate it"
             ));
         }
     }
+    Ok(())
 }
 
 async fn reach_all(

@@ -1,4 +1,5 @@
 use kogge_agent::link::Mode;
+use kogge_api::fleet::SyncMode;
 use kogge_hub::Rehearsal;
 use serde_json::{Value, json};
 
@@ -144,14 +145,13 @@ fn tokens_for_clusters_are_not_copied() {
 fn lockout_in_pull_mode_needs_the_role_of_the_agent() {
     let (push, agent) = ("karmada-controller-manager:karmada-eu", "karmada-agent");
     for (mode, found, want) in [
-        ("Push", push, None),
-        ("Push", agent, Some(push)),
-        ("Pull", agent, None),
-        ("Pull", push, Some(agent)),
+        (SyncMode::Push, push, None),
+        (SyncMode::Push, agent, Some(push)),
+        (SyncMode::Pull, agent, None),
+        (SyncMode::Pull, push, Some(agent)),
     ] {
-        let cluster = json!({"metadata": {"name": "eu"}, "spec": {"syncMode": mode}});
         let roles = [json!({"metadata": {"name": found}})];
-        assert_eq!(missing_role(&cluster, &roles).as_deref(), want, "{mode}");
+        assert_eq!(missing_role("eu", mode, &roles).as_deref(), want, "{mode:?}");
     }
 }
 

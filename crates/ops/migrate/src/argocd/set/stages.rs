@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::kind::CLUSTER_ROLLOUT;
 use kogge_model::{Selector, labels_of};
 use serde_json::{Value, json};
 
@@ -115,7 +116,7 @@ fn cluster_label(template: &str) -> Option<String> {
 
 impl Rollout {
     pub fn object(&self, selectors: &[Value]) -> Value {
-        json!({"apiVersion": "kogge.dev/v1alpha1", "kind": "ClusterStagedRollout",
+        json!({"apiVersion": CLUSTER_ROLLOUT.api_version(), "kind": CLUSTER_ROLLOUT.name,
             "metadata": {"name": self.name},
             "spec": {"resourceSelectors": selectors, "stages": self.stages}})
     }

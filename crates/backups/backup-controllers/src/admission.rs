@@ -40,10 +40,10 @@ pub fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {
     }
     let faults = Faults::of(kind, &request.object);
     if !faults.invalid.is_empty() {
-        let cause = |it: kogge_backup::FieldError| Cause {
+        let cause = |fault: kogge_backup::FieldError| Cause {
             reason: "FieldValueInvalid",
-            message: format!("Invalid value: {}", it.reason),
-            field: it.field,
+            message: format!("Invalid value: {}", fault.reason),
+            field: fault.field,
         };
         let causes = faults.invalid.into_iter().map(cause).collect();
         return Err(Failure::invalid(GROUP, kind, object::name(&request.object), causes));

@@ -21,9 +21,9 @@ impl Faults {
         let found = match kind {
             BACKUP => Backup::from_value(object).map(|it| both(it.validate(), it.unsupported())),
             RESTORE => Restore::from_value(object).map(|it| both(it.validate(), it.unsupported())),
-            SCHEDULE => Schedule::from_value(object).map(|it| {
-                let cron = cron(&it).err();
-                both(it.validate().into_iter().chain(cron).collect(), it.unsupported())
+            SCHEDULE => Schedule::from_value(object).map(|schedule| {
+                let cron = cron(&schedule).err();
+                both(schedule.validate().into_iter().chain(cron).collect(), schedule.unsupported())
             }),
             LOCATION => {
                 Location::from_value(object).map(|it| both(it.validate(), it.unsupported()))

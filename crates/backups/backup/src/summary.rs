@@ -112,10 +112,10 @@ impl BackupSummary {
 pub fn newest_first(mut backups: Vec<Backup>) -> Vec<Backup> {
     let starts: BTreeMap<_, _> =
         backups.iter().map(|it| (it.name().to_owned(), it.started())).collect();
-    backups.sort_by_cached_key(|it| {
-        let whole = it.whole();
-        let start = starts.get(whole).copied().unwrap_or(it.started());
-        (Reverse(start), whole.to_owned(), it.name().to_owned())
+    backups.sort_by_cached_key(|backup| {
+        let whole = backup.whole();
+        let start = starts.get(whole).copied().unwrap_or(backup.started());
+        (Reverse(start), whole.to_owned(), backup.name().to_owned())
     });
     backups
 }
@@ -192,9 +192,9 @@ impl Protection {
         let good = || own().filter(|it| it.good);
         let last_good = good().next().cloned();
         // The user of a command has seen its error about an empty backup.
-        let is_harmless = |it: &BackupSummary| {
-            let is_empty = it.phase == BackupPhase::Completed && !it.good;
-            is_empty && it.schedule.is_none() && last_good.is_some()
+        let is_harmless = |backup: &BackupSummary| {
+            let is_empty = backup.phase == BackupPhase::Completed && !backup.good;
+            is_empty && backup.schedule.is_none() && last_good.is_some()
         };
         let last_failed = own().find(|it| !is_harmless(it)).filter(|it| !it.good).cloned();
         let state = match &last_good {

@@ -81,8 +81,8 @@ impl File {
 pub(crate) fn belongs_to(file: &str, owner: &str) -> bool {
     // In a directory, a file has one of these forms until it is whole.
     let (is_temporary, file) = (file.starts_with(".tmp"), file.trim_end_matches(".part"));
-    let is_named = |it: &str| {
-        let rest = it.strip_prefix(owner).unwrap_or_default().trim_end_matches(AGE);
+    let is_named = |file: &str| {
+        let rest = file.strip_prefix(owner).unwrap_or_default().trim_end_matches(AGE);
         let is_report = ["-logs.gz", "-results.gz", "-kogge-identity.gz"].contains(&rest);
         rest == ".tar.gz" || is_report || (rest.starts_with('-') && rest.ends_with(".json.gz"))
     };

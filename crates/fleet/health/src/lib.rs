@@ -189,9 +189,9 @@ impl Shipped {
         // These rules fail only on a missing field.
         let incomplete = |_| Health::new(State::InProgress, "its controller has not reported yet");
         let found = try_evaluate(checks, live).unwrap_or_else(incomplete);
-        let holds = |it: &&Pending| {
-            let compile = || Checks::compile(&it.when, None, None).expect(TESTED);
-            matches!(it.checks.get_or_init(compile).assess(live), Ok(Outcome::Current))
+        let holds = |pending: &&Pending| {
+            let compile = || Checks::compile(&pending.when, None, None).expect(TESTED);
+            matches!(pending.checks.get_or_init(compile).assess(live), Ok(Outcome::Current))
         };
         let pending =
             self.pending.as_ref().filter(|it| found.state == State::InProgress && holds(it));

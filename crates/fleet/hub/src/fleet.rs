@@ -50,9 +50,9 @@ impl Fleet for HubState {
     }
 
     fn with_policies(&self, objects: &[&Value]) -> Box<dyn Fleet> {
-        let is_policy = |it: &&Value| {
-            object::group(it) == policies::GROUP
-                && object::text(it, "kind").ends_with("PropagationPolicy")
+        let is_policy = |object: &&Value| {
+            object::group(object) == policies::GROUP
+                && object::text(object, "kind").ends_with("PropagationPolicy")
         };
         let new = objects.iter().copied().filter(is_policy).filter_map(policies::policy);
         let policies = new.fold(self.policies.clone(), |all, it| all.with(&it));

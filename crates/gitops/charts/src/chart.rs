@@ -93,10 +93,10 @@ impl Chart {
         let mut lists = ["Chart.lock", "requirements.lock", "requirements.yaml"].into_iter();
         let list = lists.find_map(|it| document(&self.files, it).transpose()).transpose()?;
         let all = list.as_ref().unwrap_or(&self.metadata)["dependencies"].as_array();
-        let all = all.into_iter().flatten().map(|it| Dependency {
-            name: text(&it["name"]),
-            version: text(&it["version"]),
-            repository: text(&it["repository"]),
+        let all = all.into_iter().flatten().map(|entry| Dependency {
+            name: text(&entry["name"]),
+            version: text(&entry["version"]),
+            repository: text(&entry["repository"]),
         });
         let present = self.subcharts()?;
         Ok(all.filter(|it| !present.contains(&it.name)).collect())

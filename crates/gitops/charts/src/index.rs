@@ -46,7 +46,7 @@ struct Reader {
 /// the index is not valid.
 pub(crate) fn condense(index: impl BufRead, to: &mut impl Write) -> io::Result<Result<(), String>> {
     let (mut reader, mut failure, pending) = (Reader::default(), None, Cell::new(0));
-    let pieces = characters(index).map_while(|it| it.map_err(|it| failure = Some(it)).ok());
+    let pieces = characters(index).map_while(|read| read.map_err(|it| failure = Some(it)).ok());
     let pieces = pieces.take_while(|it| pending.replace(pending.get() + it.len()) <= MAX_VALUE);
     for event in Parser::new_from_iter(pieces.flatten()) {
         if pending.replace(0) > MAX_VALUE {

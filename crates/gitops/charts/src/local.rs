@@ -67,11 +67,11 @@ impl Source<'_> {
     /// `repositories` has those of earlier dependencies, so that each index is fetched once.
     fn dependency(
         &self,
-        it: &Dependency,
+        declared: &Dependency,
         parent: &str,
         repositories: &mut BTreeMap<String, Repository>,
     ) -> Result<Chart> {
-        let Dependency { name, version, repository } = it;
+        let Dependency { name, version, repository } = declared;
         if let Some(path) = repository.strip_prefix("file://") {
             return self.local_dependency(&format!("{parent}/{path}"), version);
         } else if repository.is_empty() {

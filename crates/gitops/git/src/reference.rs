@@ -190,9 +190,12 @@ impl Wanted {
 /// All tags with the highest version in the range. Versions that differ only in build metadata are
 /// equal.
 fn highest<'a>(range: &Range, references: &'a [RemoteReference]) -> Vec<Choice<'a>> {
-    let version = |it: &'a RemoteReference| {
-        let tag = it.name.strip_prefix("refs/tags/")?;
-        Some((version_of(tag).filter(|version| range.matches(version))?, (it, tag.to_owned())))
+    let version = |reference: &'a RemoteReference| {
+        let tag = reference.name.strip_prefix("refs/tags/")?;
+        Some((
+            version_of(tag).filter(|version| range.matches(version))?,
+            (reference, tag.to_owned()),
+        ))
     };
     let all: Vec<_> = references.iter().filter_map(version).collect();
     let best = all.iter().map(|(it, _)| it).max_by(|a, b| a.cmp_precedence(b)).cloned();

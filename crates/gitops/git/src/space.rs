@@ -60,8 +60,8 @@ pub fn on_disk(length: u64) -> u64 {
 
 /// The space of all files below a directory.
 pub fn space_of(directory: &Path) -> u64 {
-    let space = |it: fs::DirEntry| match it.metadata() {
-        Ok(found) if found.is_dir() => space_of(&it.path()),
+    let space = |entry: fs::DirEntry| match entry.metadata() {
+        Ok(found) if found.is_dir() => space_of(&entry.path()),
         found => found.map_or(0, |it| on_disk(it.len())),
     };
     fs::read_dir(directory).into_iter().flatten().flatten().map(space).sum()

@@ -106,7 +106,8 @@ impl Store {
     /// The number of revisions that took room: fetched packs and written trees.
     pub fn revisions(&self) -> usize {
         let entries = |it: &str| fs::read_dir(self.path.join(it)).into_iter().flatten().flatten();
-        let is_pack = |it: &fs::DirEntry| it.path().extension().is_some_and(|it| it == "pack");
+        let is_pack =
+            |entry: &fs::DirEntry| entry.path().extension().is_some_and(|it| it == "pack");
         entries("objects/pack").filter(is_pack).count() + entries(WRITTEN).count()
     }
 

@@ -61,11 +61,15 @@ pub(crate) fn fetch(
     Ok(entries)
 }
 
-fn fetch_one(repository: &Repository, it: &Submodule, home: &Remote) -> Result<Tree, Source> {
-    let remote = remote_of(&it.url, home)?;
-    let cache = repository.submodule(&it.url)?;
-    let commit = it.commit.to_string();
-    let (pinned, branch) = (Some(commit.clone()), it.branch.clone());
+fn fetch_one(
+    repository: &Repository,
+    submodule: &Submodule,
+    home: &Remote,
+) -> Result<Tree, Source> {
+    let remote = remote_of(&submodule.url, home)?;
+    let cache = repository.submodule(&submodule.url)?;
+    let commit = submodule.commit.to_string();
+    let (pinned, branch) = (Some(commit.clone()), submodule.branch.clone());
     cache.fetch(&remote, &Reference { commit: pinned, branch, ..Reference::default() })?;
     Ok(cache.tree(&commit, "")?)
 }

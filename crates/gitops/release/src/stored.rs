@@ -114,8 +114,8 @@ fn content(secret: &Value) -> Option<Value> {
 }
 
 /// `None` for the empty text and the year 1, which Go writes for a time that is not set.
-fn time(it: &Value, pointer: &str) -> Option<Timestamp> {
-    text(it, pointer).parse().ok().filter(|it| Timestamp::UNIX_EPOCH < *it)
+fn time(object: &Value, pointer: &str) -> Option<Timestamp> {
+    text(object, pointer).parse().ok().filter(|it| Timestamp::UNIX_EPOCH < *it)
 }
 
 fn tests(release: &Value) -> BTreeMap<String, TestHook> {

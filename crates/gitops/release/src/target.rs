@@ -31,11 +31,11 @@ pub struct Target {
 
 impl Target {
     /// The release that the spec names.
-    pub fn wanted(it: &HelmRelease) -> Self {
+    pub fn wanted(release: &HelmRelease) -> Self {
         Self {
-            name: shorten(it.release_name()),
-            namespace: it.target_namespace().to_owned(),
-            storage: it.storage_namespace().to_owned(),
+            name: shorten(release.release_name()),
+            namespace: release.target_namespace().to_owned(),
+            storage: release.storage_namespace().to_owned(),
         }
     }
 
@@ -45,11 +45,11 @@ impl Target {
     }
 
     /// The release that the status names, or else the wanted one.
-    pub fn present(it: &HelmRelease) -> Self {
-        let storage = it.status.storage_namespace.clone();
-        let latest = it.status.history.first().filter(|_| !storage.is_empty());
+    pub fn present(release: &HelmRelease) -> Self {
+        let storage = release.status.storage_namespace.clone();
+        let latest = release.status.history.first().filter(|_| !storage.is_empty());
         latest.map_or_else(
-            || Self::wanted(it),
+            || Self::wanted(release),
             |it| Self { name: it.name.clone(), namespace: it.namespace.clone(), storage },
         )
     }
@@ -69,15 +69,18 @@ fn shorten(name: String) -> String {
     format!("{start}-{}", &hash["sha256:".len()..][..HASH_DIGITS])
 }
 
-pub fn origin_labels(it: &HelmRelease) -> BTreeMap<String, String> {
-    let meta = &it.metadata;
+pub fn origin_labels(release: &HelmRelease) -> BTreeMap<String, String> {
+    let meta = &release.metadata;
     let labels = [(HELM_RELEASE_NAME, &meta.name), (HELM_RELEASE_NAMESPACE, &meta.namespace)];
     labels.into_iter().map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
 
 /// The namespace and the name of the HelmRelease that made an object.
-pub fn origin(it: &Value) -> Option<(&str, &str)> {
-    Some((object::label(it, HELM_RELEASE_NAMESPACE)?, object::label(it, HELM_RELEASE_NAME)?))
+pub fn origin(object: &Value) -> Option<(&str, &str)> {
+    Some((
+        object::label(object, HELM_RELEASE_NAMESPACE)?,
+        object::label(object, HELM_RELEASE_NAME)?,
+    ))
 }
 
 #[cfg(test)]

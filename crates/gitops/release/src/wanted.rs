@@ -50,8 +50,8 @@ impl ChartVersion {
 }
 
 impl Wanted {
-    pub fn new(it: &HelmRelease, chart: ChartVersion, values: Map<String, Value>) -> Self {
-        let spec = &it.spec;
+    pub fn new(release: &HelmRelease, chart: ChartVersion, values: Map<String, Value>) -> Self {
+        let spec = &release.spec;
         let digest = |it: Value| kogge_fetch::digest(it.to_string().as_bytes());
         let post_renderers = Some(&spec.post_renderers).filter(|it| !it.is_empty());
         let common_metadata = spec.common_metadata.as_ref();

@@ -130,9 +130,10 @@ impl Recovery {
         now: Timestamp,
     ) -> io::Result<()> {
         let epoch = locks::lock(&self.epoch);
-        let is_behind = |it: &Position| {
-            let reached = if it.run == self.start.run { revision } else { self.start.revision };
-            (*epoch, reached) < (it.epoch, it.revision)
+        let is_behind = |position: &Position| {
+            let reached =
+                if position.run == self.start.run { revision } else { self.start.revision };
+            (*epoch, reached) < (position.epoch, position.revision)
         };
         let mut written = Ok(());
         if let Some(known) = known.filter(is_behind) {

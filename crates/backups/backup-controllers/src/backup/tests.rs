@@ -3,7 +3,7 @@ use kogge_model::well_known;
 use serde_json::{Value, json};
 
 use super::decide::{Observed, decide};
-use crate::fixtures::{at, backup, location, patches, summary, object};
+use crate::fixtures::{at, backup, location, object, patches, summary};
 
 fn seen(annotations: &Value) -> Observed {
     let new = object("all", &json!({"metadata": {"annotations": annotations}}));

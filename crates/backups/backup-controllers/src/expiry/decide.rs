@@ -61,9 +61,9 @@ fn answer(seen: &Observed, request: &Value) -> Vec<Effect> {
             vec![Effect::Delete(target.clone())]
         }
         "InProgress" => {
-            let obstacles = family.iter().filter_map(|it| {
-                let obstacle = seen.obstacles.get(it.name())?;
-                Some(format!("{}: {obstacle}; the hub keeps trying", it.name()))
+            let obstacles = family.iter().filter_map(|member| {
+                let obstacle = seen.obstacles.get(member.name())?;
+                Some(format!("{}: {obstacle}; the hub keeps trying", member.name()))
             });
             let errors: Vec<String> = obstacles.collect();
             if errors.is_empty() { Vec::new() } else { refuse(errors) }

@@ -3,7 +3,7 @@ use kogge_model::well_known;
 use serde_json::{Value, json};
 
 use super::decide::{Observed, decide};
-use crate::fixtures::{at, backup, location, summary, object};
+use crate::fixtures::{at, backup, location, object, summary};
 
 /// A fleet backup with one part, and a request to delete it.
 fn seen(request: &Value) -> Observed {

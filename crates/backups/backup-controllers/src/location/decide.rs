@@ -73,10 +73,10 @@ pub(super) fn needs_test_write(location: &Value) -> bool {
 
 /// Creates a Backup for each new backup, and deletes the Backups whose files are gone.
 pub(super) fn sync(location: &Target, listing: &Listing, hub_id: &str) -> Vec<Effect> {
-    let is_gone = |it: &&Backup| {
-        it.spec.storage_location == location.name
-            && it.status.phase.is_restorable()
-            && !listing.folders.contains(it.name())
+    let is_gone = |backup: &&Backup| {
+        backup.spec.storage_location == location.name
+            && backup.status.phase.is_restorable()
+            && !listing.folders.contains(backup.name())
     };
     let gone = listing.known.iter().filter(is_gone);
     let mut effects: Vec<Effect> =

@@ -3,7 +3,10 @@ use kogge_backup::names;
 use serde_json::{Value, json};
 
 use super::decide::{Listing, sync};
-use crate::{effects::{Effect, Target}, fixtures::{backup, summary, object}};
+use crate::{
+    effects::{Effect, Target},
+    fixtures::{backup, object, summary},
+};
 
 fn marker(name: &str, phase: &str, hub: Option<&str>) -> (String, Result<Value, String>) {
     let fields = json!({"metadata": {"namespace": "velero", "annotations": {names::FLEET_ID: hub}},

@@ -86,10 +86,10 @@ fn find_backup(seen: &Observed) -> Result<&Backup, String> {
     }
     let (label, cluster) =
         (names::label_value(schedule), seen.restore.annotation(well_known::CLUSTER_LABEL));
-    let is_suitable = |it: &&Backup| match cluster {
-        Some(_) if it.is_fleet() => false,
-        Some(cluster) if it.parent().is_some() => it.source().cluster() == Some(cluster),
-        _ => it.parent().is_none(),
+    let is_suitable = |backup: &&Backup| match cluster {
+        Some(_) if backup.is_fleet() => false,
+        Some(cluster) if backup.parent().is_some() => backup.source().cluster() == Some(cluster),
+        _ => backup.parent().is_none(),
     };
     let scheduled = seen.backups.iter().filter(|it| it.schedule() == Some(label.as_str()));
     let completed = scheduled.filter(|it| it.is_good());

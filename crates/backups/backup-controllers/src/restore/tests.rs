@@ -3,7 +3,7 @@ use kogge_model::well_known;
 use serde_json::{Value, json};
 
 use super::decide::{Observed, decide, recorded_target};
-use crate::fixtures::{at, backup, patches, summary, object};
+use crate::fixtures::{at, backup, object, patches, summary};
 
 fn scheduled(name: &str, phase: &str, start: &str, annotations: &Value) -> Backup {
     let mut backup = backup(name, phase, annotations);

@@ -3,7 +3,10 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::decide::{Observed, decide};
-use crate::{effects::Effect, fixtures::{at, merge, object}};
+use crate::{
+    effects::Effect,
+    fixtures::{at, merge, object},
+};
 
 /// A Schedule and its Backups, as the hub stores them.
 struct World {

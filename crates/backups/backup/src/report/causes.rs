@@ -127,9 +127,9 @@ fn size(value: &impl Serialize) -> usize {
 
 impl From<Vec<Cause>> for Causes {
     fn from(all: Vec<Cause>) -> Self {
-        let of_cause = |it: &Cause| {
-            let head = Cause { count: 0, examples: Vec::new(), ..it.clone() };
-            size(&head) + it.examples.iter().map(size).sum::<usize>()
+        let of_cause = |cause: &Cause| {
+            let head = Cause { count: 0, examples: Vec::new(), ..cause.clone() };
+            size(&head) + cause.examples.iter().map(size).sum::<usize>()
         };
         Self { bytes: all.iter().map(of_cause).sum(), all }
     }

@@ -32,11 +32,11 @@ pub fn conceal_message(message: &str, object: &Value) -> String {
     }
     // A value may contain another one.
     values.sort_by_key(|it| std::cmp::Reverse(it.len()));
-    values.iter().filter(|it| !it.is_empty()).fold(message.to_owned(), |message, it| {
-        if it.len() < SHORTEST {
-            message.replace(&format!("\"{it}\""), CONCEALED)
+    values.iter().filter(|it| !it.is_empty()).fold(message.to_owned(), |message, value| {
+        if value.len() < SHORTEST {
+            message.replace(&format!("\"{value}\""), CONCEALED)
         } else {
-            message.replace(it, CONCEALED)
+            message.replace(value, CONCEALED)
         }
     })
 }

@@ -106,12 +106,12 @@ fn find(value: &Value, name: &str, domain: &str, is_in_namespace: bool) -> Optio
         Value::Array(items) => items
             .iter()
             .find_map(|it| Some(format!("[]{}", find(it, name, domain, is_in_namespace)?))),
-        Value::Object(fields) => fields.iter().find_map(|(key, it)| {
+        Value::Object(fields) => fields.iter().find_map(|(key, field)| {
             if key == "managedFields" || key == LAST_APPLIED {
                 return None;
             }
             let is_in_namespace = is_in_namespace || key.to_lowercase().contains("namespace");
-            Some(format!(".{key}{}", find(it, name, domain, is_in_namespace)?))
+            Some(format!(".{key}{}", find(field, name, domain, is_in_namespace)?))
         }),
         _ => None,
     }

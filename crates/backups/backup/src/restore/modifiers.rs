@@ -102,8 +102,8 @@ impl Modifiers {
         if document.resource_modifier_rules.is_empty() {
             return Err(FieldError::new("resourceModifierRules", "needs at least one rule"));
         }
-        let rules = document.resource_modifier_rules.into_iter().enumerate().map(|(at, it)| {
-            Rule::new(it).map_err(|it| it.within(&format!("resourceModifierRules[{at}]")))
+        let rules = document.resource_modifier_rules.into_iter().enumerate().map(|(at, rule)| {
+            Rule::new(rule).map_err(|it| it.within(&format!("resourceModifierRules[{at}]")))
         });
         rules.collect::<Result<_, _>>().map(Self)
     }
@@ -145,9 +145,9 @@ impl Rule {
         }
         let name = conditions.resource_name_regex.as_deref().map(Regex::new).transpose();
         let labels = LabelFilter::new(conditions.label_selector.as_ref(), &[]);
-        let operations = patches.into_iter().map(|it| {
-            let verb = it.verb.to_lowercase();
-            json!({"op": verb, "path": it.path, "from": it.from, "value": typed(it.value)})
+        let operations = patches.into_iter().map(|patch| {
+            let verb = patch.verb.to_lowercase();
+            json!({"op": verb, "path": patch.path, "from": patch.from, "value": typed(patch.value)})
         });
         let merges = merge_patches.iter().map(|it| parse_map("mergePatches", &it.patch_data));
         Ok(Self {

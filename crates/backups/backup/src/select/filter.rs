@@ -108,12 +108,13 @@ impl LabelFilter {
     pub fn query(&self) -> Option<String> {
         let [selector] = self.0.as_slice() else { return None };
         let is_plain = |value: &str| kogge_model::names::label_value(value).is_ok();
-        let equalities = selector.0.iter().filter_map(|it| match it.values.as_slice() {
-            [value] if it.operator == kogge_model::Operator::In && is_plain(value) => {
-                Some(format!("{}={value}", it.key))
-            }
-            _ => None,
-        });
+        let equalities =
+            selector.0.iter().filter_map(|requirement| match requirement.values.as_slice() {
+                [value] if requirement.operator == kogge_model::Operator::In && is_plain(value) => {
+                    Some(format!("{}={value}", requirement.key))
+                }
+                _ => None,
+            });
         Some(equalities.collect::<Vec<_>>().join(",")).filter(|it| !it.is_empty())
     }
 }

@@ -84,18 +84,18 @@ impl BackupSelection {
         let lists = |it: &ApiResource| scope.lists(it, namespaces.selects_all());
         let saves_namespaces = known.iter().any(|it| it.id() == NAMESPACES && lists(it));
         let listed = known.iter().filter(|it| it.id() == NAMESPACES || lists(it));
-        let admitted = known.iter().filter(|it| match it.id().as_str() {
+        let admitted = known.iter().filter(|resource| match resource.id().as_str() {
             NAMESPACES => saves_namespaces,
-            id => NEEDED.contains(&id) && scope.admits(it),
+            id => NEEDED.contains(&id) && scope.admits(resource),
         });
         let mut warnings = scope.warnings();
         let unknown =
             spec.ordered_resources.keys().filter(|it| !known.iter().any(|r| r.has_name(it)));
         warnings.extend(unknown.map(|it| format!("the source has no resource {it:?} to order")));
         let labels = LabelFilter::new(spec.label_selector.as_ref(), &spec.or_label_selectors)?;
-        let decisions = known.iter().filter(|it| {
-            let is_complete = labels.selects_all() && lists(it);
-            *source == Source::Hub && DECISIONS.contains(&it.id().as_str()) && !is_complete
+        let decisions = known.iter().filter(|resource| {
+            let is_complete = labels.selects_all() && lists(resource);
+            *source == Source::Hub && DECISIONS.contains(&resource.id().as_str()) && !is_complete
         });
         Ok(Self {
             decisions: decisions.cloned().collect(),
@@ -186,9 +186,13 @@ impl BackupSelection {
     /// Whether to save a ClusterRoleBinding for a saved ServiceAccount, or the ResourceBinding of
     /// a saved template. Without that, a restore could give the template to a broader policy.
     pub fn select_binding(&mut self, resource: &str, binding: &Value) -> bool {
-        let is_saved = |it: &Value| {
-            let at = ObjectRef::new(SERVICE_ACCOUNTS, text(&it["namespace"]), text(&it["name"]));
-            it["kind"] == "ServiceAccount" && self.saved.contains(&at)
+        let is_saved = |subject: &Value| {
+            let at = ObjectRef::new(
+                SERVICE_ACCOUNTS,
+                text(&subject["namespace"]),
+                text(&subject["name"]),
+            );
+            subject["kind"] == "ServiceAccount" && self.saved.contains(&at)
         };
         let has_template = self.templates.contains_key(text(&binding["spec"]["resource"]["uid"]));
         (has_template || items(&binding["subjects"]).iter().any(is_saved))
@@ -246,10 +250,10 @@ impl BackupSelection {
         if self.used.insert(resource.to_owned()) && resource.matches('.').count() >= 2 {
             needed.push(ObjectRef::new(DEFINITIONS, "", resource));
         }
-        needed.retain(|it| {
-            self.admitted.contains_key(&it.resource)
-                && !self.saved.contains(it)
-                && !self.lists_all_of(&it.resource)
+        needed.retain(|reference| {
+            self.admitted.contains_key(&reference.resource)
+                && !self.saved.contains(reference)
+                && !self.lists_all_of(&reference.resource)
         });
         self.needed.extend(needed);
     }
@@ -272,17 +276,21 @@ fn is_excluded(object: &Value) -> bool {
 /// Removes the resources that are never saved, and sorts the others as Velero does.
 fn collection_order(mut resources: Vec<ApiResource>, source: &Source) -> Vec<ApiResource> {
     let ids: BTreeSet<String> = resources.iter().map(ApiResource::id).collect();
-    resources.retain(|it| {
-        let id = it.id();
+    resources.retain(|resource| {
+        let id = resource.id();
         let is_twin = COHABITING.iter().any(|(twin, main)| *twin == id && ids.contains(*main));
-        let is_computed = it.group == "metrics.k8s.io" || (*source == Source::Hub && id == WORKS);
+        let is_computed =
+            resource.group == "metrics.k8s.io" || (*source == Source::Hub && id == WORKS);
         let is_snapshot = *source != Source::Hub && SNAPSHOTS.contains(&id.as_str());
         !(is_twin || is_computed || is_snapshot)
     });
     let first = [NAMESPACES, PODS, CLAIMS, VOLUMES];
-    resources.sort_by_cached_key(|it| {
-        let id = it.id();
-        (first.iter().position(|name| *name == id).unwrap_or(first.len()), !it.group.is_empty())
+    resources.sort_by_cached_key(|resource| {
+        let id = resource.id();
+        (
+            first.iter().position(|name| *name == id).unwrap_or(first.len()),
+            !resource.group.is_empty(),
+        )
     });
     resources
 }

@@ -113,9 +113,9 @@ impl Plain {
             self.check()?;
             self.decryptor.take().map_or(Ok(()), |it| it.finish(&mut plain))
         };
-        decrypted.map_err(|it| match it {
-            Unreadable::NoKeyFits => Error::needs_key(&self.name, it),
-            Unreadable::Header | Unreadable::Changed => Error::damaged(&self.name, it),
+        decrypted.map_err(|cause| match cause {
+            Unreadable::NoKeyFits => Error::needs_key(&self.name, cause),
+            Unreadable::Header | Unreadable::Changed => Error::damaged(&self.name, cause),
         })?;
         let has_more = chunk.is_some() || !plain.is_empty();
         self.buffer = Cursor::new(plain);
@@ -148,10 +148,10 @@ impl Read for Plain {
 
 /// Recovers an error of this crate that passed through gzip or tar. Their own errors are damage.
 pub(super) fn explain(file: &str, error: io::Error) -> Error {
-    error.downcast().unwrap_or_else(|it: io::Error| match it.kind() {
+    error.downcast().unwrap_or_else(|cause: io::Error| match cause.kind() {
         io::ErrorKind::UnexpectedEof => Error::damaged(file, "it is truncated"),
         // The messages of tar quote bytes that it took for a header. They may be part of a Secret.
         io::ErrorKind::Other => Error::damaged(file, "it is truncated, or is not a tar archive"),
-        _ => Error::damaged(file, it),
+        _ => Error::damaged(file, cause),
     })
 }

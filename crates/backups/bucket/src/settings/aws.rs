@@ -113,10 +113,10 @@ impl Bucket<'_> {
 
 /// The URL of a bucket. Its name is part of the host if it can be, as in AWS's SDK.
 fn url(name: &str, server: &str, in_path: bool) -> Option<String> {
-    let mut url = Url::parse(server).ok().filter(|it| {
-        matches!(it.scheme(), "http" | "https")
-            && !it.authority().contains('@')
-            && it.query().or(it.fragment()).is_none()
+    let mut url = Url::parse(server).ok().filter(|parsed| {
+        matches!(parsed.scheme(), "http" | "https")
+            && !parsed.authority().contains('@')
+            && parsed.query().or(parsed.fragment()).is_none()
     })?;
     let is_label = !name.contains(|it: char| it.is_ascii_uppercase() || "._".contains(it));
     match url.domain().filter(|_| is_label && !in_path).map(|it| format!("{name}.{it}")) {

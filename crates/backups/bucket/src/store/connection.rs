@@ -64,8 +64,9 @@ impl Connection {
     fn build(&self, region: &str) -> Result<Clients> {
         let builder =
             self.builder.clone().with_region(region).with_endpoint((self.locate)(region)?);
-        let build =
-            |it: AmazonS3Builder| it.build().map_err(|it| Error::invalid("the location", it));
+        let build = |builder: AmazonS3Builder| {
+            builder.build().map_err(|it| Error::invalid("the location", it))
+        };
         let with_checksums = build(builder.clone().with_checksum_algorithm(Checksum::SHA256))?;
         Ok(Clients { configured: build(builder)?, with_checksums })
     }

@@ -41,9 +41,9 @@ impl Discovery {
         let mut found = Self::default();
         for root in ["/api", "/apis"] {
             let call = Call { accept: FORMATS, ..Call::new(Method::GET, root, None) };
-            let document = parse(api.send(call).await?).map_err(|it| match it {
-                it if it.is_denied() => Error::Denied { reason: it.message },
-                it => Error::Discovery { reason: it.message },
+            let document = parse(api.send(call).await?).map_err(|refusal| match refusal {
+                refusal if refusal.is_denied() => Error::Denied { reason: refusal.message },
+                refusal => Error::Discovery { reason: refusal.message },
             })?;
             if document["kind"] == "APIGroupDiscoveryList" {
                 found.add_aggregated(&document);
@@ -121,8 +121,8 @@ impl Discovery {
     }
 }
 
-pub fn resource(it: &ApiResource) -> Resource {
-    Resource::new(&it.group, &it.version, &it.kind, &it.plural, it.namespaced)
+pub fn resource(listed: &ApiResource) -> Resource {
+    Resource::new(&listed.group, &listed.version, &listed.kind, &listed.plural, listed.namespaced)
 }
 
 fn has_verbs(row: &Value) -> bool {

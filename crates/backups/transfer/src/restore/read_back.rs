@@ -127,7 +127,7 @@ impl ReadBack<'_> {
                 return Ok(Some((loaded, Ok(None))));
             };
             let live = api.find(&path(resource, &at.namespace, Some(&at.name))).await?;
-            Ok::<_, Error>(Some((loaded, live.map(|it| it.filter(|it| !is_deleting(it))))))
+            Ok::<_, Error>(Some((loaded, live.map(|found| found.filter(|it| !is_deleting(it))))))
         };
         let mut pairs = stream::iter(positions).map(read).buffered(api.limits.concurrency);
         while let Some(pair) = pairs.next().await {

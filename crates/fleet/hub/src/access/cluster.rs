@@ -115,30 +115,31 @@ impl ClusterApi {
     }
 
     pub(super) fn set_facts(&self, facts: Facts) {
-        self.state.send_if_modified(|it| {
-            let has_changed = it.facts.outage != facts.outage;
-            it.facts = facts;
-            it.end_handover_if_served();
+        self.state.send_if_modified(|state| {
+            let has_changed = state.facts.outage != facts.outage;
+            state.facts = facts;
+            state.end_handover_if_served();
             has_changed
         });
     }
 
     /// Ends all requests and the connection, since the Cluster is deleted.
     pub(super) fn close(&self) {
-        self.state.send_modify(|it| {
-            it.facts.outage = Some("it has left the fleet".to_owned());
-            (it.client, it.generation, it.handover_since) = (None, it.generation + 1, None);
+        self.state.send_modify(|state| {
+            state.facts.outage = Some("it has left the fleet".to_owned());
+            (state.client, state.generation, state.handover_since) =
+                (None, state.generation + 1, None);
         });
     }
 
     /// Sends later requests with `client`, which has the agent's credentials.
     pub fn connect(&self, client: Client) -> Connection {
         let mut generation = 0;
-        self.state.send_modify(|it| {
-            generation = it.generation + 1;
-            (it.client, it.generation) = (Some(client), generation);
-            it.is_leaving = false;
-            it.end_handover_if_served();
+        self.state.send_modify(|state| {
+            generation = state.generation + 1;
+            (state.client, state.generation) = (Some(client), generation);
+            state.is_leaving = false;
+            state.end_handover_if_served();
         });
         Connection { state: self.state.clone(), generation }
     }
@@ -146,8 +147,8 @@ impl ClusterApi {
     /// Keeps new requests for the next agent, since the present one ends. A request that still
     /// fails gets `Retry-After`.
     pub fn begin_handover(&self) {
-        self.state.send_if_modified(|it| {
-            (it.handover_since, it.is_leaving) = (Some(Instant::now()), true);
+        self.state.send_if_modified(|state| {
+            (state.handover_since, state.is_leaving) = (Some(Instant::now()), true);
             false
         });
     }
@@ -260,9 +261,9 @@ impl ClusterApi {
             why = self.interruption(None) => Err(self.unavailable(&why)),
             response = sent => response,
         };
-        let response = response.map_err(|it| Failure {
-            retry_after_seconds: it.retry_after_seconds.filter(|_| may_repeat || !is_sent),
-            ..it
+        let response = response.map_err(|failure| Failure {
+            retry_after_seconds: failure.retry_after_seconds.filter(|_| may_repeat || !is_sent),
+            ..failure
         })?;
         // A caller would take status 401 for a refusal of its own credentials.
         if response.status() == StatusCode::UNAUTHORIZED {

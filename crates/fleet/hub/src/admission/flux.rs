@@ -73,8 +73,8 @@ pub(super) fn advise_source(request: &AdmissionRequest) -> Option<String> {
 /// Warns about selectors of kinds that the hub runs itself.
 pub(super) fn advise_policy(spec: &PolicySpec, cache: &Cache) -> Vec<String> {
     let selectors = spec.resource_selectors.iter().enumerate();
-    let warnings = selectors.filter_map(|(index, it)| {
-        let (group, kind) = (it.api_version.split_once('/')?.0, &it.kind);
+    let warnings = selectors.filter_map(|(index, selector)| {
+        let (group, kind) = (selector.api_version.split_once('/')?.0, &selector.kind);
         let definition = kinds::definition_of(group, kind)?;
         let key = ObjectKey::new(group, kind, "any", "any");
         (bindings::may_be_template(&key) && !templates::is_template(cache, &key)).then(|| {

@@ -120,8 +120,8 @@ fn new_faults(object: &Value, spec: &PolicySpec, old: &Value) -> Vec<Cause> {
     faults
 }
 
-pub(super) fn cause(it: Finding) -> Cause {
-    Cause { reason: "FieldValueInvalid", message: it.message, field: it.field }
+pub(super) fn cause(finding: Finding) -> Cause {
+    Cause { reason: "FieldValueInvalid", message: finding.message, field: finding.field }
 }
 
 /// Checks that `minGroups` is not above `maxGroups`. 0 means no limit.
@@ -129,9 +129,9 @@ pub(super) fn crossed_groups(spec: &Value) -> Vec<Cause> {
     let all = spec["placement"]["spreadConstraints"].as_array();
     let all = all.into_iter().flatten().enumerate();
     all.filter(|(_, it)| it["maxGroups"] != 0)
-        .filter_map(|(index, it)| {
+        .filter_map(|(index, constraint)| {
             let path = format!("spec.placement.spreadConstraints[{index}]");
-            crossed(it, &path, ("minGroups", "maxGroups"))
+            crossed(constraint, &path, ("minGroups", "maxGroups"))
         })
         .collect()
 }
@@ -163,11 +163,11 @@ fn foreign_namespaces(spec: &PolicySpec, own: Option<&str>) -> Vec<String> {
     let selectors = spec.resource_selectors.iter().enumerate();
     let foreign = selectors.filter(|(_, it)| !it.namespace.is_empty() && it.namespace != own);
     foreign
-        .map(|(i, it)| {
+        .map(|(i, selector)| {
             format!(
                 "spec.resourceSelectors[{i}].namespace: a PropagationPolicy in {own} selects \
                  nothing in {}; use a ClusterPropagationPolicy",
-                it.namespace
+                selector.namespace
             )
         })
         .collect()

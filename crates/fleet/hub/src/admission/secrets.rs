@@ -76,9 +76,9 @@ fn of_cluster(object: &Value) -> Vec<Use> {
 
 fn of_federation(object: &Value) -> Vec<Use> {
     let federation = serde_json::from_value::<Federation>(object.clone()).unwrap_or_default();
-    let uses = federation.members.iter().filter_map(|it| {
-        let secret = it.secret_ref.as_ref()?;
-        Some(Use::new(secret, &it.url, it.insecure_skip_tls_verification))
+    let uses = federation.members.iter().filter_map(|member| {
+        let secret = member.secret_ref.as_ref()?;
+        Some(Use::new(secret, &member.url, member.insecure_skip_tls_verification))
     });
     uses.collect()
 }

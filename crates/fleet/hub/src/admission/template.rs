@@ -84,10 +84,10 @@ pub(super) fn ignored_field_faults(request: &AdmissionRequest) -> Vec<Cause> {
         steered::annotated(&request.object).filter(|it| !it.starts_with('/')).filter(is_new);
     let field = format!("metadata.annotations[{}]", steered::ANNOTATION);
     faults
-        .map(|it| {
+        .map(|fault| {
             super::import::invalid(
                 &field,
-                &it.into(),
+                &fault.into(),
                 "must be a JSON pointer, such as /spec/replicas",
             )
         })

@@ -68,9 +68,9 @@ impl ClusterConnectors {
 
     /// Replaces the relay candidates by the living members of the hub's view.
     pub fn update_candidates(&self, view: &View) {
-        let is_candidate = |it: &&kogge_gossip::MemberView| {
-            let linked = it.dialable || it.silent_for.is_some();
-            it.state == State::Alive && linked && !is_hub(it.name.as_str())
+        let is_candidate = |member: &&kogge_gossip::MemberView| {
+            let linked = member.dialable || member.silent_for.is_some();
+            member.state == State::Alive && linked && !is_hub(member.name.as_str())
         };
         let names: Vec<Name> =
             view.members.iter().filter(is_candidate).map(|it| it.name.clone()).collect();
@@ -141,9 +141,9 @@ impl ClusterConnectors {
 
     /// The state of each cluster of [`ClusterConnectors::watch_agent`].
     pub fn probed(&self) -> BTreeMap<String, ProbedCluster> {
-        let probed = |it: &WatchedAgent| ProbedCluster {
-            api: it.probe.as_ref().map_or(ApiState::Unknown, |(probe, _)| probe.state()),
-            takeover_seconds: it.takeover_seconds,
+        let probed = |agent: &WatchedAgent| ProbedCluster {
+            api: agent.probe.as_ref().map_or(ApiState::Unknown, |(probe, _)| probe.state()),
+            takeover_seconds: agent.takeover_seconds,
         };
         locks::lock(&self.agents).iter().map(|(name, it)| (name.clone(), probed(it))).collect()
     }

@@ -41,9 +41,9 @@ impl Witnesses {
     /// Returns the next member to try while the cluster is healthy. `start` differs between
     /// clusters.
     pub fn next(&self, names: &[Name], start: usize, now: Instant) -> Option<Name> {
-        let is_recent = |it: &&Instant| {
-            let pause = it.duration_since(self.first_try.unwrap_or(now));
-            now.duration_since(**it) < pause.clamp(FIRST_RETRY, RETRY)
+        let is_recent = |time: &&Instant| {
+            let pause = time.duration_since(self.first_try.unwrap_or(now));
+            now.duration_since(**time) < pause.clamp(FIRST_RETRY, RETRY)
         };
         let known = names.iter().filter(|it| self.reached.contains(*it)).count();
         if WITNESSES <= known || BURST <= self.tried.values().filter(is_recent).count() {

@@ -43,13 +43,13 @@ impl Confirmations {
     }
 }
 
-fn confirm(voted: Option<PeerHealth>, it: ProbedCluster, now: Timestamp) -> Option<PeerHealth> {
-    let takeover = SignedDuration::from_secs(it.takeover_seconds.into());
-    match (&voted, it.api) {
+fn confirm(voted: Option<PeerHealth>, probed: ProbedCluster, now: Timestamp) -> Option<PeerHealth> {
+    let takeover = SignedDuration::from_secs(probed.takeover_seconds.into());
+    match (&voted, probed.api) {
         (Some(PeerHealth::Alive { .. }), _) => voted,
         (_, ApiState::Answers(members)) => Some(PeerHealth::ApiAnswers {
             seen_by: members.iter().map(ToString::to_string).collect(),
-            takeover_seconds: it.takeover_seconds,
+            takeover_seconds: probed.takeover_seconds,
         }),
         (_, ApiState::Pending) => None,
         (Some(PeerHealth::Dead { since, .. }), ApiState::Unknown)

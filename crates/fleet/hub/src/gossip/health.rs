@@ -50,9 +50,10 @@ impl HealthTracker {
         let living: BTreeSet<&Name> =
             view.members.iter().filter(is_living).map(|it| &it.name).collect();
         // A dialled cluster may have an old record from a time when it gossiped.
-        let gossips = |it: &&MemberView| {
-            let is_active = matches!(it.state, State::Alive | State::Suspect);
-            !is_hub(it.name.as_str()) && (is_active || !dialled.contains_key(it.name.as_str()))
+        let gossips = |member: &&MemberView| {
+            let is_active = matches!(member.state, State::Alive | State::Suspect);
+            !is_hub(member.name.as_str())
+                && (is_active || !dialled.contains_key(member.name.as_str()))
         };
         let mut all = BTreeMap::new();
         for member in view.members.iter().filter(gossips) {

@@ -8,8 +8,8 @@ pub(crate) fn rows() -> Vec<KindRow> {
     kogge_api::rows().into_iter().map(row).chain(resource_metrics::rows()).collect()
 }
 
-fn row(it: kogge_api::Row) -> KindRow {
-    let columns = it.columns.iter().map(|column| Column {
+fn row(kind: kogge_api::Row) -> KindRow {
+    let columns = kind.columns.iter().map(|column| Column {
         name: column.name.to_owned(),
         column_type: column.kind.as_str().to_owned(),
         priority: column.priority,
@@ -17,26 +17,26 @@ fn row(it: kogge_api::Row) -> KindRow {
         ..Column::default()
     });
     let version = VersionRow {
-        name: it.version.to_owned(),
+        name: kind.version.to_owned(),
         storage: true,
         columns: columns.collect(),
-        status: it.has_status,
-        on_definition: on_definition(it.group, it.kind),
-        schema: it.schema,
+        status: kind.has_status,
+        on_definition: on_definition(kind.group, kind.kind),
+        schema: kind.schema,
         ..VersionRow::default()
     };
     let older =
         |name: &&str| VersionRow { name: (*name).to_owned(), storage: false, ..version.clone() };
-    let older: Vec<VersionRow> = older_versions(it.group).iter().map(older).collect();
+    let older: Vec<VersionRow> = older_versions(kind.group).iter().map(older).collect();
     let owned = |names: &[&str]| names.iter().map(|it| (*it).to_owned()).collect();
     KindRow {
-        group: it.group.to_owned(),
-        kind: it.kind.to_owned(),
-        plural: it.plural.to_owned(),
-        singular: it.singular.to_owned(),
-        short_names: owned(it.short_names),
-        categories: owned(it.categories),
-        scope: if it.namespaced { Scope::Namespaced } else { Scope::Cluster },
+        group: kind.group.to_owned(),
+        kind: kind.kind.to_owned(),
+        plural: kind.plural.to_owned(),
+        singular: kind.singular.to_owned(),
+        short_names: owned(kind.short_names),
+        categories: owned(kind.categories),
+        scope: if kind.namespaced { Scope::Namespaced } else { Scope::Cluster },
         versions: [vec![version], older].concat(),
     }
 }

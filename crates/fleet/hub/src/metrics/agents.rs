@@ -20,8 +20,8 @@ pub(super) fn collect(sources: &Sources, out: &mut DescriptorEncoder) -> fmt::Re
     let mut reported = sources.reports.samples();
     reported.retain(|name, _| is_member(name));
     let now = (sources.hub.now)();
-    let times = reported.iter().map(|(name, it)| {
-        let at = now.checked_sub(it.at.elapsed()).unwrap_or(now);
+    let times = reported.iter().map(|(name, sample)| {
+        let at = now.checked_sub(sample.at.elapsed()).unwrap_or(now);
         ([("cluster", name.as_str())], at.as_second())
     });
     let help = "The time at which the hub received the agent's last sample.";

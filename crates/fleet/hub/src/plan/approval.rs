@@ -30,8 +30,11 @@ use crate::{
 };
 
 /// Returns the first object of an approval, if the caller may read all of them.
-pub(super) fn subject<'a>(reader: &Reader, it: &'a Approval) -> Result<&'a ObjectKey, PlanError> {
-    for key in &it.objects {
+pub(super) fn subject<'a>(
+    reader: &Reader,
+    approval: &'a Approval,
+) -> Result<&'a ObjectKey, PlanError> {
+    for key in &approval.objects {
         if !reader.may("get", key) {
             return Err(PlanError::Forbidden(format!("you may not get {key}")));
         }
@@ -39,14 +42,14 @@ pub(super) fn subject<'a>(reader: &Reader, it: &'a Approval) -> Result<&'a Objec
             return Err(PlanError::Invalid(format!("{key} does not exist")));
         }
     }
-    let first = it.objects.first().filter(|first| {
+    let first = approval.objects.first().filter(|first| {
         let kind = first.kind.as_str();
         let is_known = is_cluster(first)
             || is_rollout(&first.group, kind)
             || matches!(kind, "Federation" | "Kustomization");
         is_known
-            && it.annotation.starts_with("kogge.dev/")
-            && it.objects.iter().all(|it| it.kind == kind)
+            && approval.annotation.starts_with("kogge.dev/")
+            && approval.objects.iter().all(|it| it.kind == kind)
     });
     first.ok_or_else(|| PlanError::Invalid("the request is not an approval".to_owned()))
 }

@@ -62,16 +62,16 @@ fn take_left(
     before: &ClusterSnapshot,
     changes: &mut Vec<Change>,
 ) -> Vec<Remark> {
-    let is_left = |it: &mut Change| {
-        let manifest = || serde_json::from_slice(&before.get(&it.object)?.manifest).ok();
-        it.action == Action::Delete
-            && reader.copy.hub.cache.get(&it.object).is_some()
+    let is_left = |change: &mut Change| {
+        let manifest = || serde_json::from_slice(&before.get(&change.object)?.manifest).ok();
+        change.action == Action::Delete
+            && reader.copy.hub.cache.get(&change.object).is_some()
             && manifest().is_some_and(|it| may_hold_data(&it))
     };
     let left: Vec<ObjectKey> = changes.extract_if(.., is_left).map(|it| it.object).collect();
-    changes.retain(|it| {
-        let is_namespace = it.action == Action::Delete && it.object.is_namespace();
-        !(is_namespace && left.iter().any(|key| key.namespace == it.object.name))
+    changes.retain(|change| {
+        let is_namespace = change.action == Action::Delete && change.object.is_namespace();
+        !(is_namespace && left.iter().any(|key| key.namespace == change.object.name))
     });
     let remark = |key: &ObjectKey| {
         let scaled = if key.group == "apps" { ", scaled to zero" } else { "" };

@@ -137,8 +137,9 @@ impl<'a> GitSync<'a> {
     /// Handles the new changes of the log. Returns whether there were any.
     async fn follow(&mut self, sandbox: &mut Sandbox) -> bool {
         let hub = &self.reader.copy.hub;
-        let deletes =
-            |it: &Changed| it.object.as_ref().is_none_or(|it| object::is_deleting(&it.value()));
+        let deletes = |change: &Changed| {
+            change.object.as_ref().is_none_or(|it| object::is_deleting(&it.value()))
+        };
         if sandbox.log[self.seen..].iter().any(deletes) {
             sandbox.run(Box::pin(hub.server.finish_deletions())).await;
         }

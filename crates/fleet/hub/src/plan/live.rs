@@ -135,10 +135,10 @@ fn change(work: &Work, live: Option<&Value>) -> Option<Change> {
     let Some(live) = live else { return Some(Change::new(Action::Create, key.clone())) };
     let wanted: Value = serde_json::from_slice(&work.manifest).ok()?;
     let mut fields = fields(key, &applied(live, &wanted, own_entry(live)?.fields), &wanted);
-    fields.retain(|it| {
-        let initial = it.path.strip_prefix("spec.");
+    fields.retain(|field| {
+        let initial = field.path.strip_prefix("spec.");
         let is_initial = work.handling.initial.iter().any(|it| Some(it.as_str()) == initial);
-        !is_initial && !it.path.contains("kogge.dev/")
+        !is_initial && !field.path.contains("kogge.dev/")
     });
     (!fields.is_empty()).then(|| Change { fields, ..Change::new(Action::Change, key.clone()) })
 }

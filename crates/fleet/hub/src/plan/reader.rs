@@ -48,10 +48,10 @@ impl Reader {
     /// Whether the caller may read each override policy that can set values of an object.
     pub fn sees_overrides(&self, key: &ObjectKey) -> bool {
         [&self.live, &self.copy].into_iter().all(|state| {
-            state.policies.overrides().candidates(key).into_iter().all(|it| {
-                let kind = overrides::KINDS[usize::from(it.namespace.is_some())];
-                let namespace = it.namespace.as_deref().unwrap_or_default();
-                self.may("get", &ObjectKey::new(policies::GROUP, kind, namespace, &it.name))
+            state.policies.overrides().candidates(key).into_iter().all(|policy| {
+                let kind = overrides::KINDS[usize::from(policy.namespace.is_some())];
+                let namespace = policy.namespace.as_deref().unwrap_or_default();
+                self.may("get", &ObjectKey::new(policies::GROUP, kind, namespace, &policy.name))
             })
         })
     }

@@ -194,9 +194,9 @@ impl Intake {
             Report::Autoscaler { name, .. } if !is_autoscaler(&name) => None,
             Report::Autoscaler { name, status, mut events } => {
                 events.drain(..events.len().saturating_sub(MAX_NOTES));
-                events.retain_mut(|it| {
-                    it.reason = short_name(std::mem::take(&mut it.reason));
-                    it.message = message(std::mem::take(&mut it.message));
+                events.retain_mut(|event| {
+                    event.reason = short_name(std::mem::take(&mut event.reason));
+                    event.message = message(std::mem::take(&mut event.message));
                     self.allows_event(cluster, now)
                 });
                 Some(Report::Autoscaler { name, status, events })

@@ -81,8 +81,8 @@ impl Routes {
     /// Refuses a user for whom no plan could succeed. Requests name their namespaces only in the
     /// body, so a right in any namespace counts.
     pub(super) fn may_plan(&self, user: &User) -> Result<(), Refusal> {
-        let applies = |it: &Rule| {
-            !it.resources.is_empty() && it.verbs.iter().any(|it| it == "patch" || it == "*")
+        let applies = |rule: &Rule| {
+            !rule.resources.is_empty() && rule.verbs.iter().any(|it| it == "patch" || it == "*")
         };
         if self.positions.server.has_rule(user, &applies)
             || self.may_get_any(user, &PLANNED)

@@ -63,9 +63,9 @@ fn empty(now: Timestamp) -> NodeHistory {
     NodeHistory { since: now.as_second(), clusters: BTreeMap::new() }
 }
 
-fn add(samples: &mut Vec<Sample>, it: &ClusterNodeCounts, now: i64) {
-    let (up, down) = (it.desired_scale_up_count, it.desired_scale_down_count);
-    let at = |time| (time, it.current_node_count, up, down, it.new_node_count);
+fn add(samples: &mut Vec<Sample>, counts: &ClusterNodeCounts, now: i64) {
+    let (up, down) = (counts.desired_scale_up_count, counts.desired_scale_down_count);
+    let at = |time| (time, counts.current_node_count, up, down, counts.new_node_count);
     if samples.last().is_some_and(|last| *last == at(last.0)) {
         return;
     }

@@ -30,9 +30,9 @@ impl Overrides {
     pub fn new(stored: impl Iterator<Item = Value>) -> Self {
         let mut all = Self::default();
         // An inactive policy has no rules here, but still satisfies `dependentOverrides`.
-        let spec = |it: &Value| match object::annotation(it, INACTIVE) {
+        let spec = |policy: &Value| match object::annotation(policy, INACTIVE) {
             Some(_) => Some(OverrideSpec::default()),
-            None => OverrideSpec::deserialize(&it["spec"]).ok(),
+            None => OverrideSpec::deserialize(&policy["spec"]).ok(),
         };
         let read = stored.filter_map(|it| Some(policy(&it, spec(&it)?)));
         // The hub refuses policies with faults, but an older release may have stored one.

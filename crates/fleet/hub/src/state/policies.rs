@@ -306,10 +306,10 @@ pub(crate) fn cluster(object: Value) -> Option<Cluster> {
         let kinds = group.resources.iter().map(|it| it.kind.clone());
         (group.group_version.clone(), kinds.collect())
     });
-    let taint = |it: &fleet::Taint| Taint {
-        key: it.key.clone(),
-        value: it.value.clone(),
-        effect: it.effect.clone(),
+    let taint = |taint: &fleet::Taint| Taint {
+        key: taint.key.clone(),
+        value: taint.value.clone(),
+        effect: taint.effect.clone(),
     };
     Some(Cluster {
         apis: Some(apis.collect()).filter(|_| !it.status.api_enablements.is_empty()),

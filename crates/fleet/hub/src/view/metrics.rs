@@ -64,10 +64,11 @@ fn parse(
 ) -> Result<Vec<Encoded>, Failure> {
     let mut bytes = json.len();
     let items = responses::parse::<Page>(api, json)?.items.into_iter().flatten();
-    let encoded = items.map(|it| {
-        let it = Encoded::new(resource, &responses::object(api, resource, it.get().as_bytes())?);
-        bytes += it.bytes();
-        lease.set(bytes).map(|()| it)
+    let encoded = items.map(|item| {
+        let item =
+            Encoded::new(resource, &responses::object(api, resource, item.get().as_bytes())?);
+        bytes += item.bytes();
+        lease.set(bytes).map(|()| item)
     });
     encoded.collect()
 }

@@ -239,9 +239,13 @@ fn companions_of(placed: &Placed<'_>, own: &Variant) -> Vec<Arc<Work>> {
     let (suspended, preserved) = (own.suspended, own.preserved);
     let variant = Variant { suspended, preserved, ..Variant::default() };
     let namespace = placed.namespace.map(|(name, it)| render::namespace(name, it, &variant));
-    let dependencies = placed.dependencies.iter().map(|it| {
-        let holds_data = !preserved && is_data(&ObjectKey::of(it));
-        render::render(it, mode(placed, it), &Variant { holds_data, ..variant.clone() })
+    let dependencies = placed.dependencies.iter().map(|dependency| {
+        let holds_data = !preserved && is_data(&ObjectKey::of(dependency));
+        render::render(
+            dependency,
+            mode(placed, dependency),
+            &Variant { holds_data, ..variant.clone() },
+        )
     });
     namespace.into_iter().chain(dependencies).collect()
 }

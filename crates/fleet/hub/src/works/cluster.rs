@@ -202,10 +202,10 @@ fn winner<'a>(
     key: &ObjectKey,
     claims: &'a BTreeMap<ObjectKey, ClaimedWork>,
 ) -> Option<&'a Arc<Work>> {
-    let weakness = |it: &ClaimedWork| {
-        let Work { mode, handling, .. } = &*it.work;
+    let weakness = |candidate: &ClaimedWork| {
+        let Work { mode, handling, .. } = &*candidate.work;
         let is_passive = (*mode == Mode::Ensure, handling.suspended);
-        (is_passive, !it.is_staged, *mode != Mode::Overwrite, !handling.is_preserved())
+        (is_passive, !candidate.is_staged, *mode != Mode::Overwrite, !handling.is_preserved())
     };
     // A quota claims its namespace without overrides, so it comes last.
     let strongest = || claims.iter().min_by_key(|it| (is_quota(it.0), weakness(it.1)));

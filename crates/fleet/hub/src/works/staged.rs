@@ -112,9 +112,9 @@ impl StagingInput<'_> {
     fn awaits_override(&self, cluster: &str, revision: u32, present: &OverriddenWorks) -> bool {
         let Some(revision) = self.rollout.revision(revision) else { return false };
         let is_needed = |policy: &ObjectKey| {
-            present.get(cluster).into_iter().flatten().any(|it| {
+            present.get(cluster).into_iter().flatten().any(|copy| {
                 let is_cluster_wide = policy.namespace.is_empty();
-                let names = if is_cluster_wide { &it.cluster_policies } else { &it.policies };
+                let names = if is_cluster_wide { &copy.cluster_policies } else { &copy.policies };
                 names.contains(&policy.name)
             })
         };
@@ -187,11 +187,11 @@ impl StagingInput<'_> {
         let newest = rollout.revision(rollout.status.revision);
         let is_new = newest.and_then(|it| it.objects.get(self.key)).is_some_and(|it| it.is_new);
         let is_removed = is_new && rollout.revision(revision).is_some();
-        let withheld = |it: &Arc<Work>| {
-            let holds_data = is_data(&it.key)
+        let withheld = |work: &Arc<Work>| {
+            let holds_data = is_data(&work.key)
                 || ["Namespace", "PersistentVolume", "CustomResourceDefinition"]
-                    .contains(&it.key.kind.as_str());
-            (holds_data || !is_removed).then(|| held(it))
+                    .contains(&work.key.kind.as_str());
+            (holds_data || !is_removed).then(|| held(work))
         };
         if let Some(works) = wanted.claims.get_mut(cluster) {
             *works = works.iter().filter_map(withheld).collect();

@@ -116,8 +116,8 @@ fn is_verified(spec: &Value, status: &Value) -> bool {
 /// Whether the change of a source may change its files. The result of its last fetch does not
 /// matter.
 pub(crate) fn artifact_changed(change: &Changed) -> bool {
-    let artifact = |it: &Option<Object>| {
-        let mut status = it.as_ref().map(Object::value)?.get_mut("status")?.take();
+    let artifact = |source: &Option<Object>| {
+        let mut status = source.as_ref().map(Object::value)?.get_mut("status")?.take();
         let mut take = |field: &str| status.get_mut(field).map(Value::take);
         Some((take("artifact")?, take("sourceVerificationMode")))
     };

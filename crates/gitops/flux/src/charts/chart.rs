@@ -87,20 +87,20 @@ impl Charts {
 
     fn charts_of(&self, source: &ObjectKey) -> Vec<ObjectKey> {
         let mut all = self.all(CHART, &source.namespace);
-        all.retain(|it| {
-            object::text(it, "/spec/sourceRef/kind") == source.kind
-                && object::text(it, "/spec/sourceRef/name") == source.name
+        all.retain(|chart| {
+            object::text(chart, "/spec/sourceRef/kind") == source.kind
+                && object::text(chart, "/spec/sourceRef/name") == source.name
         });
         all.iter().map(ObjectKey::of).collect()
     }
 
     /// Blocks.
-    fn update_archive(&self, it: &StoredChart) -> Result<Outcome, Failure> {
-        let Stored { key, typed, .. } = it;
+    fn update_archive(&self, chart: &StoredChart) -> Result<Outcome, Failure> {
+        let Stored { key, typed, .. } = chart;
         let known = current(&typed.status, &typed.metadata);
         let known = known.filter(|it| self.read_archive(key, it).is_some());
         let known = known.map(|it| (typed.status.observed_chart_name.clone(), it.revision.clone()));
-        let (built, source_revision) = self.build(it, known)?;
+        let (built, source_revision) = self.build(chart, known)?;
         let Some(built) = built else { return Ok(Outcome::Stored { new: None, source_revision }) };
         let new = describe(&built, &typed.spec);
         let file =
@@ -110,20 +110,28 @@ impl Charts {
     }
 
     /// Blocks.
-    fn build(&self, it: &StoredChart, known: Option<(String, String)>) -> Result<Found, Failure> {
-        it.check_support()?;
-        let spec = &it.typed.spec;
+    fn build(
+        &self,
+        chart: &StoredChart,
+        known: Option<(String, String)>,
+    ) -> Result<Found, Failure> {
+        chart.check_support()?;
+        let spec = &chart.typed.spec;
         let request = Request {
             chart: spec.chart.clone(),
             version: spec.version.clone(),
             values_files: spec.values_files.clone(),
             ignores_missing_values_files: spec.ignore_missing_values_files,
-            generation: it.typed.metadata.generation,
+            generation: chart.typed.metadata.generation,
             commit: None,
             known,
         };
-        let source =
-            ObjectKey::new(GROUP, &spec.source_ref.kind, &it.key.namespace, &spec.source_ref.name);
+        let source = ObjectKey::new(
+            GROUP,
+            &spec.source_ref.kind,
+            &chart.key.namespace,
+            &spec.source_ref.name,
+        );
         if source.kind == REPOSITORY {
             self.pull(&source, &request)
         } else {
@@ -163,7 +171,7 @@ impl Charts {
         request: Request,
         follows_commits: bool,
     ) -> Result<Found, Failure> {
-        let unavailable = |it| match it {
+        let unavailable = |cause| match cause {
             Unavailable::NoSource(message) => Failure::new(NO_SOURCE, message),
             other => Failure::new(NO_ARTIFACT, format!("{}: {other}", named(source))),
         };

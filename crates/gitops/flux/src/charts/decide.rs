@@ -146,7 +146,7 @@ fn record_failure(
 fn event(seen: &Observed<'_>, after: &HelmChartStatus) -> Option<(bool, String, String)> {
     let ready = find_condition(&after.conditions, condition::READY)?;
     let before = find_condition(&seen.status.conditions, condition::READY);
-    let digest = |it: &HelmChartStatus| it.artifact.as_ref().map(|it| it.digest.clone());
+    let digest = |status: &HelmChartStatus| status.artifact.as_ref().map(|it| it.digest.clone());
     let is_new = digest(seen.status) != digest(after);
     let is_index = after.observed_chart_name.is_empty();
     let reason = if is_new && is_index { reason::NEW_ARTIFACT } else { &ready.reason };

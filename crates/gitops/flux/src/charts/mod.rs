@@ -121,10 +121,10 @@ impl Charts {
     /// Writes the status and the event, and removes the files of older artifacts.
     async fn apply<Spec: Sync>(
         &self,
-        it: &Stored<Spec>,
+        stored: &Stored<Spec>,
         outcome: Result<Outcome, Failure>,
     ) -> Result<Requeue, Error> {
-        let Stored { key, value, typed, unsupported } = it;
+        let Stored { key, value, typed, unsupported } = stored;
         let plan = decide(&Observed {
             metadata: &typed.metadata,
             status: &typed.status,

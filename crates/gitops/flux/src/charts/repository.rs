@@ -70,8 +70,8 @@ impl Charts {
     }
 
     /// A client for a HelmRepository, with its Secrets and the index that the hub has stored.
-    pub(super) fn repository(&self, it: &StoredRepository) -> kogge_charts::Result<Repository> {
-        let (spec, namespace) = (&it.typed.spec, &it.key.namespace);
+    pub(super) fn repository(&self, stored: &StoredRepository) -> kogge_charts::Result<Repository> {
+        let (spec, namespace) = (&stored.typed.spec, &stored.key.namespace);
         let secret = self.secret(namespace, spec.secret_ref.as_ref())?;
         let certificates = self.secret(namespace, spec.cert_secret_ref.as_ref())?;
         let mut options = Options::new(self.hub.tenants.access(namespace));
@@ -81,15 +81,15 @@ impl Charts {
         if let Some(timeout) = spec.timeout.as_deref().and_then(duration::parse_go) {
             options.timeout = timeout.max(Duration::from_secs(1));
         }
-        let artifact = it.typed.status.artifact.as_ref();
+        let artifact = stored.typed.status.artifact.as_ref();
         Repository::new(Settings {
             url: spec.url.clone(),
             options,
             secret,
             passes_credentials: spec.pass_credentials,
             is_insecure: spec.insecure,
-            index: artifact.map(|artifact| self.storage.path(&it.key, &artifact.digest)),
-            quota: Some(self.account(&it.key)),
+            index: artifact.map(|artifact| self.storage.path(&stored.key, &artifact.digest)),
+            quota: Some(self.account(&stored.key)),
         })
     }
 
@@ -124,9 +124,9 @@ impl Charts {
     }
 
     /// Blocks.
-    fn fetch_index(&self, it: &StoredRepository) -> Result<Outcome, Failure> {
-        let Stored { key, typed, .. } = it;
-        it.check_usable()?;
+    fn fetch_index(&self, stored: &StoredRepository) -> Result<Outcome, Failure> {
+        let Stored { key, typed, .. } = stored;
+        stored.check_usable()?;
         if typed.spec.is_oci() {
             return Ok(Outcome::Registry);
         }
@@ -137,8 +137,9 @@ impl Charts {
             last.unwrap_or(Index { saved: Saved { digest, size: 0 }, etag: None })
         });
         let mut file = self.storage.create(key).map_err(|it| Failure::of_storage(&it))?;
-        let index =
-            self.repository(it).and_then(|it| it.fetch_index(file.as_file_mut(), known.as_ref()));
+        let index = self
+            .repository(stored)
+            .and_then(|it| it.fetch_index(file.as_file_mut(), known.as_ref()));
         let index = index.map_err(|it| Failure::of_repository(&it))?;
         let saved = index.saved.clone();
         if known.is_none_or(|it| it.saved.digest != saved.digest) {

@@ -41,28 +41,38 @@ pub(super) type Failure = (&'static str, String, Option<Retry>);
 
 impl KustomizationController {
     /// Returns the source's revision and the rendered objects, or the reason why there are none.
-    pub(super) async fn render(&self, it: &Kustomization) -> Result<(String, Rendered), Attempt> {
-        if let Some(message) = unsupported(&it.spec).refusal() {
+    pub(super) async fn render(
+        &self,
+        kustomization: &Kustomization,
+    ) -> Result<(String, Rendered), Attempt> {
+        if let Some(message) = unsupported(&kustomization.spec).refusal() {
             return Err(Attempt::failed("", condition::UNSUPPORTED, message));
         }
-        let source =
-            SourceFiles::of(&self.hub.cache, &source_of(it)).map_err(|error| match error {
+        let source = SourceFiles::of(&self.hub.cache, &source_of(kustomization)).map_err(
+            |error| match error {
                 Unavailable::NoArtifact(message) => {
                     Attempt::blocked("", reason::ARTIFACT_FAILED, message)
                 }
                 other => Attempt::failed("", reason::ARTIFACT_FAILED, other.to_string()),
-            })?;
+            },
+        )?;
         let revision = source.artifact.revision.clone();
-        self.await_dependencies(it, &revision).await?;
-        match self.build(it, source).await {
+        self.await_dependencies(kustomization, &revision).await?;
+        match self.build(kustomization, source).await {
             Ok(rendered) => Ok((revision, rendered)),
             Err((reason::ARTIFACT_FAILED, message, _)) => {
                 Err(Attempt::blocked(&revision, reason::ARTIFACT_FAILED, message))
             }
             Err((reason, message, retry)) => {
-                let source = (&it.metadata, it.status.conditions.as_slice());
-                let wait =
-                    |_| time_until_fetch(Some(&it.spec.interval), retry, source, (self.hub.now)());
+                let source = (&kustomization.metadata, kustomization.status.conditions.as_slice());
+                let wait = |_| {
+                    time_until_fetch(
+                        Some(&kustomization.spec.interval),
+                        retry,
+                        source,
+                        (self.hub.now)(),
+                    )
+                };
                 Err(Attempt {
                     recheck: retry.map(wait),
                     ..Attempt::failed(&revision, reason, message)
@@ -72,12 +82,16 @@ impl KustomizationController {
     }
 
     /// Reads the commit of a revision, unless the history has it already.
-    pub(super) async fn commit(&self, it: &Kustomization, revision: &str) -> Option<Commit> {
-        if !needs_commit(it, revision) {
+    pub(super) async fn commit(
+        &self,
+        kustomization: &Kustomization,
+        revision: &str,
+    ) -> Option<Commit> {
+        if !needs_commit(kustomization, revision) {
             return None;
         }
         let (git, source) =
-            (self.git.clone(), SourceFiles::of(&self.hub.cache, &source_of(it)).ok());
+            (self.git.clone(), SourceFiles::of(&self.hub.cache, &source_of(kustomization)).ok());
         let source = source.filter(|it| it.artifact.revision == revision)?;
         tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
     }
@@ -88,31 +102,38 @@ impl KustomizationController {
         self.build(&it, SourceFiles::of(&self.hub.cache, &source_of(&it)).ok()?).await.ok()
     }
 
-    async fn build(&self, it: &Kustomization, source: SourceFiles) -> Result<Rendered, Failure> {
+    async fn build(
+        &self,
+        kustomization: &Kustomization,
+        source: SourceFiles,
+    ) -> Result<Rendered, Failure> {
         if let Some(live) = &self.live {
-            return Box::pin(self.build_masked(live, it, source)).await;
+            return Box::pin(self.build_masked(live, kustomization, source)).await;
         }
-        let options = render_options(it, &self.hub.cache).map_err(|it| failure(&it))?;
-        self.build_with(it, source, options).await
+        let options = render_options(kustomization, &self.hub.cache).map_err(|it| failure(&it))?;
+        self.build_with(kustomization, source, options).await
     }
 
     pub(super) async fn build_with(
         &self,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         source: SourceFiles,
         options: Options,
     ) -> Result<Rendered, Failure> {
         // The source contains the URLs of remote bases, so its namespace must have the access as
         // well.
-        let access = self.hub.tenants.shared_access(&it.metadata.namespace, &source.key.namespace);
+        let access = self
+            .hub
+            .tenants
+            .shared_access(&kustomization.metadata.namespace, &source.key.namespace);
         let access = if self.git.is_untrusted { Access::Network } else { access };
         let (remote_bases, owner) =
-            (self.hub.tenants.remote_bases(), it.metadata.namespace.clone());
-        let key = ObjectKey::new(GROUP, "Kustomization", &owner, &it.metadata.name);
+            (self.hub.tenants.remote_bases(), kustomization.metadata.namespace.clone());
+        let key = ObjectKey::new(GROUP, "Kustomization", &owner, &kustomization.metadata.name);
         let quota = Some(self.git.disk.account(&key, self.hub.tenants.storage_for(access)) as _);
         let ignore = source.ignore.clone();
         let options = Options { access, remote_bases, owner, quota, ignore, ..options };
-        let (git, path) = (self.git.clone(), it.spec.path.clone());
+        let (git, path) = (self.git.clone(), kustomization.spec.path.clone());
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {
                 Unavailable::Unreadable(message) => (reason::BUILD_FAILED, message, None),
@@ -129,7 +150,7 @@ impl KustomizationController {
     pub(super) async fn elsewhere(
         &self,
         me: &ObjectKey,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         departed: &[InventoryEntry],
     ) -> Elsewhere {
         let mut elsewhere = Elsewhere::default();
@@ -147,11 +168,11 @@ impl KustomizationController {
             if key == *me || leaves(&key) || other.metadata.deletion_timestamp.is_some() {
                 continue;
             }
-            let departed = self.takeable(it, &other, departed).await;
+            let departed = self.takeable(kustomization, &other, departed).await;
             if departed.is_empty() {
                 continue;
             }
-            let has: Vec<&InventoryEntry> = match self.contents(it, &other).await {
+            let has: Vec<&InventoryEntry> = match self.contents(kustomization, &other).await {
                 Contents::Rendered(rendered) => {
                     departed.into_iter().filter(|it| renders(&rendered, it)).collect()
                 }
@@ -166,7 +187,7 @@ impl KustomizationController {
         elsewhere
     }
 
-    async fn contents(&self, it: &Kustomization, other: &Kustomization) -> Contents {
+    async fn contents(&self, kustomization: &Kustomization, other: &Kustomization) -> Contents {
         let key = source_of(other);
         let applies = !other.spec.suspend
             && unsupported(&other.spec).blocking.is_empty()
@@ -175,10 +196,13 @@ impl KustomizationController {
         // A Kustomization that waits for an object does not have it in its inventory yet.
         let ready = find_condition(&other.status.conditions, condition::READY);
         let waits = ready.is_some_and(|it| it.reason == reason::OBJECT_CONFLICT);
-        let Some(source) = source.filter(|_| applies && (waits || key == source_of(it))) else {
+        let Some(source) = source.filter(|_| applies && (waits || key == source_of(kustomization)))
+        else {
             return Contents::Owned;
         };
-        if !source.has_includes && has_current_inventory(other, it, &source.artifact.revision) {
+        if !source.has_includes
+            && has_current_inventory(other, kustomization, &source.artifact.revision)
+        {
             return Contents::Owned;
         }
         match self.build(other, source).await {
@@ -190,16 +214,20 @@ impl KustomizationController {
 }
 
 /// Whether the inventory of `other` equals its render, while objects leave `it`.
-fn has_current_inventory(other: &Kustomization, it: &Kustomization, revision: &str) -> bool {
+fn has_current_inventory(
+    other: &Kustomization,
+    kustomization: &Kustomization,
+    revision: &str,
+) -> bool {
     // Objects that leave without a commit may have moved by a change of the source's spec.
-    let is_same_revision =
-        it.status.last_applied_revision == revision && it.metadata.deletion_timestamp.is_none();
+    let is_same_revision = kustomization.status.last_applied_revision == revision
+        && kustomization.metadata.deletion_timestamp.is_none();
     !is_same_revision && has_applied(other, revision) && inputs(other).is_empty()
 }
 
 fn is_entry_of(entry: &InventoryEntry, key: &ObjectKey) -> bool {
-    Id::parse(&entry.id).is_some_and(|it| {
-        (it.group, it.kind, it.namespace, it.name)
+    Id::parse(&entry.id).is_some_and(|id| {
+        (id.group, id.kind, id.namespace, id.name)
             == (key.group.clone(), key.kind.clone(), key.namespace.clone(), key.name.clone())
     })
 }
@@ -211,22 +239,24 @@ enum Contents {
     Unknown,
 }
 
-fn owns(it: &Kustomization, entry: &InventoryEntry) -> bool {
-    entries(it).iter().any(|it| it.id == entry.id)
+fn owns(kustomization: &Kustomization, entry: &InventoryEntry) -> bool {
+    entries(kustomization).iter().any(|it| it.id == entry.id)
 }
 
 /// Whether an object of an inventory is among those rendered, whose namespaces are as written.
 fn renders(rendered: &[RenderedObject], entry: &InventoryEntry) -> bool {
     let Some(id) = Id::parse(&entry.id) else { return false };
-    rendered.iter().map(|it| Id::of(&it.value)).any(|it| {
-        let namespace = if it.namespace.is_empty() { "default" } else { &it.namespace };
+    rendered.iter().map(|it| Id::of(&it.value)).any(|other| {
+        let namespace = if other.namespace.is_empty() { "default" } else { &other.namespace };
         (id.namespace.is_empty() || id.namespace == namespace)
-            && (&it.name, &it.group, &it.kind) == (&id.name, &id.group, &id.kind)
+            && (&other.name, &other.group, &other.kind) == (&id.name, &id.group, &id.kind)
     })
 }
 
-fn broke_recently(it: &Kustomization, now: Timestamp) -> bool {
-    let Some(ready) = find_condition(&it.status.conditions, condition::READY) else { return true };
+fn broke_recently(kustomization: &Kustomization, now: Timestamp) -> bool {
+    let Some(ready) = find_condition(&kustomization.status.conditions, condition::READY) else {
+        return true;
+    };
     let since =
         ready.last_transition_time.map_or(SignedDuration::ZERO, |it| now.duration_since(it));
     Condition::is_true(ready) || since < BROKEN_GRACE

@@ -28,13 +28,13 @@ pub(super) enum Unmet {
 /// Reads an object of the hub.
 pub(super) type Find<'a> = &'a dyn Fn(&ObjectKey) -> Option<Value>;
 
-pub(super) fn key(it: &Kustomization, dependency: &Dependency) -> ObjectKey {
+pub(super) fn key(kustomization: &Kustomization, dependency: &Dependency) -> ObjectKey {
     let reference = &dependency.reference;
     let namespace = reference.namespace.as_deref().filter(|it| !it.is_empty());
     ObjectKey::new(
         GROUP,
         "Kustomization",
-        namespace.unwrap_or(&it.metadata.namespace),
+        namespace.unwrap_or(&kustomization.metadata.namespace),
         &reference.name,
     )
 }
@@ -43,13 +43,21 @@ pub(super) fn key(it: &Kustomization, dependency: &Dependency) -> ObjectKey {
 ///
 /// A dependency on the same source has to have applied this revision as well. As in Flux, a
 /// `readyExpr` replaces all these checks.
-pub(super) fn check(it: &Kustomization, revision: &str, find: Find<'_>) -> Result<(), Unmet> {
-    for (dependency, expression) in it.spec.depends_on.iter().zip(expressions(it)?) {
-        let key = key(it, dependency);
+pub(super) fn check(
+    kustomization: &Kustomization,
+    revision: &str,
+    find: Find<'_>,
+) -> Result<(), Unmet> {
+    for (dependency, expression) in
+        kustomization.spec.depends_on.iter().zip(expressions(kustomization)?)
+    {
+        let key = key(kustomization, dependency);
         let why = match (find(&key), expression) {
             (None, _) => Some("does not exist".to_owned()),
-            (Some(found), Some(expression)) => unless_holds(&expression, &found, it, find),
-            (Some(found), None) => unless_applied(it, &read(found), revision, find),
+            (Some(found), Some(expression)) => {
+                unless_holds(&expression, &found, kustomization, find)
+            }
+            (Some(found), None) => unless_applied(kustomization, &read(found), revision, find),
         };
         if let Some(why) = why {
             return Err(Unmet::Waits(format!("dependency {} {why}", quoted(&key))));
@@ -58,8 +66,8 @@ pub(super) fn check(it: &Kustomization, revision: &str, find: Find<'_>) -> Resul
     Ok(())
 }
 
-fn expressions(it: &Kustomization) -> Result<Vec<Option<Expression>>, Unmet> {
-    let sources: Vec<Option<&str>> = it.spec.depends_on.iter().map(ready_expr).collect();
+fn expressions(kustomization: &Kustomization) -> Result<Vec<Option<Expression>>, Unmet> {
+    let sources: Vec<Option<&str>> = kustomization.spec.depends_on.iter().map(ready_expr).collect();
     if MAX_EXPRESSIONS < sources.iter().flatten().count() {
         let message = format!("spec.dependsOn has more than {MAX_EXPRESSIONS} expressions");
         return Err(Unmet::Invalid(message));
@@ -78,10 +86,10 @@ fn ready_expr(dependency: &Dependency) -> Option<&str> {
 fn unless_holds(
     expression: &Expression,
     dependency: &Value,
-    it: &Kustomization,
+    kustomization: &Kustomization,
     find: Find<'_>,
 ) -> Option<String> {
-    let own = find(&own_key(it)).unwrap_or_default();
+    let own = find(&own_key(kustomization)).unwrap_or_default();
     match expression.holds(&[("dep", dependency), ("self", &own)]) {
         Ok(true) => None,
         Ok(false) => Some("is not ready: its readyExpr is false".to_owned()),
@@ -90,15 +98,15 @@ fn unless_holds(
 }
 
 fn unless_applied(
-    it: &Kustomization,
+    kustomization: &Kustomization,
     dependency: &Kustomization,
     revision: &str,
     find: Find<'_>,
 ) -> Option<String> {
     if !is_ready(dependency) {
-        return Some(format!("is not ready{}", cause(it, dependency, find)));
+        return Some(format!("is not ready{}", cause(kustomization, dependency, find)));
     }
-    let is_behind = source_of(dependency) == source_of(it)
+    let is_behind = source_of(dependency) == source_of(kustomization)
         && dependency.status.last_applied_revision != revision;
     let cause = if dependency.spec.suspend { ": it is suspended" } else { "" };
     is_behind.then(|| format!("has not applied {revision} yet{cause}"))
@@ -106,10 +114,10 @@ fn unless_applied(
 
 /// Follows dependencies that are not ready to the first one that waits for no other. It stays in
 /// the namespace of `it`, which may lack the right to read others.
-fn cause(it: &Kustomization, dependency: &Kustomization, find: Find<'_>) -> String {
-    let (mut at, mut seen) = (dependency.clone(), BTreeSet::from([own_key(it)]));
+fn cause(kustomization: &Kustomization, dependency: &Kustomization, find: Find<'_>) -> String {
+    let (mut at, mut seen) = (dependency.clone(), BTreeSet::from([own_key(kustomization)]));
     let mut path = String::new();
-    while at.metadata.namespace == it.metadata.namespace {
+    while at.metadata.namespace == kustomization.metadata.namespace {
         if !seen.insert(own_key(&at)) {
             return format!("{path}: the dependencies form a cycle");
         }
@@ -119,7 +127,8 @@ fn cause(it: &Kustomization, dependency: &Kustomization, find: Find<'_>) -> Stri
         let plain = at.spec.depends_on.iter().filter(|it| ready_expr(it).is_none());
         let mut all = plain.map(|on| key(&at, on)).map(|key| (find(&key).map(read), key));
         let is_unmet = |found: &Option<Kustomization>| !found.as_ref().is_some_and(is_ready);
-        let next = all.find(|next| next.1.namespace == it.metadata.namespace && is_unmet(&next.0));
+        let next = all
+            .find(|next| next.1.namespace == kustomization.metadata.namespace && is_unmet(&next.0));
         let Some((next, key)) = next else { return format!("{path}{}", failure(&at)) };
         path = format!(": it waits for {}", quoted(&key));
         let Some(next) = next else { return format!("{path}, which does not exist") };
@@ -129,8 +138,8 @@ fn cause(it: &Kustomization, dependency: &Kustomization, find: Find<'_>) -> Stri
 }
 
 /// Progress is not quoted, since each of its steps would cause a write of every dependent.
-fn failure(it: &Kustomization) -> String {
-    let ready = find_condition(&it.status.conditions, condition::READY);
+fn failure(kustomization: &Kustomization) -> String {
+    let ready = find_condition(&kustomization.status.conditions, condition::READY);
     let failed = ready.filter(|it| {
         it.status == ConditionStatus::False && it.reason != reason::DEPENDENCY_NOT_READY
     });
@@ -139,17 +148,23 @@ fn failure(it: &Kustomization) -> String {
     })
 }
 
-pub(super) fn is_ready(it: &Kustomization) -> bool {
-    find_condition(&it.status.conditions, condition::READY).is_some_and(Condition::is_true)
-        && it.metadata.generation <= it.status.observed_generation
+pub(super) fn is_ready(kustomization: &Kustomization) -> bool {
+    find_condition(&kustomization.status.conditions, condition::READY)
+        .is_some_and(Condition::is_true)
+        && kustomization.metadata.generation <= kustomization.status.observed_generation
 }
 
 fn read(object: Value) -> Kustomization {
     serde_json::from_value(object).unwrap_or_default()
 }
 
-fn own_key(it: &Kustomization) -> ObjectKey {
-    ObjectKey::new(GROUP, "Kustomization", &it.metadata.namespace, &it.metadata.name)
+fn own_key(kustomization: &Kustomization) -> ObjectKey {
+    ObjectKey::new(
+        GROUP,
+        "Kustomization",
+        &kustomization.metadata.namespace,
+        &kustomization.metadata.name,
+    )
 }
 
 fn quoted(key: &ObjectKey) -> String {

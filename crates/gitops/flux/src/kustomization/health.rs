@@ -23,8 +23,8 @@ pub(super) enum Health {
 }
 
 /// `spec.healthChecks`
-pub(super) fn listed(it: &Kustomization) -> Vec<ObjectKey> {
-    let listed = it.spec.rest.get("healthChecks").and_then(Value::as_array);
+pub(super) fn listed(kustomization: &Kustomization) -> Vec<ObjectKey> {
+    let listed = kustomization.spec.rest.get("healthChecks").and_then(Value::as_array);
     let read = |check: &Value| {
         let text = |field: &str| check[field].as_str().unwrap_or_default();
         let group = match text("apiVersion") {
@@ -33,7 +33,7 @@ pub(super) fn listed(it: &Kustomization) -> Vec<ObjectKey> {
             version => version.split_once('/').map_or("", |it| it.0),
         };
         let namespace = check["namespace"].as_str().filter(|it| !it.is_empty());
-        let namespace = namespace.unwrap_or(&it.metadata.namespace);
+        let namespace = namespace.unwrap_or(&kustomization.metadata.namespace);
         ObjectKey::new(group, text("kind"), namespace, text("name"))
     };
     listed.into_iter().flatten().map(read).collect()

@@ -36,9 +36,9 @@ pub(super) struct Details {
 }
 
 /// Whether an attempt at this revision has to read the commit.
-pub(super) fn needs_commit(it: &Kustomization, revision: &str) -> bool {
+pub(super) fn needs_commit(kustomization: &Kustomization, revision: &str) -> bool {
     !revision.is_empty()
-        && current(it, revision).is_none_or(|it| !it.metadata.contains_key("author"))
+        && current(kustomization, revision).is_none_or(|it| !it.metadata.contains_key("author"))
 }
 
 /// Records an attempt in `status`, which already has its other results. An attempt without any
@@ -89,12 +89,16 @@ pub(super) fn record(
 }
 
 /// The newest entry, if it is about this revision and the present spec.
-fn current<'a>(it: &'a Kustomization, revision: &str) -> Option<&'a Snapshot> {
-    it.status.history.first().filter(|entry| entry.digest == digest(it, revision))
+fn current<'a>(kustomization: &'a Kustomization, revision: &str) -> Option<&'a Snapshot> {
+    kustomization
+        .status
+        .history
+        .first()
+        .filter(|entry| entry.digest == digest(kustomization, revision))
 }
 
-fn digest(it: &Kustomization, revision: &str) -> String {
-    format!("sha256:{}", canonical::hash(&canonical::bytes(&json!([revision, it.spec]))))
+fn digest(kustomization: &Kustomization, revision: &str) -> String {
+    format!("sha256:{}", canonical::hash(&canonical::bytes(&json!([revision, kustomization.spec]))))
 }
 
 /// Appends a line for each object that has none yet.

@@ -6,8 +6,8 @@ use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 /// The objects that the Kustomization owns.
-pub(super) fn entries(it: &Kustomization) -> &[InventoryEntry] {
-    it.status.inventory.as_ref().map_or(&[], |it| &it.entries)
+pub(super) fn entries(kustomization: &Kustomization) -> &[InventoryEntry] {
+    kustomization.status.inventory.as_ref().map_or(&[], |it| &it.entries)
 }
 
 pub(super) fn entry(object: &Value) -> InventoryEntry {
@@ -24,8 +24,11 @@ pub(super) fn key(entry: &InventoryEntry) -> Option<ObjectKey> {
 
 /// Returns the inventory after a partly applied revision, if it has grown. Objects that exist must
 /// be listed, so that they are pruned later.
-pub(super) fn grown(it: &Kustomization, applied: &[InventoryEntry]) -> Option<Vec<InventoryEntry>> {
-    let owned = entries(it);
+pub(super) fn grown(
+    kustomization: &Kustomization,
+    applied: &[InventoryEntry],
+) -> Option<Vec<InventoryEntry>> {
+    let owned = entries(kustomization);
     let new = applied.iter().filter(|new| !owned.iter().any(|it| it.id == new.id));
     let mut all: Vec<InventoryEntry> = owned.iter().chain(new).cloned().collect();
     all.sort();

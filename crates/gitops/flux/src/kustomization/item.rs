@@ -19,14 +19,14 @@ pub(super) struct Item {
 }
 
 impl Item {
-    pub fn new(it: &RenderedObject, resource: Resource, ignore: &IgnoreRules) -> Self {
-        let value = normalized(&it.value, resource.namespaced);
+    pub fn new(rendered: &RenderedObject, resource: Resource, ignore: &IgnoreRules) -> Self {
+        let value = normalized(&rendered.value, resource.namespaced);
         Self {
             key: ObjectKey::of(&value),
             resource,
             ignored: ignore.paths(&value),
             value,
-            place: place(it),
+            place: place(rendered),
         }
     }
 
@@ -81,11 +81,11 @@ fn encode_string_data(secret: &mut Value) {
 }
 
 /// Names an object with its file and line.
-pub(super) fn place(it: &RenderedObject) -> String {
-    let (namespace, name) = (object::namespace(&it.value), object::name(&it.value));
+pub(super) fn place(rendered: &RenderedObject) -> String {
+    let (namespace, name) = (object::namespace(&rendered.value), object::name(&rendered.value));
     let name = if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") };
-    let at = if it.line == 0 { String::new() } else { format!(":{}", it.line) };
-    format!("{} {name} ({}{at})", object::text(&it.value, "/kind"), it.file)
+    let at = if rendered.line == 0 { String::new() } else { format!(":{}", rendered.line) };
+    format!("{} {name} ({}{at})", object::text(&rendered.value, "/kind"), rendered.file)
 }
 
 #[cfg(test)]

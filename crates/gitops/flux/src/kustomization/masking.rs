@@ -30,64 +30,74 @@ impl KustomizationController {
     pub(super) async fn build_masked(
         &self,
         live: &Self,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         source: SourceFiles,
     ) -> Result<Rendered, Failure> {
-        let masked = self.masked_options(live, it).map_err(|it| failure(&it))?;
-        let has_no_secret = render_options(it, &self.hub.cache).is_ok_and(|it| it == masked);
-        let mut planned = self.build_with(it, source.clone(), masked).await?;
-        if !has_no_secret && let Some([masked, real]) = live.both_builds(it).await {
+        let masked = self.masked_options(live, kustomization).map_err(|it| failure(&it))?;
+        let has_no_secret =
+            render_options(kustomization, &self.hub.cache).is_ok_and(|it| it == masked);
+        let mut planned = self.build_with(kustomization, source.clone(), masked).await?;
+        if !has_no_secret && let Some([masked, real]) = live.both_builds(kustomization).await {
             restore_all(Arc::make_mut(&mut planned).as_mut_slice(), &masked, &real);
         }
         if self.git.is_untrusted && planned.iter().any(|it| it.value["kind"] == "Secret") {
-            let written = self.undecrypted(live, it, source).await.unwrap_or_default();
-            let stored = match live.stored(it) {
-                Some((it, source)) => live.undecrypted(live, &it, source).await.unwrap_or_default(),
+            let written = self.undecrypted(live, kustomization, source).await.unwrap_or_default();
+            let stored = match live.stored(kustomization) {
+                Some((kustomization, source)) => {
+                    live.undecrypted(live, &kustomization, source).await.unwrap_or_default()
+                }
                 None => Rendered::default(),
             };
             let all = Arc::make_mut(&mut planned).iter_mut().enumerate();
-            for (index, it) in all.filter(|it| it.1.value["kind"] == "Secret") {
-                let mut key = ObjectKey::of(&it.value);
+            for (index, kustomization) in all.filter(|it| it.1.value["kind"] == "Secret") {
+                let mut key = ObjectKey::of(&kustomization.value);
                 if key.namespace.is_empty() {
                     "default".clone_into(&mut key.namespace);
                 }
                 let real = live.hub.cache.value(&key).unwrap_or_default();
-                spoil_guesses(&mut it.value, &real, |field, name| {
+                spoil_guesses(&mut kustomization.value, &real, |field, name| {
                     written.get(index).is_some_and(|it| is_among(&it.value, &stored, field, name))
                 });
             }
         }
-        self.record_placeholders(it, &planned);
+        self.record_placeholders(kustomization, &planned);
         Ok(planned)
     }
 
-    pub(super) fn record_placeholders(&self, it: &Kustomization, objects: &[RenderedObject]) {
-        let is_code =
-            |it: &str| it.get(..6).is_some_and(|it| it.bytes().all(|it| it.is_ascii_hexdigit()));
+    pub(super) fn record_placeholders(
+        &self,
+        kustomization: &Kustomization,
+        objects: &[RenderedObject],
+    ) {
+        let is_code = |text: &str| {
+            text.get(..6).is_some_and(|code| code.bytes().all(|it| it.is_ascii_hexdigit()))
+        };
         let has_one = |it: &RenderedObject| it.value.to_string().split(HIDDEN).skip(1).any(is_code);
         let mut all = locks::lock(&self.with_placeholders);
         if objects.iter().any(has_one) {
-            all.insert(id(it));
+            all.insert(id(kustomization));
         } else {
-            all.remove(&id(it));
+            all.remove(&id(kustomization));
         }
     }
 
     /// Whether a new use of a secret has left a placeholder in the planned objects.
-    pub(super) fn has_placeholders(&self, it: &Kustomization) -> bool {
-        locks::lock(&self.with_placeholders).contains(&id(it))
+    pub(super) fn has_placeholders(&self, kustomization: &Kustomization) -> bool {
+        locks::lock(&self.with_placeholders).contains(&id(kustomization))
     }
 
     /// The objects as their author wrote them. They depend on no secret.
     async fn undecrypted(
         &self,
         live: &Self,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         source: SourceFiles,
     ) -> Option<Rendered> {
-        let options =
-            Options { decryption: Decryption::Keep, ..self.masked_options(live, it).ok()? };
-        self.build_with(it, source, options).await.ok()
+        let options = Options {
+            decryption: Decryption::Keep,
+            ..self.masked_options(live, kustomization).ok()?
+        };
+        self.build_with(kustomization, source, options).await.ok()
     }
 
     /// The stored version of a Kustomization, with its source.
@@ -107,14 +117,19 @@ impl KustomizationController {
         Some([masked, self.build_with(&it, source, real).await.ok()?])
     }
 
-    fn masked_options(&self, live: &Self, it: &Kustomization) -> Result<Options, BuildError> {
-        let (namespace, mut it) = (&it.metadata.namespace, it.clone());
+    fn masked_options(
+        &self,
+        live: &Self,
+        kustomization: &Kustomization,
+    ) -> Result<Options, BuildError> {
+        let (namespace, mut kustomization) =
+            (&kustomization.metadata.namespace, kustomization.clone());
         // Another Kustomization may have put a secret into these variables.
-        if it.metadata.annotations.contains_key(HAS_SECRETS)
+        if kustomization.metadata.annotations.contains_key(HAS_SECRETS)
             && let Some(Value::Object(variables)) =
-                it.spec.rest.get_mut("postBuild").and_then(|it| it.get_mut("substitute"))
+                kustomization.spec.rest.get_mut("postBuild").and_then(|it| it.get_mut("substitute"))
         {
-            let stored = live.find(namespace, &it.metadata.name);
+            let stored = live.find(namespace, &kustomization.metadata.name);
             let stored =
                 stored.and_then(|mut it| it.spec.rest.remove("postBuild")).unwrap_or_default();
             for (name, value) in variables {
@@ -126,7 +141,7 @@ impl KustomizationController {
             let key = ObjectKey::new("", kind, namespace, name);
             Some(mask(self.hub.cache.value(&key)?, &live.hub.cache.value(&key).unwrap_or_default()))
         };
-        let mut options = Options { marks_secrets: true, ..Options::of(&it, &lookup)? };
+        let mut options = Options { marks_secrets: true, ..Options::of(&kustomization, &lookup)? };
         if let Decryption::With(keys) = options.decryption {
             options.decryption = Decryption::Masked(keys);
         }
@@ -134,8 +149,8 @@ impl KustomizationController {
     }
 }
 
-fn id(it: &Kustomization) -> (String, String) {
-    (it.metadata.namespace.clone(), it.metadata.name.clone())
+fn id(kustomization: &Kustomization) -> (String, String) {
+    (kustomization.metadata.namespace.clone(), kustomization.metadata.name.clone())
 }
 
 /// Whether one of `all` is this Secret, with the same entry.

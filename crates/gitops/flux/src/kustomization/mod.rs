@@ -119,48 +119,54 @@ impl KustomizationController {
     async fn attempt(
         &self,
         me: &ObjectKey,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         object: &Value,
         request: &str,
     ) -> Result<Attempt, Error> {
-        let identity = self.hub.tenants.identity(it);
-        if let Some(message) = self.denied(&identity, it).await? {
+        let identity = self.hub.tenants.identity(kustomization);
+        if let Some(message) = self.denied(&identity, kustomization).await? {
             return Ok(Attempt::failed("", reason::ACCESS_DENIED, message));
         }
-        let rules = match waiting::health_rules(it).await {
+        let rules = match waiting::health_rules(kustomization).await {
             Ok(rules) => rules,
             Err(message) => {
                 return Ok(Attempt::failed("", reason::INVALID_CEL_EXPRESSION, message));
             }
         };
-        let ignored = it.spec.ignore_rules().map_err(|it| it.to_string());
+        let ignored = kustomization.spec.ignore_rules().map_err(|it| it.to_string());
         let ignore = match ignored.and_then(|it| IgnoreRules::compile(it, "spec.ignore")) {
             Ok(ignore) => ignore,
             Err(message) => return Ok(failure("", Refused::Invalid(message))),
         };
-        let (revision, rendered) = match self.render(it).await {
+        let (revision, rendered) = match self.render(kustomization).await {
             Ok(found) => found,
             Err(attempt) => return Ok(attempt),
         };
-        let is_unchanged = prune::is_unchanged(it, &revision, !self.memory.has(me));
-        let applier =
-            Applier { ignore, ..self.applier(me, it, identity, &revision).for_request(request) };
+        let is_unchanged = prune::is_unchanged(kustomization, &revision, !self.memory.has(me));
+        let applier = Applier {
+            ignore,
+            ..self.applier(me, kustomization, identity, &revision).for_request(request)
+        };
         let (refused, mut done) = match applier.apply(&rendered).await {
             Ok(done) => (None, done),
             Err((refused, done)) => (Some(refused), done),
         };
         self.report(object, &revision, mem::take(&mut done.events));
         if let Some(refused) = refused {
-            return Ok(partly(it, &done, failure(&revision, refused)));
+            return Ok(partly(kustomization, &done, failure(&revision, refused)));
         }
-        let pruned = self.plan_prune(&applier, it, &done.entries, is_unchanged).await?;
+        let pruned = self.plan_prune(&applier, kustomization, &done.entries, is_unchanged).await?;
         if let Err(error) = self.prune(&applier, &pruned, object, &revision).await {
-            return Ok(partly(it, &done, Attempt::failed(&revision, PRUNE_FAILED, error.chain())));
+            return Ok(partly(
+                kustomization,
+                &done,
+                Attempt::failed(&revision, PRUNE_FAILED, error.chain()),
+            ));
         }
         let attempt = match (pruned.forbidden, pruned.held) {
             (Some(message), _) => Attempt::failed(&revision, PRUNE_FAILED, message),
             (None, Some(message)) => Attempt::failed(&revision, condition::PRUNE_HELD, message),
-            (None, None) => self.await_health(me, it, (&revision, &done), rules).await?,
+            (None, None) => self.await_health(me, kustomization, (&revision, &done), rules).await?,
         };
         Ok(Attempt {
             inventory: Some(pruned.keep),
@@ -175,12 +181,12 @@ impl KustomizationController {
     fn applier<'a>(
         &'a self,
         me: &'a ObjectKey,
-        it: &'a Kustomization,
+        kustomization: &'a Kustomization,
         identity: Identity,
         revision: &str,
     ) -> Applier<'a> {
-        let already_applied: BTreeSet<&str> = if has_applied(it, revision) {
-            entries(it).iter().map(|it| it.id.as_str()).collect()
+        let already_applied: BTreeSet<&str> = if has_applied(kustomization, revision) {
+            entries(kustomization).iter().map(|it| it.id.as_str()).collect()
         } else {
             BTreeSet::new()
         };
@@ -192,7 +198,7 @@ impl KustomizationController {
             me,
             client: self.hub.tenants.client(&identity),
             identity,
-            force: it.spec.force,
+            force: kustomization.spec.force,
             ignore: IgnoreRules::default(),
             already_applied,
         }
@@ -206,8 +212,8 @@ impl KustomizationController {
     }
 
     /// The commit that an OCI artifact was built from, or `""`.
-    fn origin_revision(&self, it: &Kustomization, revision: &str) -> String {
-        let source = SourceFiles::of(&self.hub.cache, &source_of(it)).ok();
+    fn origin_revision(&self, kustomization: &Kustomization, revision: &str) -> String {
+        let source = SourceFiles::of(&self.hub.cache, &source_of(kustomization)).ok();
         let source = source.filter(|it| it.artifact.revision == revision);
         source.map(|it| it.origin_revision().to_owned()).unwrap_or_default()
     }
@@ -216,11 +222,11 @@ impl KustomizationController {
     async fn report_attempt(
         &self,
         key: &ObjectKey,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         object: &Value,
         (attempt, request): (&Attempt, &str),
     ) -> Result<(), Error> {
-        let plan = decide(it, attempt, (self.hub.now)());
+        let plan = decide(kustomization, attempt, (self.hub.now)());
         let revision = attempt.revision.as_str();
         if let Some((true, reason, error)) = &plan.event {
             tracing::info!(target: "kogge_hub::controllers::kustomization", object = %key, revision, request, reason, error, "an attempt failed");
@@ -276,8 +282,8 @@ impl KustomizationController {
 }
 
 /// Adds the applied objects to the inventory of an attempt that did not prune.
-fn partly(it: &Kustomization, done: &Done, attempt: Attempt) -> Attempt {
-    Attempt { inventory: grown(it, &done.entries), ..attempt }
+fn partly(kustomization: &Kustomization, done: &Done, attempt: Attempt) -> Attempt {
+    Attempt { inventory: grown(kustomization, &done.entries), ..attempt }
 }
 
 fn failure(revision: &str, refused: Refused) -> Attempt {
@@ -290,15 +296,15 @@ fn failure(revision: &str, refused: Refused) -> Attempt {
     }
 }
 
-fn source_of(it: &Kustomization) -> ObjectKey {
-    let reference = &it.spec.source_ref;
-    let namespace = reference.namespace.as_deref().unwrap_or(&it.metadata.namespace);
+fn source_of(kustomization: &Kustomization) -> ObjectKey {
+    let reference = &kustomization.spec.source_ref;
+    let namespace = reference.namespace.as_deref().unwrap_or(&kustomization.metadata.namespace);
     ObjectKey::new(source::GROUP, &reference.kind, namespace, &reference.name)
 }
 
 /// Whether a Kustomization is ready with this revision and its present spec.
-fn has_applied(it: &Kustomization, revision: &str) -> bool {
-    it.status.last_applied_revision == revision && dependencies::is_ready(it)
+fn has_applied(kustomization: &Kustomization, revision: &str) -> bool {
+    kustomization.status.last_applied_revision == revision && dependencies::is_ready(kustomization)
 }
 
 fn is_kustomization(key: &ObjectKey) -> bool {

@@ -68,19 +68,22 @@ pub(super) struct Pruned {
 }
 
 /// The objects that the Kustomization owns and that left Git. Empty if it does not prune.
-pub(super) fn left_git(it: &Kustomization, rendered: &[InventoryEntry]) -> Vec<InventoryEntry> {
+pub(super) fn left_git(
+    kustomization: &Kustomization,
+    rendered: &[InventoryEntry],
+) -> Vec<InventoryEntry> {
     let rendered = ids(rendered);
-    let departed = entries(it).iter().filter(|it| !rendered.contains(&it.id));
-    if it.spec.prune { departed.cloned().collect() } else { Vec::new() }
+    let departed = entries(kustomization).iter().filter(|it| !rendered.contains(&it.id));
+    if kustomization.spec.prune { departed.cloned().collect() } else { Vec::new() }
 }
 
 /// `rendered` is all that Git has; `departed` is the result of [`left_git`], with the fate of each.
 pub(super) fn plan(
-    it: &Kustomization,
+    kustomization: &Kustomization,
     rendered: &[InventoryEntry],
     departed: Vec<(InventoryEntry, Fate)>,
 ) -> Pruned {
-    let used_approval = it.metadata.annotations.contains_key(APPROVE_DELETIONS);
+    let used_approval = kustomization.metadata.annotations.contains_key(APPROVE_DELETIONS);
     let mut plan = Pruned { keep: rendered.to_vec(), used_approval, ..Pruned::default() };
     for (entry, fate) in departed {
         match fate {
@@ -96,8 +99,8 @@ pub(super) fn plan(
     let wanted = ids(rendered);
     let owned = wanted.iter().cloned().chain(plan.delete.iter().map(|it| it.id.clone())).collect();
     let whole = Desired { ids: &wanted, complete: true };
-    if let Prune::Hold { why, waiting } = prune(&owned, &whole, is_approved(it, &plan)) {
-        plan.held = Some(held(it, why, waiting.len()));
+    if let Prune::Hold { why, waiting } = prune(&owned, &whole, is_approved(kustomization, &plan)) {
+        plan.held = Some(held(kustomization, why, waiting.len()));
         plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
     }
@@ -105,9 +108,13 @@ pub(super) fn plan(
     plan
 }
 
-fn is_approved(it: &Kustomization, plan: &Pruned) -> bool {
+fn is_approved(kustomization: &Kustomization, plan: &Pruned) -> bool {
     let exact = || approval_of(&Vec::from_iter(ids(&plan.delete)));
-    it.metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true" || *it == exact())
+    kustomization
+        .metadata
+        .annotations
+        .get(APPROVE_DELETIONS)
+        .is_some_and(|it| it == "true" || *it == exact())
 }
 
 /// The value of the annotation that approves the deletion of exactly these sorted ids.
@@ -126,19 +133,19 @@ pub(super) fn forbid(mut plan: Pruned, missing: String) -> Pruned {
 /// Whether this is the first run after a start of the hub (`is_first`) and neither Git nor the
 /// Kustomization has changed since everything was applied. This stays true while deletions are held
 /// for that reason.
-pub(super) fn is_unchanged(it: &Kustomization, revision: &str, is_first: bool) -> bool {
-    let ready = find_condition(&it.status.conditions, condition::READY);
+pub(super) fn is_unchanged(kustomization: &Kustomization, revision: &str, is_first: bool) -> bool {
+    let ready = find_condition(&kustomization.status.conditions, condition::READY);
     let is_held = ready.is_some_and(|it| it.reason == condition::PRUNE_HELD);
     (is_first || is_held)
-        && it.status.last_applied_revision == revision
-        && it.metadata.generation <= it.status.observed_generation
+        && kustomization.status.last_applied_revision == revision
+        && kustomization.metadata.generation <= kustomization.status.observed_generation
 }
 
 /// Holds all deletions. Git has not changed, so the objects are missing because a new release of
 /// kogge renders it differently.
-pub(super) fn hold_unchanged(it: &Kustomization, mut plan: Pruned) -> Pruned {
-    if !is_approved(it, &plan) && plan.held.is_none() && !plan.delete.is_empty() {
-        plan.held = Some(held(it, Hold::TooMany, plan.delete.len()));
+pub(super) fn hold_unchanged(kustomization: &Kustomization, mut plan: Pruned) -> Pruned {
+    if !is_approved(kustomization, &plan) && plan.held.is_none() && !plan.delete.is_empty() {
+        plan.held = Some(held(kustomization, Hold::TooMany, plan.delete.len()));
         plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
         plan.keep.sort();
@@ -146,22 +153,24 @@ pub(super) fn hold_unchanged(it: &Kustomization, mut plan: Pruned) -> Pruned {
     plan
 }
 
-fn held(it: &Kustomization, why: Hold, count: usize) -> String {
+fn held(kustomization: &Kustomization, why: Hold, count: usize) -> String {
     let why = match why {
         Hold::Empty => "the render is empty, so nothing is pruned".to_owned(),
-        _ => format!("{count} of {} objects would be deleted at once", entries(it).len()),
+        _ => {
+            format!("{count} of {} objects would be deleted at once", entries(kustomization).len())
+        }
     };
     format!(
         "{why}; {count} objects stay; to list them, run: {first}; to delete them, run: {second}",
         first = command!(
             "kogge approve kustomization/{} -n {} --dry-run",
-            it.metadata.name,
-            it.metadata.namespace
+            kustomization.metadata.name,
+            kustomization.metadata.namespace
         ),
         second = command!(
             "kubectl annotate kustomization -n {} {} {}=true",
-            it.metadata.namespace,
-            it.metadata.name,
+            kustomization.metadata.namespace,
+            kustomization.metadata.name,
             APPROVE_DELETIONS
         )
     )

@@ -44,7 +44,9 @@ impl KustomizationController {
     pub fn readers(&self, objects: &BTreeSet<&ObjectKey>) -> Vec<ObjectKey> {
         let reads = |key: &ObjectKey| {
             let it = self.find(&key.namespace, &key.name);
-            it.is_some_and(|it| super::spec::inputs(&it).iter().any(|it| objects.contains(it)))
+            it.is_some_and(|kustomization| {
+                super::spec::inputs(&kustomization).iter().any(|it| objects.contains(it))
+            })
         };
         let all = self.hub.cache.all(GROUP, "Kustomization");
         all.into_iter().map(|it| it.0).filter(reads).collect()
@@ -81,10 +83,10 @@ impl KustomizationController {
     }
 }
 
-fn skip_waits(it: &mut Kustomization) {
-    it.spec.depends_on.clear();
-    it.spec.wait = false;
-    it.spec.rest.remove("healthChecks");
+fn skip_waits(kustomization: &mut Kustomization) {
+    kustomization.spec.depends_on.clear();
+    kustomization.spec.wait = false;
+    kustomization.spec.rest.remove("healthChecks");
 }
 
 fn obstacle(outcome: Outcome) -> Option<Obstacle> {

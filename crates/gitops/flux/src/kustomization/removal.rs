@@ -32,19 +32,19 @@ impl KustomizationController {
     pub(super) async fn plan_prune(
         &self,
         applier: &Applier<'_>,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         rendered: &[InventoryEntry],
         is_unchanged: bool,
     ) -> Result<Pruned, Error> {
-        let (departed, me) = (left_git(it, rendered), applier.me);
-        let elsewhere = self.elsewhere(me, it, &departed).await;
+        let (departed, me) = (left_git(kustomization, rendered), applier.me);
+        let elsewhere = self.elsewhere(me, kustomization, &departed).await;
         let fates = departed.into_iter().map(|entry| {
             let live = inventory::key(&entry).and_then(|it| self.hub.cache.value(&it));
             let fate = fate(&entry.id, live.as_ref(), me, &elsewhere);
             (entry, fate)
         });
-        let plan = prune::plan(it, rendered, fates.collect());
-        let plan = if is_unchanged { prune::hold_unchanged(it, plan) } else { plan };
+        let plan = prune::plan(kustomization, rendered, fates.collect());
+        let plan = if is_unchanged { prune::hold_unchanged(kustomization, plan) } else { plan };
         let missing = applier.cannot_prune(&plan).await?;
         Ok(match missing {
             Some(missing) => prune::forbid(plan, missing),
@@ -86,15 +86,15 @@ impl KustomizationController {
     pub(super) async fn finish(
         &self,
         me: &ObjectKey,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         object: &Value,
     ) -> Result<Requeue, Error> {
-        if !it.metadata.finalizers.iter().any(|it| it == FLUX_FINALIZER) {
+        if !kustomization.metadata.finalizers.iter().any(|it| it == FLUX_FINALIZER) {
             return Ok(None);
         }
-        if deletes_objects(&it.spec)
-            && !it.spec.suspend
-            && let Some(again) = self.delete_objects(me, it, object).await?
+        if deletes_objects(&kustomization.spec)
+            && !kustomization.spec.suspend
+            && let Some(again) = self.delete_objects(me, kustomization, object).await?
         {
             return Ok(Some(again));
         }
@@ -107,13 +107,16 @@ impl KustomizationController {
     async fn delete_objects(
         &self,
         me: &ObjectKey,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         object: &Value,
     ) -> Result<Requeue, Error> {
         // A user deleted this Kustomization, so it does not wait for others that cannot be built.
-        let elsewhere = Elsewhere { unknown: None, ..self.elsewhere(me, it, entries(it)).await };
-        let plan = self.last_prune(me, it, &elsewhere);
-        let applier = self.applier(me, it, self.hub.tenants.identity(it), "");
+        let elsewhere = Elsewhere {
+            unknown: None,
+            ..self.elsewhere(me, kustomization, entries(kustomization)).await
+        };
+        let plan = self.last_prune(me, kustomization, &elsewhere);
+        let applier = self.applier(me, kustomization, self.hub.tenants.identity(kustomization), "");
         let request = kogge_apiserver::request_id::generate();
         let applier = applier.for_request(&request);
         let missing = applier.cannot_prune(&plan).await?;
@@ -129,12 +132,13 @@ impl KustomizationController {
         }
         if let Some(message) = missing {
             let attempt = Attempt::failed("", PRUNE_FAILED, message);
-            self.report_attempt(me, it, object, (&attempt, &request)).await?;
+            self.report_attempt(me, kustomization, object, (&attempt, &request)).await?;
             return Ok(Some(RIGHTS_CHECK));
         }
-        self.prune(&applier, &plan, object, &it.status.last_applied_revision).await?;
-        let waits = it.spec.deletion_policy.as_deref() == Some("WaitForTermination");
-        let is_waiting = waits && self.is_terminating(it, !plan.delete.is_empty(), object);
+        self.prune(&applier, &plan, object, &kustomization.status.last_applied_revision).await?;
+        let waits = kustomization.spec.deletion_policy.as_deref() == Some("WaitForTermination");
+        let is_waiting =
+            waits && self.is_terminating(kustomization, !plan.delete.is_empty(), object);
         Ok(is_waiting.then_some(DELETION_CHECK))
     }
 
@@ -150,9 +154,14 @@ impl KustomizationController {
 
     /// Plans the removal of everything that the Kustomization owns. A user deleted it, so even many
     /// deletions need no approval.
-    fn last_prune(&self, me: &ObjectKey, it: &Kustomization, elsewhere: &Elsewhere) -> Pruned {
+    fn last_prune(
+        &self,
+        me: &ObjectKey,
+        kustomization: &Kustomization,
+        elsewhere: &Elsewhere,
+    ) -> Pruned {
         let mut plan = Pruned::default();
-        for entry in entries(it) {
+        for entry in entries(kustomization) {
             let live = inventory::key(entry).and_then(|it| self.hub.cache.value(&it));
             // An object that is being deleted needs no second deletion.
             let live = live.filter(|it| !object::is_deleting(it));
@@ -167,8 +176,13 @@ impl KustomizationController {
 
     /// Whether the Kustomization has to wait: objects are still on the hub or on clusters, and the
     /// timeout has not passed.
-    fn is_terminating(&self, it: &Kustomization, deleted_now: bool, object: &Value) -> bool {
-        let keys = entries(it).iter().filter_map(inventory::key);
+    fn is_terminating(
+        &self,
+        kustomization: &Kustomization,
+        deleted_now: bool,
+        object: &Value,
+    ) -> bool {
+        let keys = entries(kustomization).iter().filter_map(inventory::key);
         let remaining: Vec<String> = keys
             .filter_map(|key| {
                 if let Some(live) = self.hub.cache.value(&key) {
@@ -181,8 +195,8 @@ impl KustomizationController {
         if remaining.is_empty() && !deleted_now {
             return false;
         }
-        let (now, longest) = ((self.hub.now)(), timeout(&it.spec));
-        let since = it.metadata.deletion_timestamp.unwrap_or(now);
+        let (now, longest) = ((self.hub.now)(), timeout(&kustomization.spec));
+        let since = kustomization.metadata.deletion_timestamp.unwrap_or(now);
         // A deletion time in the future counts as now.
         if Duration::try_from(now.duration_since(since)).unwrap_or_default() < longest {
             return true;

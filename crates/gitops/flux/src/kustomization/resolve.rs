@@ -23,10 +23,10 @@ impl Applier<'_> {
         let brought: BTreeSet<(&str, &str)> = rendered
             .iter()
             .filter(|it| it.value["kind"] == "CustomResourceDefinition")
-            .map(|it| {
+            .map(|definition| {
                 (
-                    object::text(&it.value, "/spec/group"),
-                    object::text(&it.value, "/spec/names/kind"),
+                    object::text(&definition.value, "/spec/group"),
+                    object::text(&definition.value, "/spec/names/kind"),
                 )
             })
             .collect();

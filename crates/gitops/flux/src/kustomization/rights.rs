@@ -24,16 +24,16 @@ impl KustomizationController {
     pub(super) async fn denied(
         &self,
         identity: &Identity,
-        it: &Kustomization,
+        kustomization: &Kustomization,
     ) -> Result<Option<String>, Error> {
         let tenants = &self.hub.tenants;
         if !tenants.exists(identity) {
             return Ok(Some(no_account(identity)));
         }
-        if !self.may_use_source(it) {
-            return Ok(Some(foreign_source(it)));
+        if !self.may_use_source(kustomization) {
+            return Ok(Some(foreign_source(kustomization)));
         }
-        self.unreadable(identity, it).await
+        self.unreadable(identity, kustomization).await
     }
 
     /// The warning for a Kustomization that has the hub's rights only until its namespace is
@@ -41,22 +41,22 @@ impl KustomizationController {
     /// without them.
     pub(super) async fn warning(
         &self,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         owned: &[InventoryEntry],
     ) -> Result<Option<String>, Error> {
         let tenants = &self.hub.tenants;
-        let Some(identity) = tenants.identity_after_switch(it) else { return Ok(None) };
+        let Some(identity) = tenants.identity_after_switch(kustomization) else { return Ok(None) };
         let may_refer_to =
-            |to: &str| tenants.allows_reference_after_switch(&it.metadata.namespace, to);
+            |to: &str| tenants.allows_reference_after_switch(&kustomization.metadata.namespace, to);
         let mut obstacles = Vec::new();
         if !tenants.exists(&identity) {
             obstacles.push(no_account(&identity));
         }
-        if !may_refer_to(&source_of(it).namespace) {
-            obstacles.push(foreign_source(it));
+        if !may_refer_to(&source_of(kustomization).namespace) {
+            obstacles.push(foreign_source(kustomization));
         }
         let written = self.resolve_keys(owned.iter().filter_map(inventory::key)).await?;
-        let read = self.resolve_keys(references(it, may_refer_to)).await?;
+        let read = self.resolve_keys(references(kustomization, may_refer_to)).await?;
         let writes = written.iter().flat_map(|(resource, key)| {
             ["patch", "delete"].map(|verb| Action::new(verb, resource, key))
         });
@@ -65,24 +65,25 @@ impl KustomizationController {
         Ok(Some(tenants.steps_to_switch(&identity, obstacles, &actions)))
     }
 
-    pub(super) fn may_use_source(&self, it: &Kustomization) -> bool {
-        self.may_refer_to(it, &source_of(it).namespace)
+    pub(super) fn may_use_source(&self, kustomization: &Kustomization) -> bool {
+        self.may_refer_to(kustomization, &source_of(kustomization).namespace)
     }
 
-    fn may_refer_to(&self, it: &Kustomization, namespace: &str) -> bool {
-        self.hub.tenants.allows_reference(&it.metadata.namespace, namespace)
+    fn may_refer_to(&self, kustomization: &Kustomization, namespace: &str) -> bool {
+        self.hub.tenants.allows_reference(&kustomization.metadata.namespace, namespace)
     }
 
     /// Returns the missing right to read the dependencies and the objects of `spec.healthChecks`.
     async fn unreadable(
         &self,
         identity: &Identity,
-        it: &Kustomization,
+        kustomization: &Kustomization,
     ) -> Result<Option<String>, Error> {
         if *identity == Identity::Hub {
             return Ok(None);
         }
-        let keys = references(it, |namespace| self.may_refer_to(it, namespace));
+        let keys =
+            references(kustomization, |namespace| self.may_refer_to(kustomization, namespace));
         let read = self.resolve_keys(keys).await?;
         let actions: Vec<Action<'_>> =
             read.iter().map(|(resource, key)| Action::new("get", resource, key)).collect();
@@ -128,8 +129,8 @@ impl KustomizationController {
     }
 }
 
-fn foreign_source(it: &Kustomization) -> String {
-    let (source, namespace) = (source_of(it), &it.metadata.namespace);
+fn foreign_source(kustomization: &Kustomization) -> String {
+    let (source, namespace) = (source_of(kustomization), &kustomization.metadata.namespace);
     format!(
         "{} {}/{} cannot be used from namespace {namespace}: the hub blocks references to \
          other namespaces; create a GitRepository in namespace {namespace}, or start the hub \
@@ -140,16 +141,19 @@ fn foreign_source(it: &Kustomization) -> String {
 
 /// The objects that a Kustomization needs the right to read: the dependencies in namespaces that it
 /// may not refer to freely, and the objects of `spec.healthChecks`.
-fn references(it: &Kustomization, may_refer_to: impl Fn(&str) -> bool) -> Vec<ObjectKey> {
-    let dependencies = it.spec.depends_on.iter().filter_map(|dependency| {
+fn references(
+    kustomization: &Kustomization,
+    may_refer_to: impl Fn(&str) -> bool,
+) -> Vec<ObjectKey> {
+    let dependencies = kustomization.spec.depends_on.iter().filter_map(|dependency| {
         let reference = &dependency.reference;
         let namespace = reference.namespace.as_ref()?;
         let key = ObjectKey::new(GROUP, "Kustomization", namespace, &reference.name);
         (!may_refer_to(namespace)).then_some(key)
     });
     let mut keys: Vec<ObjectKey> = dependencies.collect();
-    if !it.spec.wait {
-        keys.extend(listed(it));
+    if !kustomization.spec.wait {
+        keys.extend(listed(kustomization));
     }
     keys
 }

@@ -58,7 +58,7 @@ impl<'a> Rivals<'a> {
             let mut others = memory.sharers(&item.key);
             // Healing drift changes nothing for the Kustomizations that share the object.
             let is_applied =
-                |it: Option<&LastApply>| it.is_some_and(|it| it.has_manifest(item.manifest()));
+                |last: Option<&LastApply>| last.is_some_and(|it| it.has_manifest(item.manifest()));
             if memory.read(self.me, &item.key, is_applied) {
                 others.clear();
             } else if !merges && release_of(&live).is_some() {
@@ -111,17 +111,17 @@ impl<'a> Rivals<'a> {
             _ => &**self.fleet.get_or_insert_with(later),
         };
         let hash = |it: &Value| fingerprint(it, fleet);
-        manifest(rendered, item).is_some_and(|it| {
-            treatment(&it, Some(&Value::Null)) != Treatment::LeaveAlone
-                && hash(&it) != hash(&item.value)
+        manifest(rendered, item).is_some_and(|theirs| {
+            treatment(&theirs, Some(&Value::Null)) != Treatment::LeaveAlone
+                && hash(&theirs) != hash(&item.value)
         })
     }
 
     /// Whether an owner is deleted, or left this Kustomization and is about to be pruned.
     fn is_leaving(&self, other: &ObjectKey) -> bool {
-        self.controller.hub.cache.value(other).is_none_or(|it| {
+        self.controller.hub.cache.value(other).is_none_or(|stored| {
             let has_left = self.items.iter().all(|it| it.key != *other);
-            object::is_deleting(&it) || (has_left && owner(&it).as_ref() == Some(self.me))
+            object::is_deleting(&stored) || (has_left && owner(&stored).as_ref() == Some(self.me))
         })
     }
 }

@@ -14,17 +14,22 @@ pub(super) fn unsupported(spec: &KustomizationSpec) -> Unsupported {
 }
 
 /// The ConfigMaps and Secrets with the variables and the keys of a Kustomization.
-pub(super) fn inputs(it: &Kustomization) -> Vec<ObjectKey> {
-    let key = |kind: &str, name: &str| ObjectKey::new("", kind, &it.metadata.namespace, name);
-    let variables = it.spec.post_build().ok().flatten().unwrap_or_default().substitute_from;
-    let keys = it.spec.decryption().ok().flatten().and_then(|it| it.secret_ref);
+pub(super) fn inputs(kustomization: &Kustomization) -> Vec<ObjectKey> {
+    let key =
+        |kind: &str, name: &str| ObjectKey::new("", kind, &kustomization.metadata.namespace, name);
+    let variables =
+        kustomization.spec.post_build().ok().flatten().unwrap_or_default().substitute_from;
+    let keys = kustomization.spec.decryption().ok().flatten().and_then(|it| it.secret_ref);
     let variables = variables.iter().map(|it| key(&it.kind, &it.name));
     variables.chain(keys.map(|it| key("Secret", &it.name))).collect()
 }
 
 /// The options for the renderer, with the variables and keys of the Kustomization's namespace.
-pub(super) fn render_options(it: &Kustomization, cache: &Cache) -> Result<Options, BuildError> {
-    let namespace = &it.metadata.namespace;
+pub(super) fn render_options(
+    kustomization: &Kustomization,
+    cache: &Cache,
+) -> Result<Options, BuildError> {
+    let namespace = &kustomization.metadata.namespace;
     let lookup = |kind: &str, name: &str| cache.value(&ObjectKey::new("", kind, namespace, name));
-    Ok(Options { marks_secrets: true, ..Options::of(it, &lookup)? })
+    Ok(Options { marks_secrets: true, ..Options::of(kustomization, &lookup)? })
 }

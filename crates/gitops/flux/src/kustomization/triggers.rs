@@ -190,8 +190,9 @@ fn changes_content(change: &Changed) -> bool {
 /// The Kustomizations that an object belonged to, or belongs to.
 fn owners(change: &Changed) -> Vec<ObjectKey> {
     // Most objects have no such label. Searching the bytes avoids parsing them.
-    let is_marked =
-        |it: &&Object| str::from_utf8(&it.bytes).is_ok_and(|it| it.contains(KUSTOMIZATION_NAME));
+    let is_marked = |object: &&Object| {
+        str::from_utf8(&object.bytes).is_ok_and(|it| it.contains(KUSTOMIZATION_NAME))
+    };
     let objects = [change.object.as_ref(), change.previous.as_ref()];
     let marked: Vec<&Object> = objects.into_iter().flatten().filter(is_marked).collect();
     if marked.is_empty() || !changes_content(change) {

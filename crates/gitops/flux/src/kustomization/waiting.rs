@@ -27,14 +27,16 @@ impl KustomizationController {
     /// Returns the attempt that ends here, if a dependency is not ready.
     pub(super) async fn await_dependencies(
         &self,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         revision: &str,
     ) -> Result<(), Attempt> {
-        if it.spec.depends_on.is_empty() {
+        if kustomization.spec.depends_on.is_empty() {
             return Ok(());
         }
-        let (cache, it, own) = (self.hub.cache.clone(), it.clone(), revision.to_owned());
-        let checked = blocking(move || dependencies::check(&it, &own, &|key| cache.value(key)));
+        let (cache, kustomization, own) =
+            (self.hub.cache.clone(), kustomization.clone(), revision.to_owned());
+        let checked =
+            blocking(move || dependencies::check(&kustomization, &own, &|key| cache.value(key)));
         let checked = checked.await.unwrap_or_else(|error| Err(Unmet::Waits(error.chain())));
         checked.map_err(|unmet| match unmet {
             Unmet::Waits(message) => {
@@ -50,7 +52,7 @@ impl KustomizationController {
     pub(super) async fn await_health(
         &self,
         me: &ObjectKey,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         (revision, done): (&str, &Done),
         rules: Arc<HealthRules>,
     ) -> Result<Attempt, Error> {
@@ -59,7 +61,11 @@ impl KustomizationController {
             // Kustomization.
             return Ok(Attempt::of(revision, Outcome::Applied { checked: false }));
         }
-        let keys = if it.spec.wait { done.keys.clone() } else { self.listed(it).await? };
+        let keys = if kustomization.spec.wait {
+            done.keys.clone()
+        } else {
+            self.listed(kustomization).await?
+        };
         if !keys.is_empty() {
             // The cache may still have the objects as they were before the apply, and healthy.
             self.hub.revisions.reached_revision(done.written).await;
@@ -76,12 +82,13 @@ impl KustomizationController {
             Health::Failed(message) => (true, message),
             Health::InProgress(message) => (false, message),
         };
-        let begun = || (format!("{revision} {}", it.metadata.generation), Instant::now());
+        let begun =
+            || (format!("{revision} {}", kustomization.metadata.generation), Instant::now());
         let since = waiting.entry(me.clone()).or_insert_with(begun);
         if since.0 != begun().0 {
             *since = begun();
         }
-        let remaining = timeout(&it.spec).saturating_sub(since.1.elapsed());
+        let remaining = timeout(&kustomization.spec).saturating_sub(since.1.elapsed());
         if has_failed || remaining.is_zero() {
             return Ok(Attempt::failed(revision, reason::HEALTH_CHECK_FAILED, message));
         }
@@ -90,8 +97,8 @@ impl KustomizationController {
     }
 
     /// The objects of `spec.healthChecks`, without a namespace if their kind has none.
-    async fn listed(&self, it: &Kustomization) -> Result<Vec<ObjectKey>, Error> {
-        let mut keys = health::listed(it);
+    async fn listed(&self, kustomization: &Kustomization) -> Result<Vec<ObjectKey>, Error> {
+        let mut keys = health::listed(kustomization);
         for key in &mut keys {
             match self.hub.client.resource_of_kind(&key.group, &key.kind).await {
                 Ok(resource) if !resource.namespaced => key.namespace.clear(),
@@ -136,8 +143,10 @@ impl KustomizationController {
 }
 
 /// Compiles `spec.healthCheckExprs`.
-pub(super) async fn health_rules(it: &Kustomization) -> Result<Arc<HealthRules>, String> {
-    let rules = it.spec.health_check_exprs().map_err(|it| it.to_string())?;
+pub(super) async fn health_rules(
+    kustomization: &Kustomization,
+) -> Result<Arc<HealthRules>, String> {
+    let rules = kustomization.spec.health_check_exprs().map_err(|it| it.to_string())?;
     if rules.is_empty() {
         return Ok(Arc::default());
     }

@@ -38,35 +38,35 @@ pub(super) struct Observed {
 /// The reason and the message of a Receiver that is not ready.
 type Fault = (&'static str, String);
 
-pub(super) fn observe(hub: &Context, it: &Receiver) -> Observed {
-    let namespace = &it.metadata.namespace;
+pub(super) fn observe(hub: &Context, receiver: &Receiver) -> Observed {
+    let namespace = &receiver.metadata.namespace;
     let token = || {
-        let name = &it.spec.secret_ref.as_ref().ok_or("spec.secretRef is required")?.name;
+        let name = &receiver.spec.secret_ref.as_ref().ok_or("spec.secretRef is required")?.name;
         let token = secret(hub, namespace, name)?.remove("token").filter(|it| !it.is_empty());
         token.ok_or_else(|| format!("Secret {name} needs the key token, with a value"))
     };
-    let selectors = it.spec.resources.iter().map(|it| &it.selector);
+    let selectors = receiver.spec.resources.iter().map(|it| &it.selector);
     Observed { token: token(), denied: denied(hub, namespace, "spec.resources", selectors) }
 }
 
 impl Observed {
-    pub fn path(&self, it: &Receiver) -> Option<String> {
+    pub fn path(&self, receiver: &Receiver) -> Option<String> {
         let token = self.token.as_ref().ok()?;
-        Some(webhook::path(token, &it.metadata.name, &it.metadata.namespace))
+        Some(webhook::path(token, &receiver.metadata.name, &receiver.metadata.namespace))
     }
 
     /// Returns the triggers of a Receiver that is ready.
-    pub fn triggers(&self, it: &Receiver) -> Result<Triggers, Fault> {
-        if !webhook::is_supported(&it.spec.kind) {
+    pub fn triggers(&self, receiver: &Receiver) -> Result<Triggers, Fault> {
+        if !webhook::is_supported(&receiver.spec.kind) {
             return Err((
                 condition::UNSUPPORTED,
-                unsupported("Receiver", &json!(it.spec)).join("; "),
+                unsupported("Receiver", &json!(receiver.spec)).join("; "),
             ));
         }
         if !self.denied.is_empty() {
             return Err((reason::ACCESS_DENIED, self.denied.join("; ")));
         }
-        let triggers = Triggers::compile(&it.spec).map_err(|error| match error {
+        let triggers = Triggers::compile(&receiver.spec).map_err(|error| match error {
             InvalidTrigger::Expression(message) => (reason::INVALID_CEL_EXPRESSION, message),
             InvalidTrigger::Reference(message) => ("ValidationFailed", message),
         })?;
@@ -74,13 +74,13 @@ impl Observed {
     }
 }
 
-fn decide(it: &Receiver, observed: &Observed, now: Timestamp) -> ReceiverStatus {
-    let (mut status, generation) = (it.status.clone(), it.metadata.generation);
-    let requested = it.metadata.annotations.get(REQUESTED_AT).cloned();
+fn decide(receiver: &Receiver, observed: &Observed, now: Timestamp) -> ReceiverStatus {
+    let (mut status, generation) = (receiver.status.clone(), receiver.metadata.generation);
+    let requested = receiver.metadata.annotations.get(REQUESTED_AT).cloned();
     status.observed_generation = generation;
     status.last_handled_reconcile_at = requested.or(status.last_handled_reconcile_at);
-    status.webhook_path = observed.path(it);
-    let (fault, reason, message) = match observed.triggers(it) {
+    status.webhook_path = observed.path(receiver);
+    let (fault, reason, message) = match observed.triggers(receiver) {
         Ok(_) => {
             let path = status.webhook_path.as_deref().unwrap_or_default();
             (None, "Succeeded", format!("Receiver initialized for path: {path}"))
@@ -98,7 +98,12 @@ fn decide(it: &Receiver, observed: &Observed, now: Timestamp) -> ReceiverStatus 
         let condition = Condition::new(kind, holds, reason, message.as_str());
         set_condition(conditions, condition.observed(generation), now);
     }
-    report_unsupported(conditions, &unsupported("Receiver", &json!(it.spec)), generation, now);
+    report_unsupported(
+        conditions,
+        &unsupported("Receiver", &json!(receiver.spec)),
+        generation,
+        now,
+    );
     status
 }
 

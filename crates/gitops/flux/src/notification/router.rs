@@ -80,10 +80,10 @@ fn is_due(
     event: &kogge_notify::Event,
     duplicates: &mut Duplicates,
 ) -> bool {
-    service(hub, provider).is_some_and(|it| {
+    service(hub, provider).is_some_and(|service| {
         // A commit that fails again after a success must not stay green.
-        it.accepts(event)
-            && (it.sets_status() || duplicates.is_new(&filter.alert.metadata.uid, event))
+        service.accepts(event)
+            && (service.sets_status() || duplicates.is_new(&filter.alert.metadata.uid, event))
     })
 }
 

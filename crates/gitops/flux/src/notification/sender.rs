@@ -162,8 +162,8 @@ impl Connection {
     /// The error names the fault in the Provider or in a Secret.
     pub fn of(hub: &Context, provider: Provider) -> Result<Self, String> {
         let (namespace, spec) = (&provider.metadata.namespace, &provider.spec);
-        let read = |it: &Option<LocalReference>| {
-            it.as_ref().map(|it| secret(hub, namespace, &it.name)).transpose()
+        let read = |reference: &Option<LocalReference>| {
+            reference.as_ref().map(|it| secret(hub, namespace, &it.name)).transpose()
         };
         let fields = read(&spec.secret_ref)?.unwrap_or_default();
         let is_git = Service::of(&spec.kind).is_some_and(Service::sets_status);
@@ -197,10 +197,12 @@ impl Connection {
     }
 
     /// Returns the body of a successful response.
-    fn request(&self, it: &Request) -> Result<Vec<u8>, Failure> {
-        let method = if it.body.is_some() { "POST" } else { "GET" };
-        let headers: Vec<(&str, &str)> = it.headers.iter().map(|it| (&*it.0, &*it.1)).collect();
-        let response = self.client.send_to_server(method, &it.url, &headers, it.body.as_deref());
+    fn request(&self, request: &Request) -> Result<Vec<u8>, Failure> {
+        let method = if request.body.is_some() { "POST" } else { "GET" };
+        let headers: Vec<(&str, &str)> =
+            request.headers.iter().map(|it| (&*it.0, &*it.1)).collect();
+        let response =
+            self.client.send_to_server(method, &request.url, &headers, request.body.as_deref());
         let response = response.map_err(|error| Failure {
             message: format!("the request failed: {}", self.destination.redact(&error.reason())),
             retry: Some(Retry::Soon),

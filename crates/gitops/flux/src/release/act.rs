@@ -137,11 +137,11 @@ impl ReleaseController {
     /// Applies `healthCheckExprs` to an object and its copies on the clusters.
     fn judge(&self, rules: HealthRules) -> Judge {
         let hub = self.hub.clone();
-        Arc::new(move |it: &Value| {
-            let key = Some(ObjectKey::of(it)).filter(|it| rules.covers(it))?;
+        Arc::new(move |live: &Value| {
+            let key = Some(ObjectKey::of(live)).filter(|it| rules.covers(it))?;
             // The cache may be behind the watch.
             let copies = Observed::of(&hub, &key).map(|it| it.copies).unwrap_or_default();
-            let health = rules.assess(&Observed { template: it.clone(), copies })?;
+            let health = rules.assess(&Observed { template: live.clone(), copies })?;
             Some(match health.state {
                 State::Current => Readiness::Ready,
                 State::Failed => Readiness::Failed(health.message),

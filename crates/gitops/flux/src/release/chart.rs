@@ -61,9 +61,9 @@ async fn with_chart<T: Send + 'static>(
 }
 
 /// The HelmChart or OCIRepository with the chart.
-pub(super) fn source_of(it: &HelmRelease) -> Option<ObjectKey> {
-    let (home, name) = (&it.metadata.namespace, &it.metadata.name);
-    if let Some(template) = &it.spec.chart {
+pub(super) fn source_of(release: &HelmRelease) -> Option<ObjectKey> {
+    let (home, name) = (&release.metadata.namespace, &release.metadata.name);
+    if let Some(template) = &release.spec.chart {
         let namespace = template.spec.source_ref.namespace.as_ref().unwrap_or(home);
         return Some(ObjectKey::new(
             source::GROUP,
@@ -72,7 +72,7 @@ pub(super) fn source_of(it: &HelmRelease) -> Option<ObjectKey> {
             &format!("{home}-{name}"),
         ));
     }
-    let reference = it.spec.chart_ref.as_ref()?;
+    let reference = release.spec.chart_ref.as_ref()?;
     let namespace = reference.namespace.as_ref().unwrap_or(home);
     Some(ObjectKey::new(source::GROUP, &reference.kind, namespace, &reference.name))
 }
@@ -111,9 +111,9 @@ fn not_ready(source: &Value) -> Option<String> {
 
 impl ReleaseController {
     /// Creates or updates the HelmChart of `spec.chart`, and deletes an earlier one.
-    pub(super) async fn apply_chart(&self, it: &mut HelmRelease) -> Result<(), Stop> {
-        let key = source_of(it).ok_or_else(no_source)?;
-        let home = &it.metadata.namespace;
+    pub(super) async fn apply_chart(&self, release: &mut HelmRelease) -> Result<(), Stop> {
+        let key = source_of(release).ok_or_else(no_source)?;
+        let home = &release.metadata.namespace;
         if !self.hub.tenants.allows_reference(home, &key.namespace) {
             let message = format!(
                 "the chart's source in namespace {} cannot be used from namespace {home}: the hub \
@@ -130,29 +130,32 @@ impl ReleaseController {
             ))
             .into());
         }
-        if it.spec.chart.is_none() || it.status.helm_chart != path(&key) {
-            self.delete_chart(it).await?;
-            it.status.helm_chart.clear();
+        if release.spec.chart.is_none() || release.status.helm_chart != path(&key) {
+            self.delete_chart(release).await?;
+            release.status.helm_chart.clear();
         }
-        let Some(chart) = helm_chart(it, &key) else { return Ok(()) };
-        self.check_owner(it, &key)?;
+        let Some(chart) = helm_chart(release, &key) else { return Ok(()) };
+        self.check_owner(release, &key)?;
         let resource = self.hub.resource(API_VERSION, HELM_CHART).await?;
         let options = Apply { manager: MANAGER, force: true, dry_run: false };
         let written = self.hub.client.apply(&resource, &chart, options).await;
         let written = written.map_err(|it| failed(it.chain()))?;
         self.hub.revisions.reached(&written).await;
-        it.status.helm_chart = path(&key);
+        release.status.helm_chart = path(&key);
         Ok(())
     }
 
     /// Deletes the HelmChart that the hub has created. Users may be able to write the status that
     /// names it, so its labels decide.
-    pub(super) async fn delete_chart(&self, it: &HelmRelease) -> Result<(), Error> {
-        let Some((namespace, name)) = it.status.helm_chart.split_once('/') else { return Ok(()) };
+    pub(super) async fn delete_chart(&self, release: &HelmRelease) -> Result<(), Error> {
+        let Some((namespace, name)) = release.status.helm_chart.split_once('/') else {
+            return Ok(());
+        };
         let live =
             self.hub.cache.value(&ObjectKey::new(source::GROUP, HELM_CHART, namespace, name));
-        let is_own =
-            |live: &Value| origin(live) == Some((&it.metadata.namespace, &it.metadata.name));
+        let is_own = |live: &Value| {
+            origin(live) == Some((&release.metadata.namespace, &release.metadata.name))
+        };
         let Some(live) = live.filter(is_own) else { return Ok(()) };
         let resource = self.hub.resource(API_VERSION, HELM_CHART).await?;
         let options = DeleteOptions { uid: Some(object::uid(&live).into()), ..Default::default() };
@@ -162,8 +165,11 @@ impl ReleaseController {
         }
     }
 
-    pub(super) async fn chart(&self, it: &HelmRelease) -> Result<(ChartVersion, Origin), Obstacle> {
-        let key = source_of(it).ok_or_else(no_source)?;
+    pub(super) async fn chart(
+        &self,
+        release: &HelmRelease,
+    ) -> Result<(ChartVersion, Origin), Obstacle> {
+        let key = source_of(release).ok_or_else(no_source)?;
         let name = format!("{} '{}'", key.kind, path(&key));
         let missing = || failed(format!("could not get Source object: {name} does not exist"));
         let source = self.hub.cache.value(&key).ok_or_else(missing)?;
@@ -177,7 +183,7 @@ impl ReleaseController {
             let status = serde_json::from_value::<HelmChart>(source).unwrap_or_default().status;
             let artifact = status.artifact.unwrap_or_default();
             let named = (status.observed_chart_name, artifact.revision.clone());
-            let latest = it.status.history.first();
+            let latest = release.status.history.first();
             // A repository's index may differ from Chart.yaml, which Helm stores. With the index's
             // name, the hub would uninstall and install without end.
             let (name, version) = if latest
@@ -214,10 +220,10 @@ impl ReleaseController {
     }
 
     /// The names `a/b-c` and `a-b/c` give the same HelmChart. Neither may choose the other's chart.
-    fn check_owner(&self, it: &HelmRelease, key: &ObjectKey) -> Result<(), Obstacle> {
+    fn check_owner(&self, release: &HelmRelease, key: &ObjectKey) -> Result<(), Obstacle> {
         let live = self.hub.cache.value(key).unwrap_or_default();
         let is_other = |owner: &(&str, &str)| {
-            *owner != (&it.metadata.namespace, &it.metadata.name)
+            *owner != (&release.metadata.namespace, &release.metadata.name)
                 && self.hub.cache.get(&key_of(owner.0, owner.1)).is_some()
         };
         let Some((namespace, name)) = origin(&live).filter(is_other) else { return Ok(()) };
@@ -229,13 +235,13 @@ impl ReleaseController {
 }
 
 /// The HelmChart of `spec.chart`.
-fn helm_chart(it: &HelmRelease, key: &ObjectKey) -> Option<Value> {
-    let template = it.spec.chart.clone()?;
+fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value> {
+    let template = release.spec.chart.clone()?;
     let (mut metadata, mut spec, source) =
         (template.metadata, template.spec.rest, template.spec.source_ref);
-    metadata.labels.extend(origin_labels(it));
+    metadata.labels.extend(origin_labels(release));
     spec.insert("sourceRef".into(), json!({"kind": source.kind, "name": source.name}));
-    spec.entry("interval").or_insert_with(|| it.spec.interval.clone().into());
+    spec.entry("interval").or_insert_with(|| release.spec.interval.clone().into());
     Some(json!({"apiVersion": API_VERSION, "kind": HELM_CHART, "spec": spec,
         "metadata": {"name": key.name, "namespace": key.namespace,
             "labels": metadata.labels, "annotations": metadata.annotations}}))

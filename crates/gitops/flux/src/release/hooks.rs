@@ -72,14 +72,16 @@ impl ReleaseController {
         let (running, placements) =
             (self.clusters_of(subject, stored).await, self.placements(stored));
         // A hook that is placed on other clusters, or runs once in the fleet, is not missed.
-        let is_missed = |it: &&kogge_placement::Cluster| {
+        let is_missed = |cluster: &&kogge_placement::Cluster| {
             let needs = |placement: &Option<Placement>| {
-                let fits = |placement| fits_any(placement, std::slice::from_ref(*it));
+                let fits = |placement| fits_any(placement, std::slice::from_ref(*cluster));
                 placement
                     .as_ref()
                     .is_none_or(|placement| !placement.is_divided() && fits(placement))
             };
-            running.contains(&it.name) && !ran.contains(&it.name) && placements.iter().any(needs)
+            running.contains(&cluster.name)
+                && !ran.contains(&cluster.name)
+                && placements.iter().any(needs)
         };
         let missed: Names = fleet.iter().filter(is_missed).map(|it| it.name.clone()).collect();
         let message = (!missed.is_empty()).then(|| explain(subject, stored, &ran, &missed));
@@ -91,9 +93,10 @@ impl ReleaseController {
         let (mut names, placements) =
             (self.clusters_of(subject, stored).await, self.placements(stored));
         for cluster in self.hub.fleet.clusters().iter().filter(|it| it.ready) {
-            let uses = |it: &Placement| {
-                let uses_all = it.spread_constraints.is_empty() && it.cluster_affinities.is_empty();
-                uses_all && fits_any(it, std::slice::from_ref(cluster))
+            let uses = |placement: &Placement| {
+                let uses_all = placement.spread_constraints.is_empty()
+                    && placement.cluster_affinities.is_empty();
+                uses_all && fits_any(placement, std::slice::from_ref(cluster))
             };
             if placements.iter().all(|it| it.as_ref().is_some_and(uses)) {
                 names.insert(cluster.name.clone());

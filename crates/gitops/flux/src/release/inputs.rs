@@ -28,10 +28,12 @@ pub(super) struct Inputs {
     pub ignored: IgnoreRules,
 }
 
-pub(super) fn dependencies(it: &HelmRelease) -> impl Iterator<Item = (ObjectKey, &Dependency)> {
-    it.spec.depends_on.iter().map(|dependency| {
+pub(super) fn dependencies(
+    release: &HelmRelease,
+) -> impl Iterator<Item = (ObjectKey, &Dependency)> {
+    release.spec.depends_on.iter().map(|dependency| {
         let reference = &dependency.reference;
-        let namespace = reference.namespace.as_deref().unwrap_or(&it.metadata.namespace);
+        let namespace = reference.namespace.as_deref().unwrap_or(&release.metadata.namespace);
         (key_of(namespace, &reference.name), dependency)
     })
 }
@@ -64,15 +66,15 @@ impl ReleaseController {
         Ok(Inputs { wanted: Wanted::new(it, chart, values), origin, secrets, health, ignored })
     }
 
-    pub(super) fn identity(&self, it: &HelmRelease) -> Identity {
-        let given = it.spec.service_account_name.as_deref();
-        self.hub.tenants.identity_in(&it.metadata.namespace, given)
+    pub(super) fn identity(&self, release: &HelmRelease) -> Identity {
+        let given = release.spec.service_account_name.as_deref();
+        self.hub.tenants.identity_in(&release.metadata.namespace, given)
     }
 
     /// Checks that the ServiceAccount can read Helm's Secrets. Helm reports other missing rights.
-    pub(super) fn check_rights(&self, it: &HelmRelease) -> Result<(), Obstacle> {
-        let (identity, tenants) = (self.identity(it), &self.hub.tenants);
-        let (resource, storage) = (Resource::secrets(), Target::present(it).storage);
+    pub(super) fn check_rights(&self, release: &HelmRelease) -> Result<(), Obstacle> {
+        let (identity, tenants) = (self.identity(release), &self.hub.tenants);
+        let (resource, storage) = (Resource::secrets(), Target::present(release).storage);
         let list = Action { verb: "list", resource: &resource, namespace: &storage, name: "" };
         let message = if !tenants.exists(&identity) {
             tenancy::no_account(&identity)
@@ -86,13 +88,13 @@ impl ReleaseController {
 
     /// Whether the rights for an uninstall are gone for good. The deletion of a namespace removes
     /// its RoleBindings, and must not wait forever for its HelmReleases.
-    pub(super) fn is_orphaned(&self, it: &HelmRelease) -> bool {
+    pub(super) fn is_orphaned(&self, release: &HelmRelease) -> bool {
         let is_going = |name: &str| {
             let namespace = self.hub.cache.value(&ObjectKey::new("", "Namespace", "", name));
             namespace.is_none_or(|it| object::is_deleting(&it))
         };
-        let namespaces = [it.metadata.namespace.as_str(), &it.status.storage_namespace];
-        self.check_rights(it).is_err() && namespaces.into_iter().any(is_going)
+        let namespaces = [release.metadata.namespace.as_str(), &release.status.storage_namespace];
+        self.check_rights(release).is_err() && namespaces.into_iter().any(is_going)
     }
 
     fn check_dependency(
@@ -130,9 +132,9 @@ impl ReleaseController {
 }
 
 fn is_ready(release: Value) -> bool {
-    serde_json::from_value::<HelmRelease>(release).is_ok_and(|it| {
-        it.metadata.generation == it.status.observed_generation
-            && find_condition(&it.status.conditions, condition::READY)
+    serde_json::from_value::<HelmRelease>(release).is_ok_and(|other| {
+        other.metadata.generation == other.status.observed_generation
+            && find_condition(&other.status.conditions, condition::READY)
                 .is_some_and(Condition::is_true)
     })
 }

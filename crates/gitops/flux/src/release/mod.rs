@@ -74,14 +74,14 @@ enum Stop {
 }
 
 impl From<Obstacle> for Stop {
-    fn from(it: Obstacle) -> Self {
-        Self::Blocked(it)
+    fn from(obstacle: Obstacle) -> Self {
+        Self::Blocked(obstacle)
     }
 }
 
 impl From<Error> for Stop {
-    fn from(it: Error) -> Self {
-        Self::Failed(it)
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
     }
 }
 

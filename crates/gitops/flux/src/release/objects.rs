@@ -45,12 +45,17 @@ impl ReleaseController {
         all
     }
 
-    pub(super) async fn inventory(&self, it: &HelmRelease, stored: &Stored) -> Inventory {
+    pub(super) async fn inventory(&self, release: &HelmRelease, stored: &Stored) -> Inventory {
         let objects = self.resolve(stored).await.into_iter().flatten().map(|it| it.1);
-        let definitions = self.labelled(it, &ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", ""));
-        let entry = |it: Value| {
-            let v = object::text(&it, "/apiVersion").rsplit('/').next().unwrap_or_default().into();
-            InventoryEntry { id: Id::of(&it).to_string(), v }
+        let definitions =
+            self.labelled(release, &ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", ""));
+        let entry = |manifest: Value| {
+            let v = object::text(&manifest, "/apiVersion")
+                .rsplit('/')
+                .next()
+                .unwrap_or_default()
+                .into();
+            InventoryEntry { id: Id::of(&manifest).to_string(), v }
         };
         let mut entries: Vec<InventoryEntry> = objects.chain(definitions).map(entry).collect();
         entries.sort();
@@ -59,11 +64,13 @@ impl ReleaseController {
     }
 
     /// The objects with the origin labels of a HelmRelease, of the kind and namespace of `like`.
-    pub(super) fn labelled(&self, it: &HelmRelease, like: &ObjectKey) -> Vec<Value> {
+    pub(super) fn labelled(&self, release: &HelmRelease, like: &ObjectKey) -> Vec<Value> {
         let all = self.hub.cache.with_prefix(like, |_| true).into_iter();
         let all = all.filter(|it| mentions(it, GROUP)).map(|it| it.value());
-        all.filter(|live| origin(live) == Some((&it.metadata.namespace, &it.metadata.name)))
-            .collect()
+        all.filter(|live| {
+            origin(live) == Some((&release.metadata.namespace, &release.metadata.name))
+        })
+        .collect()
     }
 
     /// Creates the objects of a revision that the hub lacks. Returns their names.
@@ -115,30 +122,34 @@ impl ReleaseController {
 async fn correction(
     client: &Client,
     resource: &Resource,
-    it: &Value,
+    released: &Value,
     ignored: &[String],
 ) -> Result<Option<(Value, bool)>, Error> {
-    let is_disabled = |it: &Value| {
-        [object::label(it, DRIFT_DETECTION), object::annotation(it, DRIFT_DETECTION)]
+    let is_disabled = |object: &Value| {
+        [object::label(object, DRIFT_DETECTION), object::annotation(object, DRIFT_DETECTION)]
             .contains(&Some("disabled"))
     };
-    if is_disabled(it) || ignored.iter().any(String::is_empty) {
+    if is_disabled(released) || ignored.iter().any(String::is_empty) {
         return Ok(None);
     }
-    let Some(live) = live(client, resource, it).await? else {
-        return Ok(Some((it.clone(), false)));
+    let Some(live) = live(client, resource, released).await? else {
+        return Ok(Some((released.clone(), false)));
     };
     if is_disabled(&live) {
         return Ok(None);
     }
-    let manifest = preserving(it, &live, ignored, &OWNER);
+    let manifest = preserving(released, &live, ignored, &OWNER);
     let after = client.apply(resource, &manifest, Apply { dry_run: true, ..APPLY }).await?;
     let content = |it| without(without_status(it), ignored);
     Ok((content(after) != content(live)).then_some((manifest, true)))
 }
 
-async fn live(client: &Client, resource: &Resource, it: &Value) -> Result<Option<Value>, Error> {
-    match client.get(resource, object::namespace(it), object::name(it)).await {
+async fn live(
+    client: &Client,
+    resource: &Resource,
+    manifest: &Value,
+) -> Result<Option<Value>, Error> {
+    match client.get(resource, object::namespace(manifest), object::name(manifest)).await {
         Err(error) if error.is_not_found() => Ok(None),
         other => other.map(Some),
     }
@@ -162,21 +173,22 @@ pub(super) async fn apply_definitions(
 }
 
 /// Adds the type that the items of a list lack.
-pub(super) fn typed(mut it: Value, resource: &Resource) -> Value {
-    (it["apiVersion"], it["kind"]) = (resource.api_version().into(), resource.kind.clone().into());
-    it
+pub(super) fn typed(mut manifest: Value, resource: &Resource) -> Value {
+    (manifest["apiVersion"], manifest["kind"]) =
+        (resource.api_version().into(), resource.kind.clone().into());
+    manifest
 }
 
 /// `Kind/NAMESPACE/NAME`, as in Flux's messages.
-pub(super) fn name(it: &Value) -> String {
-    let parts = [object::text(it, "/kind"), object::namespace(it), object::name(it)];
+pub(super) fn name(object: &Value) -> String {
+    let parts = [object::text(object, "/kind"), object::namespace(object), object::name(object)];
     parts.into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join("/")
 }
 
 /// The API server's reason for an invalid object may quote its values.
-fn explain(it: &Value, error: &Error) -> String {
-    if matches!(error.fault, kogge_client::Fault::Invalid(_)) && it["kind"] == "Secret" {
-        return format!("{} is invalid", name(it));
+fn explain(manifest: &Value, error: &Error) -> String {
+    if matches!(error.fault, kogge_client::Fault::Invalid(_)) && manifest["kind"] == "Secret" {
+        return format!("{} is invalid", name(manifest));
     }
     error.chain()
 }

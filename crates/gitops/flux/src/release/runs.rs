@@ -82,13 +82,13 @@ impl Runs {
     pub fn start<F: Future<Output = Result<(), String>> + Send>(
         &self,
         key: &ObjectKey,
-        it: &HelmRelease,
+        release: &HelmRelease,
         mut done: Finished,
         work: impl FnOnce(Slot) -> F + Send + 'static,
     ) {
         let state = Arc::new(Mutex::new(State { progress: Progress::Queued, obstacle: None }));
         let (slots, queue, shared) = (self.slots.clone(), self.queue.clone(), state.clone());
-        let (own, started) = (key.clone(), Box::new(it.clone()));
+        let (own, started) = (key.clone(), Box::new(release.clone()));
         let interrupt = Arc::new(Notify::new());
         let interrupted = interrupt.clone().notified_owned();
         let (mut task, queued) = (JoinSet::new(), self.metrics.enqueue());
@@ -113,19 +113,19 @@ impl Runs {
             done.duration = begun.elapsed();
             report(Progress::Ended(started, Box::new(done)));
         });
-        let (uid, generation) = (it.metadata.uid.clone(), it.metadata.generation);
+        let (uid, generation) = (release.metadata.uid.clone(), release.metadata.generation);
         locks::lock(&self.all)
             .insert(key.clone(), Run { uid, generation, state, interrupt, _task: task });
     }
 
     /// `None` if a HelmRelease has no run. A change drops a run that is still queued.
-    pub fn progress(&self, key: &ObjectKey, it: &HelmRelease) -> Option<Progress> {
+    pub fn progress(&self, key: &ObjectKey, release: &HelmRelease) -> Option<Progress> {
         let mut all = locks::lock(&self.all);
         let run = all.get(key)?;
         let progress = locks::lock(&run.state).progress.clone();
         let is_outdated =
-            matches!(progress, Progress::Queued) && run.generation != it.metadata.generation;
-        if is_outdated || run.uid != it.metadata.uid {
+            matches!(progress, Progress::Queued) && run.generation != release.metadata.generation;
+        if is_outdated || run.uid != release.metadata.uid {
             all.remove(key);
             return None;
         }

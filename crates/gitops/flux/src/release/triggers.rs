@@ -28,7 +28,7 @@ pub(super) fn affected_keys(cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
     } else if key.group == source::GROUP {
         keys.extend(find(all(), &key.name, |it| chart::source_of(it).as_ref() == Some(key)));
     } else if key.group == GROUP {
-        keys.extend(find(all(), &key.name, |it| dependencies(it).any(|it| it.0 == *key)));
+        keys.extend(find(all(), &key.name, |release| dependencies(release).any(|it| it.0 == *key)));
         keys.extend(change.changes_more_than_status().then(|| key.clone()));
     } else if key.group.is_empty() && ["ConfigMap", "Secret"].contains(&key.kind.as_str()) {
         let neighbours = cache.with_prefix(&key_of(&key.namespace, ""), |_| true);
@@ -44,15 +44,15 @@ fn find(all: Vec<Object>, name: &str, wanted: impl Fn(&HelmRelease) -> bool) -> 
     parsed.filter(wanted).map(|it| key_of(&it.metadata.namespace, &it.metadata.name)).collect()
 }
 
-pub(super) fn mentions(it: &Object, text: &str) -> bool {
-    str::from_utf8(&it.bytes).is_ok_and(|it| it.contains(text))
+pub(super) fn mentions(object: &Object, text: &str) -> bool {
+    str::from_utf8(&object.bytes).is_ok_and(|it| it.contains(text))
 }
 
-fn awaits_values(it: &HelmRelease, change: &Changed) -> bool {
+fn awaits_values(release: &HelmRelease, change: &Changed) -> bool {
     let key = &change.key;
     let is_watched = |it: &Object| object::label(&it.value(), WATCH) == Some("Enabled");
-    let ready = find_condition(&it.status.conditions, condition::READY);
-    it.spec.values_from.iter().any(|it| it.kind == key.kind && it.name == key.name)
+    let ready = find_condition(&release.status.conditions, condition::READY);
+    release.spec.values_from.iter().any(|it| it.kind == key.kind && it.name == key.name)
         && (ready.is_none_or(|it| !it.is_true()) || change.object.as_ref().is_some_and(is_watched))
 }
 
@@ -62,7 +62,8 @@ fn with_new_clusters(cache: &Cache, change: &Changed) -> Option<ObjectKey> {
         return None;
     }
     let template = cache.get(change.templates().first()?).filter(|it| mentions(it, GROUP))?;
-    release_of(&template.value()).filter(|it| cache.get(it).is_some_and(|it| mentions(&it, RAN_ON)))
+    release_of(&template.value())
+        .filter(|release| cache.get(release).is_some_and(|it| mentions(&it, RAN_ON)))
 }
 
 /// The HelmRelease of a changed object, if it detects drift.

@@ -49,20 +49,23 @@ impl ReleaseController {
         self.write_status(subject, &status).await
     }
 
-    fn unplaced(&self, it: &HelmRelease, elapsed: Duration) -> Option<String> {
-        let (namespace, now) = (it.target_namespace(), (self.hub.now)());
+    fn unplaced(&self, release: &HelmRelease, elapsed: Duration) -> Option<String> {
+        let (namespace, now) = (release.target_namespace(), (self.hub.now)());
         let like = |(group, kind)| ObjectKey::new(group, kind, namespace, "");
-        let is_unplaced = |it: &Value| {
-            let created = object::text(it, "/metadata/creationTimestamp").parse().unwrap_or(now);
+        let is_unplaced = |object: &Value| {
+            let created =
+                object::text(object, "/metadata/creationTimestamp").parse().unwrap_or(now);
             // Hooks of earlier runs stay on the hub. Times have whole seconds.
             let is_old = created + Duration::from_secs(1) + elapsed < now;
-            if is_old && object::annotation(it, HELM_HOOK).is_some() {
+            if is_old && object::annotation(object, HELM_HOOK).is_some() {
                 return false;
             }
             // A volume claim may be placed as a dependency of a workload, without a binding.
-            created + PLACED_WITHIN < now && it["status"]["phase"] != "Bound" && !self.is_placed(it)
+            created + PLACED_WITHIN < now
+                && object["status"]["phase"] != "Bound"
+                && !self.is_placed(object)
         };
-        let all = AWAITED.into_iter().flat_map(|kind| self.labelled(it, &like(kind)));
+        let all = AWAITED.into_iter().flat_map(|kind| self.labelled(release, &like(kind)));
         let names = first_few(all.filter(is_unplaced).map(|it| name(&it)).collect()).join(", ");
         if names.is_empty() {
             None
@@ -79,15 +82,16 @@ impl ReleaseController {
         }
     }
 
-    fn is_placed(&self, it: &Value) -> bool {
-        self.hub.cache.get(&bindings::key_for(&ObjectKey::of(it))).is_some()
+    fn is_placed(&self, object: &Value) -> bool {
+        self.hub.cache.get(&bindings::key_for(&ObjectKey::of(object))).is_some()
     }
 
     /// Hooks of all releases count, since they may lack the labels of their HelmRelease.
     fn runs_hook(&self, namespace: &str) -> bool {
-        let has_ended = |it: &Value| {
-            let is =
-                |state| it["status"]["phase"] == state || object::condition(it, state).is_some();
+        let has_ended = |hook: &Value| {
+            let is = |state| {
+                hook["status"]["phase"] == state || object::condition(hook, state).is_some()
+            };
             ["Complete", "Succeeded", "Failed"].into_iter().any(is)
         };
         let kinds =

@@ -54,9 +54,9 @@ pub(crate) fn check(
     before: &Before<'_>,
     allow: Option<&String>,
 ) -> Option<Condition> {
-    let with_key = |it: &InventoryEntry| {
-        let id = Id::parse(&it.id)?;
-        Some((it.id.clone(), ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name)))
+    let with_key = |entry: &InventoryEntry| {
+        let id = Id::parse(&entry.id)?;
+        Some((entry.id.clone(), ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name)))
     };
     let lost: Vec<_> = inventory.iter().filter_map(with_key).filter(|it| is_lost(&it.1)).collect();
     if lost.is_empty() {

@@ -59,17 +59,17 @@ pub(crate) fn located(
     namespace: &str,
 ) -> BTreeMap<ObjectKey, Value> {
     let registry = hub.server.registry();
-    let locate = |mut it: Value| {
-        let key = ObjectKey::of(&it);
-        let version = object::text(&it, "/apiVersion").rsplit('/').next()?;
+    let locate = |mut manifest: Value| {
+        let key = ObjectKey::of(&manifest);
+        let version = object::text(&manifest, "/apiVersion").rsplit('/').next()?;
         let is_namespaced = registry.find_kind(&key.group, version, &key.kind)?.is_namespaced();
-        let metadata = it.get_mut("metadata")?.as_object_mut()?;
+        let metadata = manifest.get_mut("metadata")?.as_object_mut()?;
         if !is_namespaced {
             metadata.remove("namespace");
         } else if key.namespace.is_empty() {
             metadata.insert("namespace".to_owned(), namespace.into());
         }
-        Some((ObjectKey::of(&it), it))
+        Some((ObjectKey::of(&manifest), manifest))
     };
     manifests.into_iter().filter_map(locate).collect()
 }

@@ -76,11 +76,12 @@ fn releases_with(
 }
 
 /// The Kustomization whose fields a release would change.
-fn changed_kustomization(hub: &Context, me: &ObjectKey, it: &Change<'_>) -> Option<ObjectKey> {
-    let other = kustomization_of(&it.live).filter(|other| other.kind != me.kind)?;
-    let has_it = inventory_of(&hub.cache.value(&other)?).contains(&Id::of(&it.live).to_string());
-    let is_exempt = ObjectKey::of(&it.live).is_definition();
-    (has_it && !is_exempt && changes_applied(it.manifest, &it.live)).then_some(other)
+fn changed_kustomization(hub: &Context, me: &ObjectKey, change: &Change<'_>) -> Option<ObjectKey> {
+    let other = kustomization_of(&change.live).filter(|other| other.kind != me.kind)?;
+    let has_it =
+        inventory_of(&hub.cache.value(&other)?).contains(&Id::of(&change.live).to_string());
+    let is_exempt = ObjectKey::of(&change.live).is_definition();
+    (has_it && !is_exempt && changes_applied(change.manifest, &change.live)).then_some(other)
 }
 
 /// The manifest that an owner waits to write. One that is ready again has given it up.

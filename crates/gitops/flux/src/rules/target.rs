@@ -19,20 +19,20 @@ pub(crate) struct Target {
 
 impl Target {
     /// The error starts with the name of the invalid field.
-    pub fn compile(it: &Selector) -> Result<Self, String> {
+    pub fn compile(given: &Selector) -> Result<Self, String> {
         let selector = |field: &str, text: &str| {
             kogge_model::Selector::parse(text).map_err(|why| format!("{field} is not valid: {why}"))
         };
         Ok(Self {
             patterns: [
-                pattern("group", &it.group)?,
-                pattern("version", &it.version)?,
-                pattern("kind", &it.kind)?,
-                pattern("namespace", &it.namespace)?,
-                pattern("name", &it.name)?,
+                pattern("group", &given.group)?,
+                pattern("version", &given.version)?,
+                pattern("kind", &given.kind)?,
+                pattern("namespace", &given.namespace)?,
+                pattern("name", &given.name)?,
             ],
-            labels: selector("labelSelector", &it.label_selector)?,
-            annotations: selector("annotationSelector", &it.annotation_selector)?,
+            labels: selector("labelSelector", &given.label_selector)?,
+            annotations: selector("annotationSelector", &given.annotation_selector)?,
         })
     }
 

@@ -77,9 +77,10 @@ pub(super) fn decide<S: Clone + PartialEq>(observed: &Observed<'_, S>) -> Plan<S
         Err(failure) => fail(&mut status, failure),
     };
     // `SourceVerified` stays after a failure if it is true, since the artifact stays too.
-    let is_stale = |it: &Condition| {
-        let is_verdict = it.kind == SOURCE_VERIFIED && (observed.fetched.is_ok() || !it.is_true());
-        is_verdict || TRANSIENT.contains(&it.kind.as_str())
+    let is_stale = |condition: &Condition| {
+        let is_verdict =
+            condition.kind == SOURCE_VERIFIED && (observed.fetched.is_ok() || !condition.is_true());
+        is_verdict || TRANSIENT.contains(&condition.kind.as_str())
     };
     status.conditions.retain(|it| !is_stale(it) || find_condition(&conditions, &it.kind).is_some());
     for it in conditions {

@@ -46,8 +46,8 @@ impl Fetch for GitFetch {
     type Spec = GitRepositorySpec;
     type Settings = GitObserved;
 
-    fn prepare(inputs: &Inputs<'_>, it: &GitRepository) -> Result<Self, Failure> {
-        let spec = &it.spec;
+    fn prepare(inputs: &Inputs<'_>, repository: &GitRepository) -> Result<Self, Failure> {
+        let spec = &repository.spec;
         let remote = remote(inputs, spec)?;
         let includes = includes::resolve(inputs, &spec.include)?;
         Ok(Self {
@@ -64,8 +64,8 @@ impl Fetch for GitFetch {
                 sparse_checkout: spec.sparse_checkout.clone(),
             },
             includes,
-            before: it.status.clone(),
-            warning: inputs.hub.tenants.source_warning(it),
+            before: repository.status.clone(),
+            warning: inputs.hub.tenants.source_warning(repository),
         })
     }
 

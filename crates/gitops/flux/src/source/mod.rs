@@ -93,12 +93,12 @@ impl SourceController {
         &self,
         key: &ObjectKey,
         object: &Value,
-        it: &Source<F>,
+        source: &Source<F>,
     ) -> Result<F, Failure> {
         if let Some(message) = Unsupported::of(&key.kind, &object["spec"]).refusal() {
             return Err(Failure::unsupported(message));
         }
-        F::prepare(&Inputs::new(&self.hub, &self.references, key), it)
+        F::prepare(&Inputs::new(&self.hub, &self.references, key), source)
     }
 
     async fn reconcile_as<F: Fetch>(
@@ -173,7 +173,7 @@ impl SourceController {
         &self,
         key: &ObjectKey,
         object: &Value,
-        it: &Source<F>,
+        stored: &Source<F>,
         fetch: F,
     ) -> Result<Fetched<F::Settings>, Failure> {
         let (git, account) = (self.git.clone(), self.account(key));
@@ -187,7 +187,7 @@ impl SourceController {
         let ended = if let Ok(ended) = tokio::time::timeout(SLOW, &mut running).await {
             ended
         } else {
-            if let Some(status) = progressing(&it.metadata, &it.status, (self.hub.now)()) {
+            if let Some(status) = progressing(&stored.metadata, &stored.status, (self.hub.now)()) {
                 // The result of the fetch is written next, and reports a lasting error.
                 let _ = self.write_status(key, json!(status)).await;
             }

@@ -48,16 +48,17 @@ impl Fetch for OciFetch {
     type Spec = OciRepositorySpec;
     type Settings = OciObserved;
 
-    fn prepare(inputs: &Inputs<'_>, it: &OciRepository) -> Result<Self, Failure> {
-        let (ignore, layer_selector) = (it.spec.ignore.clone(), it.spec.layer_selector.clone());
+    fn prepare(inputs: &Inputs<'_>, repository: &OciRepository) -> Result<Self, Failure> {
+        let (ignore, layer_selector) =
+            (repository.spec.ignore.clone(), repository.spec.layer_selector.clone());
         Ok(Self {
             key: inputs.key.clone(),
-            url: it.spec.url.clone(),
-            registry: registry(inputs, &it.spec)?,
-            reference: it.spec.reference.clone().unwrap_or_default(),
+            url: repository.spec.url.clone(),
+            registry: registry(inputs, &repository.spec)?,
+            reference: repository.spec.reference.clone().unwrap_or_default(),
             layer: layer_selector.clone().unwrap_or_default(),
             settings: OciObserved { ignore, layer_selector },
-            before: it.status.clone(),
+            before: repository.status.clone(),
         })
     }
 
@@ -117,11 +118,11 @@ impl OciFetch {
         let layer = manifest.layers.iter().find(|it| wanted.is_empty() || it.media_type == *wanted);
         let layer =
             layer.ok_or_else(|| Failure::fetch(LAYER_FAILED, no_layer(manifest, wanted)))?;
-        let no_file = |it: io::Error| {
+        let no_file = |error: io::Error| {
             Failure::new(
                 reason::STORAGE_OPERATION_FAILED,
                 LAYER_FAILED,
-                format!("could not store the layer: {it}"),
+                format!("could not store the layer: {error}"),
             )
         };
         let mut packed = tempfile::tempfile().map_err(no_file)?;

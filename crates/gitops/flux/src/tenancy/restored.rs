@@ -95,12 +95,13 @@ fn is_restored(object: &Value) -> bool {
 }
 
 /// Like [`is_restored`], for a HelmRelease.
-fn is_released(it: &Value) -> bool {
-    let is_ready = object::condition(it, condition::READY).is_some_and(|it| it["status"] == "True")
-        && it["metadata"]["generation"] == it["status"]["observedGeneration"];
+fn is_released(release: &Value) -> bool {
+    let is_ready = object::condition(release, condition::READY)
+        .is_some_and(|it| it["status"] == "True")
+        && release["metadata"]["generation"] == release["status"]["observedGeneration"];
     let is_stopped =
-        it["spec"]["suspend"] == true && !object::items(it, "/status/history").is_empty();
-    is_ready || is_stopped || object::is_deleting(it)
+        release["spec"]["suspend"] == true && !object::items(release, "/status/history").is_empty();
+    is_ready || is_stopped || object::is_deleting(release)
 }
 
 /// The first few names and the number of the others. `None` if there are none.

@@ -53,8 +53,11 @@ impl Tenants {
     }
 
     /// The user that a Kustomization acts as.
-    pub(crate) fn identity(&self, it: &Kustomization) -> Identity {
-        self.identity_in(&it.metadata.namespace, it.spec.service_account_name.as_deref())
+    pub(crate) fn identity(&self, kustomization: &Kustomization) -> Identity {
+        self.identity_in(
+            &kustomization.metadata.namespace,
+            kustomization.spec.service_account_name.as_deref(),
+        )
     }
 
     /// The user for an object of a namespace. `given` is its `spec.serviceAccountName`.
@@ -94,9 +97,10 @@ impl Tenants {
 
     /// The user that a Kustomization will act as when its namespace is switched. `None` if it does
     /// not have the hub's rights, or keeps them.
-    pub(crate) fn identity_after_switch(&self, it: &Kustomization) -> Option<Identity> {
-        let namespace = &it.metadata.namespace;
-        let changes = self.identity(it) == Identity::Hub && self.is_unswitched(namespace);
+    pub(crate) fn identity_after_switch(&self, kustomization: &Kustomization) -> Option<Identity> {
+        let namespace = &kustomization.metadata.namespace;
+        let changes =
+            self.identity(kustomization) == Identity::Hub && self.is_unswitched(namespace);
         changes.then(|| self.tenancy.identity(Trust::No, namespace, None))
     }
 
@@ -107,9 +111,9 @@ impl Tenants {
 
     /// The warning for a GitRepository that may use the hub's files or SSH keys only until its
     /// namespace is switched.
-    pub(crate) fn source_warning(&self, it: &GitRepository) -> Option<String> {
-        let namespace = &it.metadata.namespace;
-        let needs_it = uses_machine(&it.spec.url, it.spec.secret_ref.is_some());
+    pub(crate) fn source_warning(&self, repository: &GitRepository) -> Option<String> {
+        let namespace = &repository.metadata.namespace;
+        let needs_it = uses_machine(&repository.spec.url, repository.spec.secret_ref.is_some());
         (needs_it && self.is_unswitched(namespace)).then(|| advice::switch_source(namespace))
     }
 
@@ -177,13 +181,13 @@ impl Tenants {
         actions: &[Action<'a>],
     ) -> Vec<(Action<'a>, Remedy)> {
         let (home, _) = identity.service_account().unwrap_or_default();
-        let with_remedy = |it: Action<'a>| {
+        let with_remedy = |action: Action<'a>| {
             let facts = Facts {
-                is_reserved: self.is_reserved(it.scope()),
-                is_trusted: self.trust(it.scope()) != Trust::No,
-                is_in_tenant_role: self.hub.server.role_allows(TENANT_ROLE, &request(&it)),
+                is_reserved: self.is_reserved(action.scope()),
+                is_trusted: self.trust(action.scope()) != Trust::No,
+                is_in_tenant_role: self.hub.server.role_allows(TENANT_ROLE, &request(&action)),
             };
-            (it, remedy::of(home, &it, facts))
+            (action, remedy::of(home, &action, facts))
         };
         self.refused(identity, actions).into_iter().map(with_remedy).collect()
     }

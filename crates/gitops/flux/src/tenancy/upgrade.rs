@@ -67,9 +67,9 @@ async fn write(
 /// Returns the namespaces with Kustomizations, with the sources of Kustomizations, and with
 /// GitRepositories that use the hub's machine.
 fn trusted(kustomizations: &[Value], repositories: &[Value]) -> BTreeSet<String> {
-    let needs_machine = |it: &&Value| {
-        let has_secret = it.pointer("/spec/secretRef/name").is_some();
-        uses_machine(object::text(it, "/spec/url"), has_secret)
+    let needs_machine = |repository: &&Value| {
+        let has_secret = repository.pointer("/spec/secretRef/name").is_some();
+        uses_machine(object::text(repository, "/spec/url"), has_secret)
     };
     let sources = kustomizations.iter().map(|it| object::text(it, "/spec/sourceRef/namespace"));
     let all = kustomizations.iter().chain(repositories.iter().filter(needs_machine));

@@ -55,11 +55,12 @@ impl Transport for Checked {
 
 /// gix repeats `deepen-relative` in each request of protocol 0. git then sends the whole history.
 fn without_relative_depth(all: &Capabilities) -> Option<Capabilities> {
-    let others =
-        all.iter().filter(|it| it.name() != "deepen-relative").map(|it| match it.value() {
-            Some(value) => format!("{}={value}", it.name()),
-            None => it.name().to_string(),
-        });
+    let others = all.iter().filter(|it| it.name() != "deepen-relative").map(|capability| {
+        match capability.value() {
+            Some(value) => format!("{}={value}", capability.name()),
+            None => capability.name().to_string(),
+        }
+    });
     let line = format!("\0{}", others.collect::<Vec<_>>().join(" "));
     Some(Capabilities::from_bytes(line.as_bytes()).ok()?.0)
 }

@@ -123,13 +123,14 @@ impl Bases {
         Ok(Fetched::Directory(tree.into(), base.path))
     }
 
-    fn check_out(&self, it: &Checkout) -> Result<(Tree, TempDir), Source> {
+    fn check_out(&self, checkout: &Checkout) -> Result<(Tree, TempDir), Source> {
         let place = tempfile::tempdir()?;
         let repository = Repository::open_or_init(place.path())?;
         let (timeout, quota) = (self.time, self.quota.clone());
-        let remote = Remote { access: Access::Network, timeout, quota, ..Remote::new(&it.url) };
-        let commit = first(&repository, &remote, &it.reference)?.commit;
-        let submodules = it.has_submodules.then_some(remote);
+        let remote =
+            Remote { access: Access::Network, timeout, quota, ..Remote::new(&checkout.url) };
+        let commit = first(&repository, &remote, &checkout.reference)?.commit;
+        let submodules = checkout.has_submodules.then_some(remote);
         let composition =
             Composition { submodules, skips_inactive: true, ..Composition::default() };
         Ok((repository.compose(&commit, &composition)?, place))
@@ -160,9 +161,9 @@ fn has_objects(content: &[u8]) -> bool {
 }
 
 fn failed(error: &(dyn Error + 'static)) -> Failed {
-    let retry = |it: &(dyn Error + 'static)| {
-        let of_git = it.downcast_ref().map(FetchError::retry);
-        of_git.or_else(|| it.downcast_ref().map(kogge_fetch::Error::retry))
+    let retry = |error: &(dyn Error + 'static)| {
+        let of_git = error.downcast_ref().map(FetchError::retry);
+        of_git.or_else(|| error.downcast_ref().map(kogge_fetch::Error::retry))
     };
     let retry = std::iter::successors(Some(error), |it| (*it).source()).find_map(retry);
     // A base has its credentials in its URL.

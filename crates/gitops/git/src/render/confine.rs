@@ -86,8 +86,12 @@ pub(super) fn spawn(
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn spawn(mut command: Command, _: &Path, it: &Confinement<'_>) -> io::Result<Started> {
-    Ok(Started { child: command.current_dir(it.place).spawn()?, is_confined: false })
+pub(super) fn spawn(
+    mut command: Command,
+    _: &Path,
+    confinement: &Confinement<'_>,
+) -> io::Result<Started> {
+    Ok(Started { child: command.current_dir(confinement.place).spawn()?, is_confined: false })
 }
 
 /// Makes these system calls without an effect on the machine. A seccomp filter may end this process

@@ -33,8 +33,8 @@ struct Moved(BTreeSet<(String, String)>);
 
 impl Moved {
     fn of(objects: &[RenderedObject], wanted: &str) -> Self {
-        let moved = |it: &RenderedObject| {
-            let [group, kind, namespace, name] = identity(&it.value);
+        let moved = |object: &RenderedObject| {
+            let [group, kind, namespace, name] = identity(&object.value);
             let namespace = if namespace.is_empty() { "default".to_owned() } else { namespace };
             (group.is_empty() && kind == wanted).then_some((name, namespace))
         };

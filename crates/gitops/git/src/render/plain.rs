@@ -83,10 +83,10 @@ pub(super) fn refuse_pointer(file: &str, content: &[u8]) -> Result<(), BuildErro
 /// Reads the objects of one file, without those for tools.
 fn parse(file: &str, text: &str) -> Result<Vec<RenderedObject>, BuildError> {
     let found = scalars::objects(text).map_err(|error| invalid(file, &error))?;
-    let object = |it: yaml::Document| RenderedObject {
-        value: it.value,
+    let object = |document: yaml::Document| RenderedObject {
+        value: document.value,
         file: file.to_owned(),
-        line: it.line,
+        line: document.line,
     };
     Ok(found.into_iter().map(object).filter_map(for_cluster).collect())
 }

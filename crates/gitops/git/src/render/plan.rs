@@ -148,8 +148,8 @@ impl Listing {
     fn kustomization(&self, directory: &str, objects: &[RenderedObject]) -> Value {
         let files: BTreeSet<&str> = objects.iter().map(|it| it.file.as_str()).collect();
         let all = files.into_iter().chain(self.kustomizations.iter().map(String::as_str));
-        let resource = |it: &str| {
-            let below = it.strip_prefix(directory).unwrap_or(it);
+        let resource = |file: &str| {
+            let below = file.strip_prefix(directory).unwrap_or(file);
             format!("./{}", below.trim_start_matches('/'))
         };
         json!({"resources": all.map(resource).collect::<Vec<String>>()})

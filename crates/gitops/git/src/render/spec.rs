@@ -18,14 +18,17 @@ pub type Lookup<'a> = dyn Fn(&str, &str) -> Option<Value> + 'a;
 
 impl Options {
     /// The options of a Kustomization. If it has a name, every object gets the labels of its owner.
-    pub fn of(it: &Kustomization, lookup: &Lookup<'_>) -> Result<Self, BuildError> {
-        let spec = &it.spec;
+    pub fn of(kustomization: &Kustomization, lookup: &Lookup<'_>) -> Result<Self, BuildError> {
+        let spec = &kustomization.spec;
         let mut common: BTreeMap<String, BTreeMap<String, String>> =
             spec.field("commonMetadata")?;
         let mut labels = common.remove("labels").unwrap_or_default();
-        if !it.metadata.name.is_empty() {
-            labels.insert(KUSTOMIZATION_NAME.to_owned(), it.metadata.name.clone());
-            labels.insert(KUSTOMIZATION_NAMESPACE.to_owned(), it.metadata.namespace.clone());
+        if !kustomization.metadata.name.is_empty() {
+            labels.insert(KUSTOMIZATION_NAME.to_owned(), kustomization.metadata.name.clone());
+            labels.insert(
+                KUSTOMIZATION_NAMESPACE.to_owned(),
+                kustomization.metadata.namespace.clone(),
+            );
         }
         Ok(Self {
             target_namespace: spec.target_namespace.clone(),
@@ -38,20 +41,23 @@ impl Options {
             components: spec.field("components")?,
             ignore_missing_components: spec.field("ignoreMissingComponents")?,
             build_metadata: spec.field("buildMetadata")?,
-            variables: variables(it, lookup)?,
-            decryption: decryption(it, lookup)?,
+            variables: variables(kustomization, lookup)?,
+            decryption: decryption(kustomization, lookup)?,
             ..Self::default()
         })
     }
 }
 
 /// Returns `None` if nothing is substituted.
-fn variables(it: &Kustomization, lookup: &Lookup<'_>) -> Result<Option<Variables>, BuildError> {
-    let Some(post_build) = it.spec.post_build()? else { return Ok(None) };
+fn variables(
+    kustomization: &Kustomization,
+    lookup: &Lookup<'_>,
+) -> Result<Option<Variables>, BuildError> {
+    let Some(post_build) = kustomization.spec.post_build()? else { return Ok(None) };
     let refuse = |reason| BuildError::invalid("spec.postBuild", 0, reason);
     let mut variables = Variables::default();
     variables.is_strict =
-        it.metadata.annotations.get(STRICT_SUBSTITUTE).is_none_or(|it| it != "false");
+        kustomization.metadata.annotations.get(STRICT_SUBSTITUTE).is_none_or(|it| it != "false");
     let mut set = |name: &str, text: &str, is_secret, place: &str| {
         let rule = "use letters, digits and underscores, and no digit at the start";
         let reason =
@@ -77,8 +83,11 @@ fn variables(it: &Kustomization, lookup: &Lookup<'_>) -> Result<Option<Variables
     Ok(Some(variables).filter(|it| always || !it.is_empty()))
 }
 
-fn decryption(it: &Kustomization, lookup: &Lookup<'_>) -> Result<Decryption, BuildError> {
-    let Some(decryption) = it.spec.decryption()? else { return Ok(Decryption::Refuse) };
+fn decryption(
+    kustomization: &Kustomization,
+    lookup: &Lookup<'_>,
+) -> Result<Decryption, BuildError> {
+    let Some(decryption) = kustomization.spec.decryption()? else { return Ok(Decryption::Refuse) };
     if decryption.provider != "sops" {
         let reason = "the provider must be sops".to_owned();
         return Err(InvalidField { field: "decryption", reason }.into());

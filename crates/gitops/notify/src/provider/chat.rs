@@ -70,7 +70,7 @@ fn with_slack_format(url: &str) -> String {
 /// Whether the address is that of an Office 365 connector, which reads only the older cards.
 fn is_connector(url: &str) -> bool {
     web_address(url)
-        .is_some_and(|it| it.host().is_some_and(|it| it.ends_with(".webhook.office.com")))
+        .is_some_and(|address| address.host().is_some_and(|it| it.ends_with(".webhook.office.com")))
 }
 
 fn adaptive_card(event: &Event) -> Value {

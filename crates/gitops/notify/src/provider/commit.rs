@@ -33,9 +33,9 @@ impl CommitStatus {
     pub fn is_set(&self, listed: &[u8]) -> bool {
         let all: Vec<Value> = serde_json::from_slice(listed).unwrap_or_default();
         let own = all.iter().filter(|it| it["context"] == *self.name || it["name"] == *self.name);
-        own.rev().max_by_key(|it| it["id"].as_u64()).is_some_and(|it| {
-            (it["state"] == self.state || it["status"] == self.state)
-                && it["description"] == *self.description
+        own.rev().max_by_key(|it| it["id"].as_u64()).is_some_and(|status| {
+            (status["state"] == self.state || status["status"] == self.state)
+                && status["description"] == *self.description
         })
     }
 }

@@ -151,7 +151,7 @@ impl Destination {
         let response: Value = serde_json::from_slice(body).ok()?;
         let is_refused = self.service == Service::Chat(Chat::Slack) && response["ok"] == false;
         let is_code =
-            |it: &&str| it.len() < 60 && it.chars().all(|it| matches!(it, 'a'..='z' | '_'));
+            |text: &&str| text.len() < 60 && text.chars().all(|it| matches!(it, 'a'..='z' | '_'));
         let code = response["error"].as_str().filter(is_code).unwrap_or("an error");
         is_refused.then(|| format!("Slack responded with {code}"))
     }

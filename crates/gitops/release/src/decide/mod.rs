@@ -168,12 +168,12 @@ pub fn decide(seen: &Observed<'_>) -> Plan {
 }
 
 /// The status of a HelmRelease that cannot go on. Its release stays as it is.
-pub fn blocked(it: &HelmRelease, obstacle: &Obstacle, now: Timestamp) -> Plan {
-    let mut draft = Draft::new(it, now);
+pub fn blocked(release: &HelmRelease, obstacle: &Obstacle, now: Timestamp) -> Plan {
+    let mut draft = Draft::new(release, now);
     let Obstacle { reason, message } = obstacle.clone();
     let is_new = draft.get(condition::READY).is_none_or(|it| it.message != message);
-    draft.status.observed_generation = it.metadata.generation;
-    annotation(it, REQUESTED_AT).clone_into(&mut draft.status.last_handled_reconcile_at);
+    draft.status.observed_generation = release.metadata.generation;
+    annotation(release, REQUESTED_AT).clone_into(&mut draft.status.last_handled_reconcile_at);
     draft.set(condition::READY, false, reason, &message);
     if matches!(
         reason,
@@ -201,15 +201,16 @@ pub fn awaits_objects(status: &mut HelmReleaseStatus, reason: Option<&str>) {
 }
 
 /// The time until a HelmRelease without a running action is checked again.
-pub fn next_check(it: &HelmRelease, wait: Option<Wait>, now: Timestamp) -> Duration {
-    let interval = duration::parse_go(&it.spec.interval).unwrap_or_default().max(SHORTEST_INTERVAL);
+pub fn next_check(release: &HelmRelease, wait: Option<Wait>, now: Timestamp) -> Duration {
+    let interval =
+        duration::parse_go(&release.spec.interval).unwrap_or_default().max(SHORTEST_INTERVAL);
     let rest = wait.map(|it| it.until.duration_since(now).try_into().unwrap_or_default());
     rest.map_or(interval, |it| interval.min(it))
 }
 
 /// The time limit of each step of an action.
-pub fn timeout(it: &HelmRelease, action: Action) -> Duration {
-    let spec = &it.spec;
+pub fn timeout(release: &HelmRelease, action: Action) -> Duration {
+    let spec = &release.spec;
     let own = match action {
         Action::Install => &spec.install.timeout,
         Action::Upgrade => &spec.upgrade.timeout,
@@ -221,20 +222,20 @@ pub fn timeout(it: &HelmRelease, action: Action) -> Duration {
     duration::parse_go(own).or_else(|| duration::parse_go(&spec.timeout)).unwrap_or(DEFAULT_TIMEOUT)
 }
 
-fn annotation<'a>(it: &'a HelmRelease, key: &str) -> &'a str {
-    it.metadata.annotations.get(key).map_or("", String::as_str)
+fn annotation<'a>(release: &'a HelmRelease, key: &str) -> &'a str {
+    release.metadata.annotations.get(key).map_or("", String::as_str)
 }
 
 /// A request to reconcile that has not been handled.
-fn request(it: &HelmRelease) -> Option<&str> {
-    let value = annotation(it, REQUESTED_AT);
-    (!value.is_empty() && value != it.status.last_handled_reconcile_at).then_some(value)
+fn request(release: &HelmRelease) -> Option<&str> {
+    let value = annotation(release, REQUESTED_AT);
+    (!value.is_empty() && value != release.status.last_handled_reconcile_at).then_some(value)
 }
 
 /// A request to force or to reset counts once, and only with the same value in `requestedAt`.
-fn is_requested(it: &HelmRelease, key: &str, handled: &str) -> bool {
-    let value = annotation(it, key);
-    !value.is_empty() && value != handled && value == annotation(it, REQUESTED_AT)
+fn is_requested(release: &HelmRelease, key: &str, handled: &str) -> bool {
+    let value = annotation(release, key);
+    !value.is_empty() && value != handled && value == annotation(release, REQUESTED_AT)
 }
 
 impl Draft<'_> {

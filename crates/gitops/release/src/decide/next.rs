@@ -66,18 +66,19 @@ pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) 
 
 /// Whether a HelmRelease may uninstall a release. Another one may have taken it over. The history is
 /// empty if the hub stopped during the first install.
-fn is_own(it: &HelmRelease, stored: &Stored) -> bool {
-    let is_known = it.status.history.first().is_some_and(|it| it.namespace == stored.namespace);
-    stored.is_made_for(&it.metadata.namespace, &it.metadata.name)
+fn is_own(release: &HelmRelease, stored: &Stored) -> bool {
+    let is_known =
+        release.status.history.first().is_some_and(|it| it.namespace == stored.namespace);
+    stored.is_made_for(&release.metadata.namespace, &release.metadata.name)
         || (is_known && stored.maker().is_none())
 }
 
-fn conflict(it: &HelmRelease, stored: &Stored) -> Next {
+fn conflict(release: &HelmRelease, stored: &Stored) -> Next {
     let maker = stored.maker().map(|it| format!(" of HelmRelease {it}")).unwrap_or_default();
     let message = format!(
         "Namespace {} already stores the release {}{maker}, with objects in namespace {}. Set \
          another spec.releaseName or spec.storageNamespace",
-        it.storage_namespace(),
+        release.storage_namespace(),
         stored.name,
         stored.namespace
     );

@@ -19,15 +19,16 @@ pub(super) struct Policy<'a> {
 }
 
 impl<'a> Policy<'a> {
-    pub fn of(it: &'a HelmRelease, action: Action) -> Self {
-        let options = if action == Action::Install { &it.spec.install } else { &it.spec.upgrade };
-        Self { action, options, test: &it.spec.test }
+    pub fn of(release: &'a HelmRelease, action: Action) -> Self {
+        let options =
+            if action == Action::Install { &release.spec.install } else { &release.spec.upgrade };
+        Self { action, options, test: &release.spec.test }
     }
 
     /// The policy of the last attempt.
-    pub fn active(it: &'a HelmRelease, status: &HelmReleaseStatus) -> Self {
+    pub fn active(release: &'a HelmRelease, status: &HelmReleaseStatus) -> Self {
         let is_install = status.last_attempted_release_action == Action::Install.name();
-        Self::of(it, if is_install { Action::Install } else { Action::Upgrade })
+        Self::of(release, if is_install { Action::Install } else { Action::Upgrade })
     }
 
     pub fn failures(&self, status: &HelmReleaseStatus) -> i64 {

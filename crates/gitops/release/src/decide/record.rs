@@ -53,8 +53,8 @@ impl Finished {
 }
 
 /// `it` is the HelmRelease with which the action has started, and `storage` is read after its end.
-pub fn record(it: &HelmRelease, done: &Finished, storage: &Storage, now: Timestamp) -> Plan {
-    let mut draft = Draft::new(it, now);
+pub fn record(release: &HelmRelease, done: &Finished, storage: &Storage, now: Timestamp) -> Plan {
+    let mut draft = Draft::new(release, now);
     let goes_on = match done.action {
         Action::Install | Action::Upgrade => released(&mut draft, done, storage),
         Action::Test => tested(&mut draft, done, storage),
@@ -73,7 +73,7 @@ pub fn record(it: &HelmRelease, done: &Finished, storage: &Storage, now: Timesta
         }
     }
     draft.summarize();
-    let backoff = Policy::active(it, &draft.status).backoff(&draft.status);
+    let backoff = Policy::active(release, &draft.status).backoff(&draft.status);
     let wait = (!goes_on).then(|| Wait { until: now.saturating_add(backoff).unwrap_or(now) });
     Plan { wait, ..draft.plan(None) }
 }

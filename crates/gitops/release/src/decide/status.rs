@@ -148,9 +148,9 @@ impl<'a> Draft<'a> {
 
     /// The position in the history of the last success before the latest revision.
     pub fn previous(&self, ignores_tests: bool) -> Option<usize> {
-        let is_success = |it: &ReleaseSnapshot| {
-            ["deployed", "superseded"].contains(&it.status.as_str())
-                && (ignores_tests || !has_failed_test(it))
+        let is_success = |snapshot: &ReleaseSnapshot| {
+            ["deployed", "superseded"].contains(&snapshot.status.as_str())
+                && (ignores_tests || !has_failed_test(snapshot))
         };
         self.status.history.iter().skip(1).position(is_success).map(|it| it + 1)
     }
@@ -174,17 +174,18 @@ impl<'a> Draft<'a> {
     }
 }
 
-pub(super) fn names(it: &ReleaseSnapshot) -> (String, String) {
-    let release = format!("{}/{}.v{}", it.namespace, it.name, it.version);
-    (release, format!("{}@{}", it.chart_name, it.chart_version))
+pub(super) fn names(snapshot: &ReleaseSnapshot) -> (String, String) {
+    let release = format!("{}/{}.v{}", snapshot.namespace, snapshot.name, snapshot.version);
+    (release, format!("{}@{}", snapshot.chart_name, snapshot.chart_version))
 }
 
-pub(super) fn has_failed_test(it: &ReleaseSnapshot) -> bool {
-    it.test_hooks.iter().flatten().any(|(_, hook)| hook.phase == "Failed")
+pub(super) fn has_failed_test(snapshot: &ReleaseSnapshot) -> bool {
+    snapshot.test_hooks.iter().flatten().any(|(_, hook)| hook.phase == "Failed")
 }
 
 /// Whether the tests have ended. Helm stops at the first failure.
-pub(super) fn is_tested(it: &ReleaseSnapshot) -> bool {
-    let hooks = it.test_hooks.as_ref();
-    has_failed_test(it) || hooks.is_some_and(|all| all.values().all(|it| it.phase == "Succeeded"))
+pub(super) fn is_tested(snapshot: &ReleaseSnapshot) -> bool {
+    let hooks = snapshot.test_hooks.as_ref();
+    has_failed_test(snapshot)
+        || hooks.is_some_and(|all| all.values().all(|it| it.phase == "Succeeded"))
 }

@@ -62,22 +62,22 @@ pub(super) async fn answer(helm: &mut Confined, place: &Path, job: &Job) -> Resu
     pipe.write_all(result.as_bytes()).await.map_err(failed)
 }
 
-fn post_render(it: &HelmRelease, rendered: &str) -> Result<Vec<Value>, String> {
-    let strategy = it.spec.post_render_strategy.as_str();
+fn post_render(release: &HelmRelease, rendered: &str) -> Result<Vec<Value>, String> {
+    let strategy = release.spec.post_render_strategy.as_str();
     if !["nohooks", "separate"].contains(&strategy) {
-        return transform(it, rendered.to_owned());
+        return transform(release, rendered.to_owned());
     }
     let all = yaml::objects(rendered, Reading::Kubectl).map_err(|it| it.to_string())?;
     let (mut hooks, others): (Vec<Value>, Vec<Value>) =
         all.into_iter().map(|it| it.value).partition(is_hook);
     if strategy == "separate" {
-        hooks = transform(it, to_text(&hooks))?;
+        hooks = transform(release, to_text(&hooks))?;
     }
-    Ok([transform(it, to_text(&others))?, hooks].concat())
+    Ok([transform(release, to_text(&others))?, hooks].concat())
 }
 
-fn is_hook(it: &Value) -> bool {
-    object::annotation(it, HELM_HOOK).is_some()
+fn is_hook(object: &Value) -> bool {
+    object::annotation(object, HELM_HOOK).is_some()
 }
 
 fn for_helm(mut objects: Vec<Value>) -> String {
@@ -90,19 +90,19 @@ fn for_helm(mut objects: Vec<Value>) -> String {
     to_text(&objects)
 }
 
-fn transform(it: &HelmRelease, mut text: String) -> Result<Vec<Value>, String> {
+fn transform(release: &HelmRelease, mut text: String) -> Result<Vec<Value>, String> {
     let strict = || Options {
         access: Access::Network,
-        owner: it.metadata.namespace.clone(),
+        owner: release.metadata.namespace.clone(),
         ..Options::default()
     };
-    for renderer in &it.spec.post_renderers {
+    for renderer in &release.spec.post_renderers {
         let (patches, images) =
             (renderer.kustomize.patches.clone(), renderer.kustomize.images.clone());
         text = to_text(&render(text, &Options { patches, images, ..strict() })?);
     }
-    let mut common = it.spec.common_metadata.clone().unwrap_or_default();
-    common.labels.extend(origin_labels(it));
+    let mut common = release.spec.common_metadata.clone().unwrap_or_default();
+    common.labels.extend(origin_labels(release));
     render(text, &Options { labels: common.labels, annotations: common.annotations, ..strict() })
 }
 

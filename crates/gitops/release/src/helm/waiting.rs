@@ -65,28 +65,32 @@ fn changed(line: &[u8], judge: &Judge) -> Vec<u8> {
     format!("{it}\n").into_bytes()
 }
 
-fn show(it: &mut Value, judge: &Judge) {
+fn show(object: &mut Value, judge: &Judge) {
     // kstatus waits for the cluster IP of a LoadBalancer. Only the clusters assign one.
-    let is_service = it["apiVersion"] == "v1" && it["kind"] == "Service";
-    if is_service && it["spec"]["type"] == "LoadBalancer" && it["spec"]["clusterIP"].is_null() {
-        it["spec"]["clusterIP"] = "None".into();
+    let is_service = object["apiVersion"] == "v1" && object["kind"] == "Service";
+    if is_service
+        && object["spec"]["type"] == "LoadBalancer"
+        && object["spec"]["clusterIP"].is_null()
+    {
+        object["spec"]["clusterIP"] = "None".into();
     }
-    let Some(readiness) = judge(it) else { return };
+    let Some(readiness) = judge(object) else { return };
     let condition = |kind, message| json!({"type": kind, "status": "True", "message": message});
     let first = match readiness {
         Readiness::Ready => None,
         Readiness::InProgress(message) => Some(condition(condition::RECONCILING, message)),
         Readiness::Failed(message) => Some(condition(condition::STALLED, message)),
     };
-    let is_generic = |it: &&Value| {
+    let is_generic = |condition: &&Value| {
         [condition::READY, condition::RECONCILING, condition::STALLED]
             .iter()
-            .any(|kind| it["type"] == *kind)
+            .any(|kind| condition["type"] == *kind)
     };
-    let others =
-        kogge_model::object::items(it, "/status/conditions").iter().filter(|it| !is_generic(it));
+    let others = kogge_model::object::items(object, "/status/conditions")
+        .iter()
+        .filter(|it| !is_generic(it));
     let conditions: Vec<Value> = first.into_iter().chain(others.cloned()).collect();
-    crate::values::merge(it, &json!({"status": {"conditions": conditions}}));
+    crate::values::merge(object, &json!({"status": {"conditions": conditions}}));
 }
 
 #[cfg(test)]

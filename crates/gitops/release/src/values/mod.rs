@@ -23,15 +23,15 @@ pub struct Secrets(Vec<String>);
 /// Merges `valuesFrom` in order, and then `values`. A value with a `targetPath` also replaces one
 /// of `values`. `find` returns the ConfigMap or Secret of a reference. Errors contain no data.
 pub fn compose(
-    it: &HelmRelease,
+    release: &HelmRelease,
     find: impl Fn(&ValuesReference) -> Option<Value>,
 ) -> Result<Composed, String> {
-    let (mut all, mut inline) = (json!({}), json!(it.spec.values));
+    let (mut all, mut inline) = (json!({}), json!(release.spec.values));
     let mut secrets = Secrets::default();
-    for reference in &it.spec.values_from {
+    for reference in &release.spec.values_from {
         let ValuesReference { kind, name, target_path, .. } = reference;
         let key = Some(reference.values_key.as_str()).filter(|it| !it.is_empty());
-        let (key, namespace) = (key.unwrap_or("values.yaml"), &it.metadata.namespace);
+        let (key, namespace) = (key.unwrap_or("values.yaml"), &release.metadata.namespace);
         let refuse = |reason: &str| {
             format!(
                 "could not resolve {kind} chart values reference '{namespace}/{name}' with key \
@@ -111,9 +111,9 @@ fn refresh(part: &mut Value, whole: &Value) {
 
 /// A hash that does not depend on how numbers are written, since Helm stores them as floats.
 pub(crate) fn digest(values: &Map<String, Value>) -> String {
-    fn floats(it: &Value) -> Value {
-        match it {
-            Value::Number(it) => json!(it.as_f64()),
+    fn floats(value: &Value) -> Value {
+        match value {
+            Value::Number(value) => json!(value.as_f64()),
             Value::Array(all) => all.iter().map(floats).collect(),
             Value::Object(all) => all.iter().map(|(key, it)| (key.clone(), floats(it))).collect(),
             other => other.clone(),

@@ -86,9 +86,9 @@ fn typed(text: String) -> Value {
 /// Splits at each separator that no backslash escapes.
 fn split(text: &str, separator: char) -> Vec<&str> {
     let mut is_escaped = false;
-    let ends = |it: char| {
-        let ends = it == separator && !is_escaped;
-        is_escaped = it == '\\' && !is_escaped;
+    let ends = |letter: char| {
+        let ends = letter == separator && !is_escaped;
+        is_escaped = letter == '\\' && !is_escaped;
         ends
     };
     text.split(ends).collect()

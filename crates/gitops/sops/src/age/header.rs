@@ -78,7 +78,9 @@ fn parse(text: &str) -> Option<Vec<Stanza<'_>>> {
     let (mut lines, mut stanzas) = (text.split_terminator('\n'), Vec::new());
     while let Some(line) = lines.next() {
         let arguments: Vec<&str> = line.strip_prefix("-> ")?.split(' ').collect();
-        if arguments.iter().any(|it| it.is_empty() || !it.bytes().all(|it| it.is_ascii_graphic())) {
+        if arguments.iter().any(|argument| {
+            argument.is_empty() || !argument.bytes().all(|it| it.is_ascii_graphic())
+        }) {
             return None;
         }
         // A body ends with its first short line, which may be empty.

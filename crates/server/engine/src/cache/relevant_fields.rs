@@ -38,9 +38,9 @@ pub(super) fn of(object: &[u8]) -> Option<RelevantFields<'_>> {
     annotations.remove(DEPLOYMENT_REVISION);
     let all = metadata.remove("managedFields").unwrap_or("[]");
     let all: Vec<&RawValue> = serde_json::from_str(all).ok()?;
-    let of_status = |it: FieldsEntry<'_>| {
-        it.subresource == Some("status")
-            || (it.manager, it.operation) == (Some(INTERNAL_MANAGER), Some("Update"))
+    let of_status = |entry: FieldsEntry<'_>| {
+        entry.subresource == Some("status")
+            || (entry.manager, entry.operation) == (Some(INTERNAL_MANAGER), Some("Update"))
     };
     let all = all.into_iter().map(RawValue::get);
     let managers = all.filter(|it| !serde_json::from_str(it).is_ok_and(of_status)).collect();

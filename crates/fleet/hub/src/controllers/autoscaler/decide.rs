@@ -56,10 +56,10 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
     let covered: Vec<&Cluster> = seen.clusters.iter().filter(covers).collect();
     let counts: Vec<ClusterNodeCounts> = covered
         .iter()
-        .filter_map(|it| {
-            let report = seen.reports.get(&it.name)?.clone();
+        .filter_map(|cluster| {
+            let report = seen.reports.get(&cluster.name)?.clone();
             let counts: ClusterNodeCounts = serde_json::from_value(report).ok()?;
-            Some(ClusterNodeCounts { name: it.name.clone(), ..counts })
+            Some(ClusterNodeCounts { name: cluster.name.clone(), ..counts })
         })
         .collect();
     let silent: Vec<&str> = covered

@@ -56,9 +56,9 @@ impl AutoscalerController {
     /// Sends every cluster the complete set of autoscalers that cover it, so that each run corrects
     /// all.
     fn distribute(&self, autoscalers: &[ClusterAutoscaler]) {
-        let read = |it: &ClusterAutoscaler| {
-            let coverage = Coverage::of(&it.spec).ok()?;
-            Some((coverage, it.metadata.name.clone(), json!(it.spec)))
+        let read = |autoscaler: &ClusterAutoscaler| {
+            let coverage = Coverage::of(&autoscaler.spec).ok()?;
+            Some((coverage, autoscaler.metadata.name.clone(), json!(autoscaler.spec)))
         };
         let all: Vec<_> = autoscalers.iter().filter_map(read).collect();
         for cluster in self.policies.clusters().iter() {

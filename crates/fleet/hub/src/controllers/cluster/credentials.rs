@@ -197,8 +197,8 @@ fn from_kubeconfig(text: &str, endpoint: &str) -> Result<Access, String> {
         let current = object::text(&config, "/current-context");
         (current, CONTEXTS.find(&config, current).ok_or("it has no current context")?)
     } else {
-        let has_endpoint = |it: &&Value| {
-            cluster_of(&it["context"]).is_some_and(|cluster| {
+        let has_endpoint = |context: &&Value| {
+            cluster_of(&context["context"]).is_some_and(|cluster| {
                 comparable_url(&server_of(cluster)) == comparable_url(endpoint)
             })
         };

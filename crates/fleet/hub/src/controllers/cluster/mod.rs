@@ -207,12 +207,12 @@ impl ClusterController {
     }
 
     /// Fails if the Secret has changed since it was read, since it may hold other credentials.
-    async fn record_endpoint(&self, it: &Unrecorded) -> Result<(), Error> {
+    async fn record_endpoint(&self, unrecorded: &Unrecorded) -> Result<(), Error> {
         let patch = json!({"metadata": {
-            "resourceVersion": it.resource_version,
-            "annotations": {ENDPOINT: it.record.text()},
+            "resourceVersion": unrecorded.resource_version,
+            "annotations": {ENDPOINT: unrecorded.record.text()},
         }});
-        let (namespace, name) = (&it.secret.namespace, &it.secret.name);
+        let (namespace, name) = (&unrecorded.secret.namespace, &unrecorded.secret.name);
         self.hub.client.merge(&secrets(), namespace, name, None, &patch).await.map(drop)
     }
 

@@ -22,12 +22,12 @@ impl FailoverController {
     fn observe_clusters(&self, now: Millis, clusters: &[fleet::Cluster]) -> Vec<ObservedCluster> {
         let rules = TaintPolicies::new(self.hub.cache.values(policies::GROUP, taint_policy::KIND));
         let targets = self.policies.clusters();
-        let observe = |it: &fleet::Cluster| {
-            let name = &it.metadata.name;
+        let observe = |cluster: &fleet::Cluster| {
+            let name = &cluster.metadata.name;
             let mut seen =
-                observed_cluster(now, self.started, it, self.fleet_health.peer_state(name));
+                observed_cluster(now, self.started, cluster, self.fleet_health.peer_state(name));
             if let Ok(at) = targets.binary_search_by(|it| it.name.cmp(name)) {
-                rules.apply(now, (&targets[at], &it.status.conditions), &mut seen);
+                rules.apply(now, (&targets[at], &cluster.status.conditions), &mut seen);
             }
             seen
         };

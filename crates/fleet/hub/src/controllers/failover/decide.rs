@@ -102,19 +102,23 @@ fn dead_after(cluster: &fleet::Cluster) -> Option<Millis> {
     Millis::try_from(limit.as_millis()).ok()
 }
 
-fn timed(cluster: &fleet::Cluster, it: &fleet::Taint) -> TimedTaint {
-    let taint = Taint { key: it.key.clone(), value: it.value.clone(), effect: it.effect.clone() };
+fn timed(cluster: &fleet::Cluster, stored: &fleet::Taint) -> TimedTaint {
+    let taint = Taint {
+        key: stored.key.clone(),
+        value: stored.value.clone(),
+        effect: stored.effect.clone(),
+    };
     let policy = taint_policy::recorded(cluster, &taint);
-    TimedTaint { taint, since: it.time_added.map(Timestamp::as_millisecond), policy }
+    TimedTaint { taint, since: stored.time_added.map(Timestamp::as_millisecond), policy }
 }
 
-fn untimed(it: &TimedTaint) -> fleet::Taint {
+fn untimed(taint: &TimedTaint) -> fleet::Taint {
     fleet::Taint {
-        key: it.taint.key.clone(),
-        value: it.taint.value.clone(),
-        effect: it.taint.effect.clone(),
+        key: taint.taint.key.clone(),
+        value: taint.taint.value.clone(),
+        effect: taint.taint.effect.clone(),
         // Whole seconds, as Kubernetes writes times.
-        time_added: it.since.and_then(|at| Timestamp::from_second(at.div_euclid(1_000)).ok()),
+        time_added: taint.since.and_then(|at| Timestamp::from_second(at.div_euclid(1_000)).ok()),
     }
 }
 

@@ -111,9 +111,9 @@ impl FailoverController {
         let mut memory = locks::lock(&self.memory);
         let Some(cluster) = cluster else { return memory.clusters.remove(&name).is_some() };
         let before = memory.clusters.insert(name, cluster.clone());
-        let unversioned = |mut it: fleet::Cluster| {
-            it.metadata.resource_version.clear();
-            it
+        let unversioned = |mut cluster: fleet::Cluster| {
+            cluster.metadata.resource_version.clear();
+            cluster
         };
         before.map(unversioned) != Some(unversioned(cluster))
     }
@@ -190,8 +190,8 @@ impl FailoverController {
     fn plan(&self, now: Millis, fleet: &Fleet, subjects: &[Arc<Subject>]) -> Planned {
         let keys: BTreeMap<&str, &ObjectKey> =
             subjects.iter().map(|it| (it.placed.id.as_str(), &it.key)).collect();
-        let elsewhere = |it: &Placed, departed: &BTreeSet<String>| {
-            let key = keys.get(it.id.as_str()).ok_or_else(|| "it was deleted".to_owned())?;
+        let elsewhere = |placed: &Placed, departed: &BTreeSet<String>| {
+            let key = keys.get(placed.id.as_str()).ok_or_else(|| "it was deleted".to_owned())?;
             let seen = placement::observe(&self.hub, &self.policies, &self.reports, key);
             placement::could_leave(&seen, departed)
         };
@@ -204,13 +204,18 @@ impl FailoverController {
     }
 
     /// Returns the tasks that a binding should have, if they differ from its present ones.
-    fn tasks(&self, now: Timestamp, it: &Subject, planned: &Planned) -> Option<Vec<EvictionTask>> {
-        let id = &it.placed.id;
+    fn tasks(
+        &self,
+        now: Timestamp,
+        subject: &Subject,
+        planned: &Planned,
+    ) -> Option<Vec<EvictionTask>> {
+        let id = &subject.placed.id;
         let mut evictions = planned.evictions.iter().filter(|it| it.id == *id).peekable();
-        if evictions.peek().is_none() && it.placed.tasks.is_empty() {
+        if evictions.peek().is_none() && subject.placed.tasks.is_empty() {
             return None;
         }
-        let mut tasks = it.binding.spec.graceful_eviction_tasks.clone();
+        let mut tasks = subject.binding.spec.graceful_eviction_tasks.clone();
         tasks.retain_mut(|task| {
             let change = planned.changes.get(&(id.clone(), task.from_cluster.clone()));
             if change == Some(&Change::Purge) {
@@ -220,11 +225,11 @@ impl FailoverController {
         });
         for eviction in evictions {
             for (cluster, cause) in &eviction.from {
-                let last = self.last_status(it, cluster);
-                tasks.push(eviction_task(now, &it.binding, (cluster, cause), last.as_ref()));
+                let last = self.last_status(subject, cluster);
+                tasks.push(eviction_task(now, &subject.binding, (cluster, cause), last.as_ref()));
             }
         }
-        (tasks != it.binding.spec.graceful_eviction_tasks).then_some(tasks)
+        (tasks != subject.binding.spec.graceful_eviction_tasks).then_some(tasks)
     }
 
     /// Moves templates off the clusters that they are leaving, as far as allowed now, and publishes
@@ -252,28 +257,29 @@ impl FailoverController {
     }
 
     /// The last status of a template on a cluster. If the agent's report is gone, the stored one.
-    fn last_status(&self, it: &Subject, cluster: &str) -> Option<Value> {
-        let reported = self.reports.object(&it.key).remove(cluster).and_then(|it| it.status);
+    fn last_status(&self, subject: &Subject, cluster: &str) -> Option<Value> {
+        let reported = self.reports.object(&subject.key).remove(cluster).and_then(|it| it.status);
         let stored = || {
-            let mut items = it.binding.status.aggregated_status.iter();
+            let mut items = subject.binding.status.aggregated_status.iter();
             items.find(|it| it.cluster_name == cluster)?.status.clone()
         };
         reported.or_else(stored)
     }
 
-    async fn write_tasks(&self, it: &Subject, tasks: &[EvictionTask]) -> Result<(), Error> {
-        let key = bindings::key_for(&it.key);
+    async fn write_tasks(&self, subject: &Subject, tasks: &[EvictionTask]) -> Result<(), Error> {
+        let key = bindings::key_for(&subject.key);
         let resource = self.hub.resource(BINDING_VERSION, &key.kind).await?;
         let list = if tasks.is_empty() { Value::Null } else { json!(tasks) };
         let patch = json!({
-            "metadata": {"resourceVersion": it.binding.metadata.resource_version},
+            "metadata": {"resourceVersion": subject.binding.metadata.resource_version},
             "spec": {"gracefulEvictionTasks": list},
         });
         match self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch).await {
             // The change that caused the conflict triggers the next run.
             Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),
-            other => other
-                .map(|_| self.hub.moves.record(&it.binding.spec.graceful_eviction_tasks, tasks)),
+            other => other.map(|_| {
+                self.hub.moves.record(&subject.binding.spec.graceful_eviction_tasks, tasks);
+            }),
         }
     }
 

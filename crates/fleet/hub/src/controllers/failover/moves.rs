@@ -44,18 +44,18 @@ pub(super) fn placed(
     }
 }
 
-fn task(it: &EvictionTask) -> Task {
+fn task(stored: &EvictionTask) -> Task {
     Task {
-        from: it.from_cluster.clone(),
-        failed: if it.reason == APPLICATION_FAILURE {
+        from: stored.from_cluster.clone(),
+        failed: if stored.reason == APPLICATION_FAILURE {
             Failed::Application
         } else {
             Failed::Cluster
         },
-        since: it.creation_timestamp.map_or(0, Timestamp::as_millisecond),
-        purge: serde_json::from_value(it.purge_mode.clone().into()).unwrap_or_default(),
-        grace: it.grace_period_seconds.map(|it| Millis::from(it) * 1_000),
-        purged: it.purged_at.is_some(),
+        since: stored.creation_timestamp.map_or(0, Timestamp::as_millisecond),
+        purge: serde_json::from_value(stored.purge_mode.clone().into()).unwrap_or_default(),
+        grace: stored.grace_period_seconds.map(|it| Millis::from(it) * 1_000),
+        purged: stored.purged_at.is_some(),
     }
 }
 

@@ -45,10 +45,10 @@ pub(super) struct TaintPolicies(Vec<(ClusterTaintPolicy, ClusterAffinity)>);
 
 impl TaintPolicies {
     pub fn new(stored: Vec<Value>) -> Self {
-        let read = |it: Value| {
+        let read = |object: Value| {
             let target: Option<ClusterAffinity> =
-                serde_json::from_value(it["spec"]["targetClusters"].clone()).ok()?;
-            let policy: ClusterTaintPolicy = serde_json::from_value(it).ok()?;
+                serde_json::from_value(object["spec"]["targetClusters"].clone()).ok()?;
+            let policy: ClusterTaintPolicy = serde_json::from_value(object).ok()?;
             let is_active = !policy.metadata.annotations.contains_key(INACTIVE);
             is_active.then(|| (policy, target.unwrap_or_default()))
         };
@@ -104,8 +104,8 @@ fn set(taints: &mut Vec<TimedTaint>, new: TimedTaint, removes: bool) {
 /// An empty list never holds. Neither does a rule about a condition that the cluster lacks.
 fn all_hold(rules: &[MatchCondition], conditions: &[Condition]) -> bool {
     let holds = |rule: &MatchCondition| {
-        find_condition(conditions, &rule.condition_type).is_some_and(|it| {
-            let status = json!(it.status);
+        find_condition(conditions, &rule.condition_type).is_some_and(|condition| {
+            let status = json!(condition.status);
             rule.status_values.iter().any(|it| status == *it) == (rule.operator == "In")
         })
     };

@@ -247,8 +247,8 @@ impl FederationController {
     }
 
     fn listing(&self, member: &str) -> Vec<ObjectKey> {
-        let lists = |it: &Object| {
-            let federation = it.value();
+        let lists = |stored: &Object| {
+            let federation = stored.value();
             let members = federation["members"].as_array();
             members.into_iter().flatten().any(|listed| listed["name"] == member)
         };

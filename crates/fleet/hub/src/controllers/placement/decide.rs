@@ -197,28 +197,28 @@ fn write(
 /// Events about failed clusters that the template leaves by this decision.
 pub(super) fn moved(binding: Option<&ResourceBinding>, targets: &[Target]) -> Vec<Effect> {
     let previous = previous(binding);
-    let has_departed = |it: &EvictionTask| {
-        previous.contains_key(&it.from_cluster)
-            && !targets.iter().any(|target| target.name == it.from_cluster)
+    let has_departed = |task: &EvictionTask| {
+        previous.contains_key(&task.from_cluster)
+            && !targets.iter().any(|target| target.name == task.from_cluster)
     };
     let departed = tasks(binding).into_iter().filter(has_departed);
-    let grew = |it: &&Target| match (previous.get(&it.name), it.replicas) {
+    let grew = |target: &&Target| match (previous.get(&target.name), target.replicas) {
         (Some(had), Some(now)) => *had < now,
         (had, _) => had.is_none(),
     };
-    let gets = |it: &Target| match it.replicas {
+    let gets = |target: &Target| match target.replicas {
         Some(replicas) => {
-            let had = previous.get(&it.name).copied().unwrap_or(0);
-            format!("{} (+{})", it.name, replicas.saturating_sub(had))
+            let had = previous.get(&target.name).copied().unwrap_or(0);
+            format!("{} (+{})", target.name, replicas.saturating_sub(had))
         }
-        None => it.name.clone(),
+        None => target.name.clone(),
     };
     let to: Vec<String> = targets.iter().filter(grew).map(gets).collect();
     departed
-        .map(|it| {
+        .map(|task| {
             let message =
-                format!("moved from {} to {} {}", it.from_cluster, to.join(", "), it.message);
-            Effect::RecordMove { from: it.from_cluster, message }
+                format!("moved from {} to {} {}", task.from_cluster, to.join(", "), task.message);
+            Effect::RecordMove { from: task.from_cluster, message }
         })
         .collect()
 }

@@ -52,9 +52,9 @@ pub(super) fn explain(
     let placement = &older.unwrap_or(policy).spec.placement;
     lines
         .extend(rebalance::explain(seen.binding.as_ref(), placement, scheduled).map(str::to_owned));
-    lines.extend(seen.passed_over.iter().map(|it| {
-        let advice = how_to_take_over(template, policy, it);
-        format!("{} also selects it, but does not take it over; {advice}", name_of(it))
+    lines.extend(seen.passed_over.iter().map(|other| {
+        let advice = how_to_take_over(template, policy, other);
+        format!("{} also selects it, but does not take it over; {advice}", name_of(other))
     }));
     let unsupported = unsupported(template, policy);
     lines.extend(unsupported.iter().map(|it| format!("{it} has no effect yet")));
@@ -106,8 +106,8 @@ pub(super) fn unsupported(template: &Value, policy: &Policy) -> Vec<String> {
 }
 
 fn differs(older: &Policy, policy: &Policy) -> bool {
-    let decisive = |it: &Policy| {
-        let spec = &it.spec;
+    let decisive = |policy: &Policy| {
+        let spec = &policy.spec;
         let rest = (spec.brings_dependencies(), spec.conflict_resolution, spec.failover.clone());
         (spec.placement.clone(), rest)
     };

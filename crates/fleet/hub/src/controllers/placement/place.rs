@@ -60,9 +60,9 @@ pub(super) fn sole_policy<'a>(
     binding: Option<&ResourceBinding>,
     has_quota: bool,
 ) -> Option<&'a Policy> {
-    policy.filter(|it| {
-        let may_wait = has_quota || is_lazy(it) || !it.spec.missing_overrides.is_empty();
-        !may_wait || has_placement(binding, &it.spec.placement)
+    policy.filter(|policy| {
+        let may_wait = has_quota || is_lazy(policy) || !policy.spec.missing_overrides.is_empty();
+        !may_wait || has_placement(binding, &policy.spec.placement)
     })
 }
 
@@ -106,10 +106,10 @@ fn place_anywhere(seen: &Observed, template: &Value, policy: &Policy) -> Decisio
     let previous = previous(seen.binding.as_ref());
     let mut moved_off = moved_off(seen.binding.as_ref());
     let moved = plan(seen, template, policy, &seen.clusters, &moved_off);
-    let has_to_stay = |it: &Cluster| {
-        previous.contains_key(&it.name)
-            && (moved_off.contains_key(&it.name)
-                || it.taints.iter().any(|taint| taint.key == LEAVING))
+    let has_to_stay = |cluster: &Cluster| {
+        previous.contains_key(&cluster.name)
+            && (moved_off.contains_key(&cluster.name)
+                || cluster.taints.iter().any(|taint| taint.key == LEAVING))
     };
     if moved.reason == Reason::Success || !seen.clusters.iter().any(has_to_stay) {
         return moved;

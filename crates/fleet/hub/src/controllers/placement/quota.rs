@@ -34,7 +34,7 @@ struct Draft {
 
 impl Draft {
     fn written_by(plan: &Plan) -> Option<Self> {
-        plan.effects.iter().find_map(|it| match it {
+        plan.effects.iter().find_map(|effect| match effect {
             Effect::CreateBinding { annotations, spec }
             | Effect::UpdateBinding { annotations, spec } => {
                 Some(Self { annotations: annotations.clone(), spec: spec.clone() })

@@ -33,9 +33,9 @@ impl RebalancerController {
     fn observe(&self, key: &ObjectKey) -> Option<Observed> {
         let cache = &self.hub.cache;
         let rebalancer: WorkloadRebalancer = cache.read(key)?;
-        let triggered = |it: &ObjectReference| {
-            let binding: ResourceBinding = cache.read(&binding_key(it))?;
-            Some((it.clone(), binding.spec.reschedule_triggered_at))
+        let triggered = |workload: &ObjectReference| {
+            let binding: ResourceBinding = cache.read(&binding_key(workload))?;
+            Some((workload.clone(), binding.spec.reschedule_triggered_at))
         };
         let triggered = rebalancer.spec.workloads.iter().filter_map(triggered).collect();
         Some(Observed { rebalancer, triggered, now: (self.hub.now)() })

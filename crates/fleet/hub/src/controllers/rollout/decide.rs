@@ -80,11 +80,12 @@ type Step = (Phase, String);
 
 pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
     let Rollout { spec, status: before, metadata, .. } = seen.rollout;
-    let stages = spec.stages.iter().zip(&seen.cluster_counts).map(|(it, &clusters)| StageStatus {
-        name: it.name.clone(),
-        revision: before.revision_of(&it.name),
-        clusters,
-    });
+    let stages =
+        spec.stages.iter().zip(&seen.cluster_counts).map(|(stage, &clusters)| StageStatus {
+            name: stage.name.clone(),
+            revision: before.revision_of(&stage.name),
+            clusters,
+        });
     let mut status = RolloutStatus { stages: stages.collect(), ..before.clone() };
     if let Some((phase, mut message)) = step(seen, &mut status) {
         record_unjudged(seen, &mut status);

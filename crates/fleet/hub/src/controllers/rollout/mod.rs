@@ -79,8 +79,9 @@ impl RolloutController {
         let is_checked = self.is_checked(&rollout.status);
         let stable = rollout.revision(rollout.status.stable_revision);
         let exists = |key: &ObjectKey| self.hub.cache.get(key).is_some();
-        let is_whole =
-            |it: &Revision| it.objects.iter().all(|(key, it)| it.is_dependency || exists(key));
+        let is_whole = |revision: &Revision| {
+            revision.objects.iter().all(|(key, it)| it.is_dependency || exists(key))
+        };
         Observed {
             rollout,
             change: present.and_then(|it| Change::of(rollout, it, exists)),

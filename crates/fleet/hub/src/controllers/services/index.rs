@@ -70,7 +70,7 @@ impl SliceIndex {
 
     pub fn exported(&self, service: &ObjectKey) -> Exporter {
         let inner = locks::lock(&self.0);
-        let local = inner.slices(service).filter_map(|it| match it.1 {
+        let local = inner.slices(service).filter_map(|entry| match entry.1 {
             Slice::Local(json) => Some(json.as_str()),
             Slice::Imported(_) => None,
         });
@@ -84,7 +84,7 @@ impl SliceIndex {
     /// The copies that the cluster has. `None` while they are not known.
     pub fn imported(&self, service: &ObjectKey) -> Option<Sources> {
         let inner = locks::lock(&self.0);
-        let copies = inner.slices(service).filter_map(|(key, it)| match it {
+        let copies = inner.slices(service).filter_map(|(key, slice)| match slice {
             Slice::Local(_) => None,
             Slice::Imported(source) => Some((key.clone(), source.clone())),
         });

@@ -61,7 +61,7 @@ fn serving(seen: &Observed) -> Vec<&str> {
 /// The condition is true if any exporter has the Service. Its message explains the others.
 fn exported(seen: &Observed, object: &Value) -> Condition {
     let (serving, service) = (serving(seen), object::name(object));
-    let faults = seen.exporters.iter().filter_map(|(name, it)| match it {
+    let faults = seen.exporters.iter().filter_map(|(name, exporter)| match exporter {
         Exporter::Live(slices) if slices.is_empty() => {
             Some(format!("{name} has no Service {service} with EndpointSlices"))
         }

@@ -234,10 +234,10 @@ fn renewal(seen: &Observed) -> Result<Vec<Effect>, String> {
     if let Some(why) = origin::foreign_issuer(&seen.hub, name, seen.request.origin.as_deref()) {
         return Err(why);
     }
-    let is_member = |it: &&Cluster| {
-        it.spec.sync_mode == SyncMode::Pull
-            && it.spec.id == *id
-            && it.metadata.deletion_timestamp.is_none()
+    let is_member = |cluster: &&Cluster| {
+        cluster.spec.sync_mode == SyncMode::Pull
+            && cluster.spec.id == *id
+            && cluster.metadata.deletion_timestamp.is_none()
     };
     match seen.cluster.as_ref().filter(is_member) {
         Some(_) => Ok(Vec::new()),

@@ -92,9 +92,10 @@ pub(super) fn decide(
     if request["spec"]["signerName"] != SIGNER || !has("Approved") || is_answered {
         return None;
     }
-    let certificate = Spec::of(request).map_err(|it| it.message).and_then(|it| {
-        let now = issued(&it.request.user.name);
-        let signed = authority.certify_user(&it.request, &it.usages, now, it.life.min(MAX_LIFE));
+    let certificate = Spec::of(request).map_err(|it| it.message).and_then(|spec| {
+        let now = issued(&spec.request.user.name);
+        let signed =
+            authority.certify_user(&spec.request, &spec.usages, now, spec.life.min(MAX_LIFE));
         signed.map_err(|error| kogge_model::chain(&error))
     });
     let status = match certificate {

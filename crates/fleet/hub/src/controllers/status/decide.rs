@@ -65,8 +65,8 @@ pub(super) struct Plan {
 
 pub(super) fn decide(seen: &Observed) -> Plan {
     let divided = seen.binding.as_ref().is_some_and(|it| templates::is_divided(&it.spec));
-    let judge = |it: &Target| {
-        let live = it.live(&seen.written, divided);
+    let judge = |target: &Target| {
+        let live = target.live(&seen.written, divided);
         Judged { health: seen.rules.judge(&live, seen.now), live }
     };
     let judged: Vec<Judged> = seen.targets.iter().map(judge).collect();
@@ -96,32 +96,34 @@ fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {
     if seen.targets.is_empty() {
         return on_no_cluster(seen, &template);
     }
-    let dead = |it: &Target| {
-        let status = it.report.status.as_ref().filter(|_| matches!(it.contact, Contact::Dead(_)));
+    let dead = |target: &Target| {
+        let status =
+            target.report.status.as_ref().filter(|_| matches!(target.contact, Contact::Dead(_)));
         status.filter(|status| !has_ended(&key.kind, status)).map(of_dead_cluster)
     };
     let dead: Vec<Option<Value>> = seen.targets.iter().map(dead).collect();
     // The clusters then run less than this generation asks for.
     let is_held = seen.decision.as_ref().is_some_and(|it| it.reason == QUOTA_EXCEEDED);
-    let reports = seen.targets.iter().zip(judged).zip(&dead).map(|((it, judged), dead)| Report {
-        cluster: &it.cluster,
-        replicas: it.replicas,
-        actual_replicas: templates::replicas(&judged.live)
-            .filter(|_| key.group == "apps" && it.report.status.is_some()),
-        status: dead.as_ref().or(it.report.status.as_ref()),
-        generation: it.report.generation.max(it.report.applied_generation),
-        observed: !is_held && is_observed(it),
-        is_silent: match it.contact {
-            Contact::Silent(_) => true,
-            // The status of a built-in kind shows that nothing serves there.
-            Contact::Dead(_) => !is_built_in(&key.group),
-            Contact::Ready | Contact::Left => it.is_stored,
-        },
-        state: match it.contact {
-            Contact::Ready => judged.health.as_ref().map_or(State::Current, |it| it.state),
-            _ => State::Unknown,
-        },
-    });
+    let reports =
+        seen.targets.iter().zip(judged).zip(&dead).map(|((target, judged), dead)| Report {
+            cluster: &target.cluster,
+            replicas: target.replicas,
+            actual_replicas: templates::replicas(&judged.live)
+                .filter(|_| key.group == "apps" && target.report.status.is_some()),
+            status: dead.as_ref().or(target.report.status.as_ref()),
+            generation: target.report.generation.max(target.report.applied_generation),
+            observed: !is_held && is_observed(target),
+            is_silent: match target.contact {
+                Contact::Silent(_) => true,
+                // The status of a built-in kind shows that nothing serves there.
+                Contact::Dead(_) => !is_built_in(&key.group),
+                Contact::Ready | Contact::Left => target.is_stored,
+            },
+            state: match target.contact {
+                Contact::Ready => judged.health.as_ref().map_or(State::Current, |it| it.state),
+                _ => State::Unknown,
+            },
+        });
     let reports: Vec<Report<'_>> = reports.collect();
     let Some(mut status) = aggregate(&template, &reports, seen.now) else {
         return without_reported_status(seen).filter(|_| is_custom(&key));

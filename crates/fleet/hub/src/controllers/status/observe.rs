@@ -33,13 +33,13 @@ impl StatusController {
         let mut stored: BTreeMap<&str, Option<Value>> =
             stored.map(|it| (it.cluster_name.as_str(), it.status.clone())).collect();
         let mut refused = self.refused_dependencies(&object, binding.as_ref());
-        let targets = binding.iter().flat_map(|it| &it.spec.clusters).map(|it| {
-            let before = stored.remove(it.name.as_str()).flatten();
-            let target = self.target(template, it, reports.remove(&it.name), before);
+        let targets = binding.iter().flat_map(|it| &it.spec.clusters).map(|cluster| {
+            let before = stored.remove(cluster.name.as_str()).flatten();
+            let target = self.target(template, cluster, reports.remove(&cluster.name), before);
             let suspension = binding.as_ref().and_then(|binding| binding.spec.suspension.as_ref());
             Target {
-                refused: refused.remove(&it.name).unwrap_or_default(),
-                is_suspended: suspension.is_some_and(|all| all.holds(&it.name)),
+                refused: refused.remove(&cluster.name).unwrap_or_default(),
+                is_suspended: suspension.is_some_and(|all| all.holds(&cluster.name)),
                 wanted: if is_outdated { Some(UNRENDERED.to_owned()) } else { target.wanted },
                 ..target
             }

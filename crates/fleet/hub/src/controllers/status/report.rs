@@ -237,7 +237,7 @@ fn refusal(target: &Target) -> Option<(&'static str, String)> {
         return None;
     }
     let own = target.report.outcome.iter();
-    own.chain(&target.refused).find_map(|it| match it {
+    own.chain(&target.refused).find_map(|outcome| match outcome {
         Outcome::Conflict(message) => Some(("Conflict", truncated(message))),
         Outcome::Failed(message) => Some((reason::SYNC_FAILED, truncated(message))),
         Outcome::Applied => None,

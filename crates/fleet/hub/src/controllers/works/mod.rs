@@ -66,10 +66,10 @@ impl WorksController {
         leaves_pods: bool,
     ) -> BTreeSet<ObjectKey> {
         let mut needs = locks::lock(&self.needs);
-        let is_kept = |it: &&ObjectKey| {
-            (leaves_pods || is_data(it))
-                && !dependencies.contains(it)
-                && self.hub.cache.get(it).is_some()
+        let is_kept = |needed: &&ObjectKey| {
+            (leaves_pods || is_data(needed))
+                && !dependencies.contains(needed)
+                && self.hub.cache.get(needed).is_some()
         };
         let mut kept: BTreeSet<ObjectKey> =
             needs.targets(key).iter().filter(is_kept).cloned().collect();

@@ -61,11 +61,12 @@ impl Rehearsal {
         let kinds = ["GitRepository", "OCIRepository"];
         let all = kinds.into_iter().flat_map(|it| self.hub.context.cache.all(SOURCE_GROUP, it));
         let all = all.map(|(key, it)| (key, it.value()));
-        let unfetched = all.filter(|it| it.1["status"]["artifact"].is_null()).map(|(key, it)| {
-            let why =
-                object::condition(&it, condition::READY).and_then(|it| it["message"].as_str());
-            (key, why.unwrap_or("it is suspended or new, so it was not fetched").to_owned())
-        });
+        let unfetched =
+            all.filter(|it| it.1["status"]["artifact"].is_null()).map(|(key, source)| {
+                let why = object::condition(&source, condition::READY)
+                    .and_then(|it| it["message"].as_str());
+                (key, why.unwrap_or("it is suspended or new, so it was not fetched").to_owned())
+            });
         unfetched.collect()
     }
 }

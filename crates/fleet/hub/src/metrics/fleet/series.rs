@@ -31,8 +31,17 @@ impl Series {
     }
 
     /// Adds a series for the present status and reason of a condition.
-    pub fn add_condition(&mut self, family: Family, of: &[(&'static str, &str)], it: &Condition) {
-        let own = [("condition", &*it.kind), ("status", status(it)), ("reason", &it.reason)];
+    pub fn add_condition(
+        &mut self,
+        family: Family,
+        of: &[(&'static str, &str)],
+        condition: &Condition,
+    ) {
+        let own = [
+            ("condition", &*condition.kind),
+            ("status", status(condition)),
+            ("reason", &condition.reason),
+        ];
         self.add(family, &[of, &own].concat(), 1);
     }
 

@@ -93,9 +93,10 @@ impl Discovery<'_> {
                 let services = self.list("/api/v1", "services?", METADATA, is_scraped).await?;
                 let slices = self.slices(&services).await?;
                 let mut by_service = by_service(&slices);
-                self.gather(services.iter().map(|it| {
-                    let own = by_service.remove(&(object::namespace(it), object::name(it)));
-                    route.service(it, &own.unwrap_or_default())
+                self.gather(services.iter().map(|service| {
+                    let own =
+                        by_service.remove(&(object::namespace(service), object::name(service)));
+                    route.service(service, &own.unwrap_or_default())
                 }))
             }
         }

@@ -47,8 +47,8 @@ impl<'a> Exporter<'a> {
         if scheme != "http" && scheme != "https" {
             return Err(invalid(SCHEME, "must be http or https"));
         }
-        let port = object::annotation(object, PORT).map(|it| {
-            let port = it.parse().ok().filter(|port| *port != 0);
+        let port = object::annotation(object, PORT).map(|text| {
+            let port = text.parse().ok().filter(|port| *port != 0);
             port.ok_or_else(|| invalid(PORT, "must be a number from 1 to 65535"))
         });
         let path = object::annotation(object, PATH).unwrap_or("metrics");

@@ -144,11 +144,11 @@ impl Rollouts {
             it.objects.get(key).is_some_and(|found| found.is_dependency || template.is_none())
         };
         // A new rollout must not release the changes that another one holds back.
-        let is_busy = |it: &Rollout| {
-            it.status.phase != Phase::Complete
-                && it
+        let is_busy = |rollout: &Rollout| {
+            rollout.status.phase != Phase::Complete
+                && rollout
                     .in_use()
-                    .chain(it.revision(it.status.revision))
+                    .chain(rollout.revision(rollout.status.revision))
                     .any(|it| it.objects.contains_key(key))
         };
         let selecting = covering().filter(|it| template.is_some_and(|found| it.selects(found)));

@@ -101,8 +101,8 @@ impl Revision {
     pub fn changes_since<'a>(&'a self, older: &'a Self) -> Vec<(&'a ObjectKey, &'static str)> {
         let mut changes = Vec::new();
         for (now, before) in [(&self.objects, &older.objects), (&self.policies, &older.policies)] {
-            changes.extend(now.iter().filter_map(|(key, it)| match before.get(key) {
-                Some(old) => old.differs_from(it).then_some((key, "changed")),
+            changes.extend(now.iter().filter_map(|(key, version)| match before.get(key) {
+                Some(old) => old.differs_from(version).then_some((key, "changed")),
                 None => Some((key, "added")),
             }));
             let removed = before.keys().filter(|it| !now.contains_key(it));

@@ -61,7 +61,7 @@ impl<'a> Expander<'a> {
 
     fn evaluate(&mut self, expression: &Expression<'_>) -> Result<String, Fault> {
         let Expression { name, operator, arguments } = expression;
-        let argument = |it: &Argument<'_>| match it {
+        let argument = |argument: &Argument<'_>| match argument {
             Argument::Text(text) => Ok(text.clone()),
             Argument::Expression(inner) => self.evaluate(inner),
         };

@@ -162,9 +162,9 @@ impl HpaController {
             apply(&mut plan, stored, &target, &version).await?;
         }
         let Plan { status, history, .. } = plan;
-        let rounds = self.with_memory(key, hpa, |it| {
-            (it.history, it.rounds) = (history, it.rounds.saturating_add(1));
-            it.rounds
+        let rounds = self.with_memory(key, hpa, |memory| {
+            (memory.history, memory.rounds) = (history, memory.rounds.saturating_add(1));
+            memory.rounds
         });
         write_status(&self.hub, key, &json!(status)).await?;
         self.warn(stored, &hpa.status.conditions, &status.conditions);

@@ -127,10 +127,10 @@ impl Formula<'_> {
         let is_high = self.target < value;
         // Unknown usage counts against the change: as none before an increase, as full before a
         // decrease.
-        let (cautious, counted) = self.level(usages, |it| match self.kind {
+        let (cautious, counted) = self.level(usages, |pod| match self.kind {
             _ if is_high => Some(0),
-            _ if it.is_starting || value == self.target => None,
-            TargetKind::Utilization => Some(it.request * self.target.max(100) / 100),
+            _ if pod.is_starting || value == self.target => None,
+            TargetKind::Utilization => Some(pod.request * self.target.max(100) / 100),
             _ => Some(self.target),
         })?;
         let ratio = float(cautious) / float(self.target);

@@ -32,7 +32,7 @@ pub use controllers::{
     placement::replay::{InvalidCase, replay},
 };
 pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
-pub use hub::{Hub, Options, StartError, rehearsal::Rehearsal};
+pub use hub::{Hub, Options, StartError, sandbox::Sandbox};
 pub use kogge_backup_controllers::{Host, SavedHub};
 pub use kogge_engine::bindings::template_of;
 pub use kogge_engine::recovery::{COMMAND as RECOVERED, Recovering, mark};

@@ -3,8 +3,8 @@
 mod controllers;
 mod dispatch;
 mod kinds;
-pub(crate) mod rehearsal;
 mod roles;
+pub(crate) mod sandbox;
 mod sets;
 #[cfg(test)]
 mod tests;

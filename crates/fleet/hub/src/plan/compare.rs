@@ -21,14 +21,14 @@ use kogge_sync::retention;
 use serde_json::Value;
 
 use super::{
+    fork::Fork,
     reader::{Reader, is_secret},
     render::Rendered,
-    sandbox::Sandbox,
 };
 use crate::{reports::notices::removal, state::templates, works::snapshot::ClusterSnapshot};
 
-pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, plan: &mut Plan) {
-    for (key, old) in &sandbox.originals {
+pub(super) fn describe(reader: &Reader, fork: &Fork, rendered: &Rendered, plan: &mut Plan) {
+    for (key, old) in &fork.originals {
         let (old, cache) = (old.as_ref(), &reader.copy.hub.cache);
         if bindings::is_binding(key) {
             let found = old.and_then(|old| moved(old.read()?, cache.read(key)?));

@@ -8,7 +8,7 @@ use kogge_engine::{bindings, cache::Changed, runner::Controller};
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
-use super::sandbox::Sandbox;
+use super::fork::Fork;
 use crate::{
     context::Context,
     controllers::{placement::PlacementController, rebalancer::RebalancerController},
@@ -22,13 +22,13 @@ use crate::{
 pub(super) struct Placer {
     placement: PlacementController,
     rebalancer: RebalancerController,
-    /// The number of handled changes in the sandbox's log.
+    /// The number of handled changes in the fork's log.
     seen: usize,
 }
 
 impl Placer {
-    pub fn new(sandbox: &Sandbox) -> Self {
-        let (state, statuses) = (sandbox.state.clone(), PlacementStatuses::default());
+    pub fn new(fork: &Fork) -> Self {
+        let (state, statuses) = (fork.state.clone(), PlacementStatuses::default());
         Self {
             rebalancer: RebalancerController::new(state.hub.clone()),
             placement: PlacementController::new(state.hub, state.policies, state.reports, statuses),
@@ -37,23 +37,23 @@ impl Placer {
     }
 
     /// Runs the controllers until they write no more.
-    pub async fn settle(&mut self, sandbox: &mut Sandbox) -> Result<(), Error> {
-        let (hub, mut queue) = (sandbox.state.hub.clone(), BTreeSet::new());
-        while self.seen < sandbox.log.len() || !queue.is_empty() {
-            let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
+    pub async fn settle(&mut self, fork: &mut Fork) -> Result<(), Error> {
+        let (hub, mut queue) = (fork.state.hub.clone(), BTreeSet::new());
+        while self.seen < fork.log.len() || !queue.is_empty() {
+            let changes = &fork.log[std::mem::replace(&mut self.seen, fork.log.len())..];
             queue.extend(affected(&self.placement, changes));
             for key in affected(&self.rebalancer, changes) {
-                sandbox.run(self.rebalancer.reconcile(&key)).await?;
+                fork.run(self.rebalancer.reconcile(&key)).await?;
             }
-            if std::mem::take(&mut sandbox.has_new_rules) {
-                queue.extend(sandbox.templates());
+            if std::mem::take(&mut fork.has_new_rules) {
+                queue.extend(fork.templates());
             }
-            queue.extend(sandbox.take_staged_deletions());
+            queue.extend(fork.take_staged_deletions());
             let Some(key) = queue.pop_first() else { continue };
-            sandbox.run(Box::pin(self.placement.reconcile(&key))).await?;
-            let has_changed = |it: &ObjectKey| sandbox.originals.contains_key(it);
+            fork.run(Box::pin(self.placement.reconcile(&key))).await?;
+            let has_changed = |it: &ObjectKey| fork.originals.contains_key(it);
             if key.is_definition() && (has_changed(&key) || has_changed(&bindings::key_for(&key))) {
-                sandbox.run(report_kind(&hub, &key)).await?;
+                fork.run(report_kind(&hub, &key)).await?;
             }
         }
         Ok(())

@@ -4,7 +4,7 @@
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
 //! and `takeover` those of an object. `build` reads Git, `apply` writes to the hub, and `waiting`
 //! observes the result. `changes` and `history` record the effect of each revision. `triggers` and
-//! `turns` decide when an attempt starts. `rehearse` and `masking` serve plans.
+//! `turns` decide when an attempt starts. `sandbox` and `masking` serve plans.
 
 mod apply;
 mod build;
@@ -19,11 +19,11 @@ mod marks;
 mod masking;
 mod memory;
 mod prune;
-mod rehearse;
 mod removal;
 mod resolve;
 mod rights;
 mod rivals;
+mod sandbox;
 mod spec;
 mod takeover;
 mod triggers;
@@ -52,7 +52,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-pub use self::rehearse::Obstacle;
+pub use self::sandbox::Obstacle;
 use self::{
     apply::{Applier, Done, Refused},
     changes::PendingChanges,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_agent::{FIELD_MANAGER, link::Work};
 use kogge_client::{Apply, Client, Error};
-use kogge_hub::Rehearsal;
+use kogge_hub::Sandbox;
 use kogge_model::{ObjectKey, well_known};
 use kogge_sync::{
     cluster_fields::{self, Ownership, Scaler},
@@ -24,7 +24,7 @@ use super::{
 pub async fn steps(
     tool: &Tool,
     cluster: &Client,
-    rehearsal: &Rehearsal,
+    rehearsal: &Sandbox,
     name: &str,
     sent: &Objects,
 ) -> Result<Vec<Step>, Error> {
@@ -50,7 +50,7 @@ pub async fn steps(
 async fn wanted(
     tool: &Tool,
     cluster: &Client,
-    rehearsal: &Rehearsal,
+    rehearsal: &Sandbox,
     work: &Work,
     live: Option<&Value>,
 ) -> Result<Wanted, Error> {

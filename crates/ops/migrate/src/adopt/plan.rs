@@ -8,7 +8,7 @@ use kogge_client::{
     Client,
     command_error::{CommandError, Context as _, Result},
 };
-use kogge_hub::Rehearsal;
+use kogge_hub::Sandbox;
 use kogge_model::{ObjectKey, chain, object};
 use kogge_sync::strip::strip;
 use serde_json::{Value, json};
@@ -45,7 +45,7 @@ impl Plan {
     }
 
     /// Starts a hub in memory with the clusters and the objects that the hub will have.
-    pub async fn rehearse(&mut self, Request { hub, now, .. }: &Request) -> Result<Rehearsal> {
+    pub async fn rehearse(&mut self, Request { hub, now, .. }: &Request) -> Result<Sandbox> {
         let mut others = list(hub, CLUSTER.group, &[CLUSTER.name]).await?;
         others.retain(|it| self.clusters.iter().all(|own| own.name != object::name(it)));
         let rehearsal =
@@ -59,7 +59,7 @@ impl Plan {
     /// tool has applied, by cluster.
     pub async fn observe(
         &mut self,
-        rehearsal: &Rehearsal,
+        rehearsal: &Sandbox,
         sent: &BTreeMap<String, Objects>,
     ) -> Result<()> {
         for Cluster { name, client, .. } in &self.clusters {
@@ -78,7 +78,7 @@ impl Plan {
     }
 
     /// Loads the objects that the hub will have, and waits for their works.
-    async fn load(&mut self, hub: &Client, rehearsal: &Rehearsal) -> Result<()> {
+    async fn load(&mut self, hub: &Client, rehearsal: &Sandbox) -> Result<()> {
         let expected = self.combine_with_hub(hub).await?;
         let refused = copy::write(&rehearsal.client(), &expected, true).await?;
         rehearsal.settled().await;
@@ -132,8 +132,8 @@ impl Plan {
 async fn start(
     clusters: impl Iterator<Item = &Value>,
     now: fn() -> Timestamp,
-) -> Result<Rehearsal> {
-    let rehearsal = Rehearsal::start(now).await.map_err(|it| CommandError::refused(chain(&it)))?;
+) -> Result<Sandbox> {
+    let rehearsal = Sandbox::start(now).await.map_err(|it| CommandError::refused(chain(&it)))?;
     let client = rehearsal.client();
     for cluster in clusters {
         let resource = resource_of(&client, cluster).await?;

@@ -10,7 +10,7 @@ use kogge_apiserver::Authorization;
 use kogge_backup::{Backup, Skip, Source};
 use kogge_bucket::Objects;
 use kogge_client::{Client, DeleteOptions};
-use kogge_hub::Rehearsal;
+use kogge_hub::Sandbox;
 use kogge_model::{Resource, labels_of, well_known::NODE_GROUP_LABEL};
 use kogge_sim::{Faults, GroupSpec, SimMember, SimOptions};
 use kogge_store::Embedded;
@@ -30,14 +30,14 @@ const CAPACITY: [(&str, &str); 4] =
 
 pub enum Simulation {
     Cluster(Box<SimMember>),
-    Hub(Box<Rehearsal>),
+    Hub(Box<Sandbox>),
 }
 
 impl Simulation {
     /// Starts the same kind of server as the source of a backup.
     pub async fn start(backup: &Backup, objects: &Objects) -> anyhow::Result<Self> {
         if backup.source() == Source::Hub && !backup.is_from_velero() {
-            return Ok(Self::Hub(Box::new(Rehearsal::start(clock::now).await?)));
+            return Ok(Self::Hub(Box::new(Sandbox::start(clock::now).await?)));
         }
         let nodes = objects.entries("nodes").iter().take(MOST_NODES);
         let nodes = nodes.map(|it| Ok(serde_json::from_slice(&objects.read(it)?)?));

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use kogge_api::kind::CLUSTER;
 use kogge_client::command_error::{CommandError, Context as _, Result, require};
-use kogge_hub::Rehearsal;
+use kogge_hub::Sandbox;
 use kogge_model::{ObjectKey, names};
 use kogge_sync::diff::changed_fields;
 use serde_json::json;
@@ -84,7 +84,7 @@ async fn reach(
 
 /// Applies the present revision of each source to the rehearsal. Returns the risks, except for
 /// changed templates: their works show those. The rehearsal runs no Helm.
-async fn apply_git(rehearsal: &Rehearsal) -> Result<Vec<String>> {
+async fn apply_git(rehearsal: &Sandbox) -> Result<Vec<String>> {
     let releases = async || {
         let all = start::owners(&rehearsal.client()).await?.into_iter();
         let specs = all.filter(|it| it["kind"] == RELEASE).map(|mut it| {

@@ -27,7 +27,7 @@ use crate::{
     works::Works,
 };
 
-pub(super) struct Sandbox {
+pub(super) struct Fork {
     pub state: HubState,
     pub log: Vec<Changed>,
     /// The first version of each changed object. `None` for a new one.
@@ -43,7 +43,7 @@ pub(super) struct Sandbox {
     changes: Changes,
 }
 
-impl Sandbox {
+impl Fork {
     pub async fn copy(live: &HubState) -> Result<Self, HistoryError> {
         let (cache, policies, started) =
             (Cache::default(), live.policies.fork(), Started::default());

@@ -54,7 +54,7 @@ impl KustomizationController {
 
     /// Applies and prunes once. Nothing runs in the copy, so it waits neither for health nor for
     /// dependencies.
-    pub async fn rehearse(&self, key: &ObjectKey) -> Option<Obstacle> {
+    pub async fn apply_once(&self, key: &ObjectKey) -> Option<Obstacle> {
         let (mut it, object) = (self.find(&key.namespace, &key.name)?, self.hub.cache.value(key)?);
         let failed = |error: Error| Obstacle::Fails(error.chain());
         if it.metadata.deletion_timestamp.is_some() {

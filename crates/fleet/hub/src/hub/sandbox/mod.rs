@@ -1,7 +1,8 @@
 //! A hub in memory that places and renders objects, and reaches no cluster.
 //!
 //! It has the admission and the controllers of a real hub, so its works are those that a real one
-//! would send. It has no figures of free capacity.
+//! would send. It has no figures of free capacity. Takeovers and drills start it empty, and its
+//! controllers run by themselves. A plan uses `plan/fork` instead, whose controllers run on call.
 
 mod sources;
 
@@ -20,12 +21,12 @@ use super::{Hub, Options, StartError};
 /// The controllers that run. None of them uses the network or the disk.
 const CONTROLLERS: [&str; 3] = ["placement", "quota", "works"];
 
-pub struct Rehearsal {
+pub struct Sandbox {
     hub: Hub,
     store: Arc<Embedded>,
 }
 
-impl Rehearsal {
+impl Sandbox {
     pub async fn start(now: fn() -> Timestamp) -> Result<Self, StartError> {
         let store = Arc::new(Embedded::in_memory());
         // The hub only searches this directory for the mark of a recovery.
@@ -37,7 +38,7 @@ impl Rehearsal {
 
     /// Returns a client with every right.
     pub fn client(&self) -> Client {
-        kogge_client::from_service(self.hub.server.local(User::system("system:kogge:rehearsal")))
+        kogge_client::from_service(self.hub.server.local(User::system("system:kogge:sandbox")))
     }
 
     /// Returns when all objects that were written until now are placed and rendered.

@@ -1,4 +1,4 @@
-//! Fetches the sources of a rehearsal, and runs its Kustomizations.
+//! Fetches the sources of a sandbox, and runs its Kustomizations.
 
 use std::{collections::BTreeMap, io};
 
@@ -9,7 +9,7 @@ use kogge_flux::{Git, KustomizationController, Obstacle, SOURCE_GROUP, SourceCon
 use kogge_model::{ObjectKey, object};
 use kogge_store::Store as _;
 
-use super::Rehearsal;
+use super::Sandbox;
 use crate::fleet::HubState;
 
 /// Limits the depth of nested Kustomizations, and ends a fight between two of them.
@@ -18,7 +18,7 @@ const ROUNDS: usize = 12;
 /// A repository that includes another one needs a second fetch.
 const FETCHES: usize = 2;
 
-impl Rehearsal {
+impl Sandbox {
     /// Applies the present revision of each source, with the network and the programs of this
     /// machine. Returns the reason for each source and each Kustomization that fails.
     pub async fn apply_sources(&self) -> io::Result<BTreeMap<ObjectKey, String>> {
@@ -43,7 +43,7 @@ impl Rehearsal {
             failed = self.unfetched();
             for (key, _) in controller.sources().into_iter().filter(|it| is_active(&it.0)) {
                 if let Some(Obstacle::Waits(why) | Obstacle::Fails(why)) =
-                    controller.rehearse(&key).await
+                    controller.apply_once(&key).await
                 {
                     failed.insert(key, why);
                 }

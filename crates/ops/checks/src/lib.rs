@@ -1,6 +1,7 @@
 //! Checks of a fleet, as pure functions over a snapshot of its objects.
 //!
-//! Reading order: `snapshot`, `rule`, `finding`, the rules of one group, `report`, `output`.
+//! Reading order: `snapshot`, `typed`, `rule`, `finding`, the rules of one group, `report`,
+//! `output`.
 
 pub mod answer;
 mod conceal;
@@ -21,6 +22,7 @@ mod rule;
 pub mod security;
 mod snapshot;
 mod trim;
+mod typed;
 pub mod upgrade;
 pub mod versions;
 
@@ -32,6 +34,7 @@ pub use report::{Effect, ExceptionState, ExceptionUse, Gap, Occurrence, Problem,
 pub use rule::{Group, Rule, find as find_rule};
 pub use snapshot::{Cluster, Snapshot, Target, Unread};
 pub use trim::trim;
+pub use typed::Typed;
 
 /// Returns all rules.
 pub fn rules() -> impl Iterator<Item = &'static Rule> {

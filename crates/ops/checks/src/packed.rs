@@ -55,6 +55,14 @@ impl List {
         self.sorted.get_or_init(|| sorted(self.unpack()))
     }
 
+    /// Visits the objects in any order. Packed ones stay packed.
+    pub fn visit(&self, visit: &mut dyn FnMut(&Value)) {
+        match self.sorted.get() {
+            Some(objects) => objects.iter().for_each(|it| visit(it)),
+            None => self.pages.iter().flat_map(Packed::unpack).for_each(|it| visit(&it)),
+        }
+    }
+
     pub fn extend(&mut self, more: Vec<Object>) {
         let mut objects = self.sorted.take().unwrap_or_else(|| self.unpack());
         objects.extend(more);

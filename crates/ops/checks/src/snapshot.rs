@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use jiff::Timestamp;
 use kogge_api::Kind;
@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use crate::object::Object;
 use crate::packed::{List, Packed};
+use crate::typed::Typed;
 
 /// Everything that rules may read.
 #[derive(Debug, Clone, Default)]
@@ -54,6 +55,7 @@ pub struct Cluster {
     pub unread: BTreeMap<Kind, Unread>,
     /// The objects by kind and group.
     objects: BTreeMap<String, BTreeMap<String, List>>,
+    typed: OnceLock<Typed>,
 }
 
 /// The reason why something could not be assessed.
@@ -73,6 +75,7 @@ impl Cluster {
 
     /// Adds objects of any kinds. Each call sorts, so add many at once.
     pub fn extend(&mut self, objects: impl IntoIterator<Item = Object>) {
+        self.typed.take();
         let mut added: BTreeMap<(String, String), Vec<Object>> = BTreeMap::new();
         for object in objects {
             let kind = (object.kind().to_owned(), object.group().to_owned());
@@ -85,6 +88,7 @@ impl Cluster {
 
     /// Sets the objects of a kind. They are unpacked at their first use, and then stay so.
     pub fn set_pages(&mut self, kind: Kind, pages: Vec<Packed>) {
+        self.typed.take();
         let groups = self.objects.entry(kind.name.to_owned()).or_default();
         groups.insert(kind.group.to_owned(), List::packed(pages));
     }
@@ -99,6 +103,18 @@ impl Cluster {
     /// Returns the objects of a kind, sorted by namespace and name.
     pub fn all(&self, kind: Kind) -> &[Object] {
         self.list(kind.group, kind.name)
+    }
+
+    /// Returns the objects of kogge's own kinds.
+    pub fn typed(&self) -> &Typed {
+        self.typed.get_or_init(|| Typed::of(|kind| self.objects.get(kind.name)?.get(kind.group)))
+    }
+
+    /// Returns the reason why [`Self::typed`] lacks some objects of a kind that was listed.
+    pub(crate) fn unreadable(&self, kind: Kind) -> Option<Unread> {
+        let reason = self.typed().failure(kind)?;
+        let cure = "Use the same version of kogge as the hub, or correct the object.".to_owned();
+        Some(Unread { reason, cure })
     }
 
     /// Returns the objects of a kind in one namespace.

@@ -6,15 +6,10 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use kogge_api::{Kind, kind};
-use kogge_checks::{Cluster, Object, Packed, Rule, Snapshot, Target, Unread, kinds};
+use kogge_api::{Condition, Kind, Unreadable, condition::READY, find_condition, fleet, kind};
+use kogge_checks::{Cluster, Object, Packed, Rule, Snapshot, Target, Typed, Unread, kinds};
 use kogge_client::Client;
-use kogge_model::{
-    glob::matches,
-    json::{items, text},
-    object::is_ready,
-    text, well_known,
-};
+use kogge_model::{glob::matches, text, well_known};
 
 use crate::list::{Failure, Source, list};
 use crate::view;
@@ -95,7 +90,7 @@ pub async fn read(hub: &Client, request: &Request, now: Timestamp) -> Result<Sna
     let all = match reader.list(Source::Hub, kind::CLUSTER).await {
         Ok(pages) => {
             own.set_pages(kind::CLUSTER, pages);
-            own.all(kind::CLUSTER).iter().map(describe).collect()
+            reader.clusters(own.typed())
         }
         Err(denied @ Failure::DeniedByHub) => {
             own.unread.insert(kind::CLUSTER, denied.unread(kind::CLUSTER));
@@ -113,16 +108,6 @@ pub async fn read(hub: &Client, request: &Request, now: Timestamp) -> Result<Sna
     reader.mark_departed(&mut clusters).await;
     let namespace = request.namespace.clone();
     Ok(Snapshot { now, clusters, hub: Some(own), namespace, unlisted, ..Snapshot::default() })
-}
-
-fn describe(object: &Object) -> Cluster {
-    let mut cluster = Cluster::new(object.name(), Target::Cluster);
-    let (status, labels) = (&object["status"], &object["metadata"]["labels"]);
-    cluster.ready = is_ready(object);
-    cluster.version =
-        status["kubernetesVersion"].as_str().filter(|it| !it.is_empty()).map(Into::into);
-    cluster.labels = kogge_model::labels_of(labels);
-    cluster
 }
 
 fn only_placed_clusters() -> Unread {
@@ -165,6 +150,27 @@ impl Reader<'_> {
         Ok(objects)
     }
 
+    /// Returns the clusters of the hub's Clusters. One with an unreadable Cluster is not ready.
+    fn clusters(&self, hub: &Typed) -> Vec<Cluster> {
+        let mut all = Vec::new();
+        for fleet::Cluster { metadata, status, .. } in hub.clusters.values() {
+            let is_ready =
+                find_condition(&status.conditions, READY).is_some_and(Condition::is_true);
+            let mut cluster = if is_ready {
+                Cluster::new(&metadata.name, Target::Cluster)
+            } else {
+                self.given_up(&metadata.name, "The cluster is not ready.")
+            };
+            cluster.version = Some(status.kubernetes_version.clone()).filter(|it| !it.is_empty());
+            cluster.labels.clone_from(&metadata.labels);
+            all.push(cluster);
+        }
+        all.extend(hub.unreadable.iter().map(|Unreadable { key, cause }| {
+            self.given_up(&key.name, &format!("The Cluster on the hub cannot be read: {cause}."))
+        }));
+        all
+    }
+
     /// Returns the clusters of the bindings or else of the pods, for a user who may not list
     /// Clusters. The role `view` includes no bindings.
     async fn placed_clusters(&self) -> Result<Vec<Cluster>, Error> {
@@ -177,10 +183,10 @@ impl Reader<'_> {
             (Failure::DeniedByHub, Some(name)) => Error::NamespaceDenied(name.clone()),
             (other, _) => Error::Clusters(other),
         })?;
-        let targets = found.all(kind::BINDING).iter().flat_map(|it| items(&it["spec"]["clusters"]));
+        let targets = found.typed().bindings.values().flat_map(|it| &it.spec.clusters);
         let labels =
             found.all(kinds::POD).iter().filter_map(|it| it.label(well_known::CLUSTER_LABEL));
-        let names: BTreeSet<&str> = targets.map(|it| text(&it["name"])).chain(labels).collect();
+        let names: BTreeSet<&str> = targets.map(|it| it.name.as_str()).chain(labels).collect();
         Ok(names.into_iter().map(|it| Cluster::new(it, Target::Cluster)).collect())
     }
 
@@ -190,7 +196,6 @@ impl Reader<'_> {
         let wanted = if is_hub { &self.request.hub_kinds } else { &self.request.kinds };
         let wanted: Vec<Kind> = wanted.iter().copied().filter(|it| *it != kind::CLUSTER).collect();
         if !cluster.ready {
-            self.give_up(&mut cluster, "The cluster is not ready.");
             return cluster;
         }
         let (name, timeout) = (cluster.name.clone(), OnceLock::new());
@@ -251,15 +256,17 @@ impl Reader<'_> {
         let Ok(hub) = self.objects(Source::Hub, kind::CLUSTER).await else { return };
         let names: BTreeSet<&str> = hub.objects().map(Object::name).collect();
         for cluster in clusters.iter_mut().filter(|it| !names.contains(&*it.name)) {
-            *cluster = Cluster::new(&cluster.name, Target::Cluster);
-            cluster.ready = false;
-            self.give_up(cluster, "The cluster has left the fleet meanwhile.");
+            *cluster = self.given_up(&cluster.name, "The cluster has left the fleet meanwhile.");
         }
     }
 
-    fn give_up(&self, cluster: &mut Cluster, reason: &str) {
+    /// Returns a cluster that is not ready, with the reason why none of its kinds is read.
+    fn given_up(&self, name: &str, reason: &str) -> Cluster {
         let cure = "To see the state of the clusters, run: kubectl get clusters".to_owned();
         let unread = Unread { reason: reason.to_owned(), cure };
+        let mut cluster = Cluster::new(name, Target::Cluster);
+        cluster.ready = false;
         cluster.unread.extend(self.request.kinds.iter().map(|it| (*it, unread.clone())));
+        cluster
     }
 }

@@ -25,7 +25,7 @@ fn refusal(code: u16, message: &str) -> Reply {
 
 fn clusters(all: &[(&str, &str)]) -> Reply {
     let cluster = |(name, ready): &(&str, &str)| {
-        json!({"metadata": {"name": name, "labels": {"tier": "gold"}}, "status":
+        json!({"metadata": {"name": name, "labels": {"tier": "gold"}}, "spec": {}, "status":
             {"kubernetesVersion": "v1.37.0", "conditions": [{"type": "Ready", "status": ready}]}})
     };
     page(all.iter().map(cluster).collect())

@@ -23,9 +23,11 @@ pub fn with(mut object: Value, patch: Value) -> Value {
 
 /// Returns an object that is a day old. Its namespace is `shop`.
 pub fn object(kind: Kind, name: &str, fields: Value) -> Value {
-    let namespace = kind.namespaced.then_some("shop");
+    let namespace = if kind.namespaced { "shop" } else { "" };
     let metadata = json!({"name": name, "namespace": namespace, "creationTimestamp": ago(1440)});
-    with(json!({"apiVersion": kind.api_version(), "kind": kind.name, "metadata": metadata}), fields)
+    let head = json!({"apiVersion": kind.api_version(), "kind": kind.name, "metadata": metadata,
+        "spec": {}});
+    with(head, fields)
 }
 
 pub fn young(object: Value) -> Value {
@@ -42,8 +44,9 @@ pub fn owned(object: Value, kind: Kind, name: &str) -> Value {
 pub fn conditioned(object: Value, condition: &str, minutes: i64) -> Value {
     let (head, message) = condition.split_once(": ").unwrap_or((condition, ""));
     let mut words = head.split(['=', ' ']);
-    let condition = json!({"type": words.next(), "status": words.next(), "reason": words.next(),
-        "message": message, "lastTransitionTime": ago(minutes)});
+    let condition = json!({"type": words.next(), "status": words.next(),
+        "reason": words.next().unwrap_or_default(), "message": message,
+        "lastTransitionTime": ago(minutes)});
     with(object, json!({"status": {"conditions": [condition]}}))
 }
 

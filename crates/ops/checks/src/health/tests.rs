@@ -1,5 +1,6 @@
 //! Tests of all health rules together.
 
+use kogge_api::kind::CLUSTER;
 use serde_json::{Value, json};
 
 use super::RULES;
@@ -54,6 +55,25 @@ fn fields_of_the_wrong_type_give_no_finding() {
         findings(&kinds.map(|it| object(*it, "a", odd.clone())).collect::<Vec<_>>()),
         [""; 0]
     );
+}
+
+#[test]
+fn unreadable_object_of_the_hub_is_not_assessable_and_hides_no_other() {
+    let odd = object(CLUSTER, "odd", json!({"spec": {"syncMode": "Sideways"}}));
+    let silent = conditioned(object(CLUSTER, "eu-1", json!({})), "Ready=Unknown Silent", 9);
+    let rules = [&super::fleet::placement::CLUSTER_NOT_READY];
+    let report = report(&snapshot(Target::Hub, &[odd, silent]), &rules, &Exceptions::default());
+    assert_eq!(report.problems[0].subject, "Cluster eu-1");
+    let reason = &report.not_assessable[0].reason;
+    assert!(reason.starts_with("Cluster odd cannot be read: unknown variant"), "{reason}");
+}
+
+#[test]
+fn manifests_need_not_fit_the_types_of_the_hub() {
+    let yaml = "{apiVersion: cluster.karmada.io/v1alpha1, kind: Cluster, metadata: {name: 1}}";
+    let rules: Vec<_> = crate::rules().collect();
+    let report = report(&crate::fixture::manifests(yaml), &rules, &Exceptions::default());
+    assert!(report.not_assessable.iter().all(|it| !it.reason.contains("cannot be read")));
 }
 
 #[test]

@@ -1,11 +1,13 @@
 //! The commands of a finding. A change goes to the place where nothing reverts it.
 
-use kogge_api::kind::KUSTOMIZATION;
-use kogge_model::{ObjectKey, json::text, object::pod_template_path};
+use kogge_api::{
+    flux::{Kustomization, SourceRef},
+    kind::KUSTOMIZATION,
+};
+use kogge_model::{ObjectKey, object::pod_template_path};
 use serde_json::{Value, json};
 
 use super::origin::Origin;
-use crate::object::Object;
 use crate::snapshot::{Cluster, Target};
 use crate::{
     finding::{Command, Finding, Mend},
@@ -18,8 +20,8 @@ pub(super) struct Site<'a> {
     pub finding: &'a Finding,
     pub workload: &'a ObjectKey,
     pub origin: &'a Origin,
-    /// The Kustomization or HelmRelease of `origin`.
-    pub owner: Option<&'a Object>,
+    /// The Kustomization of `origin`.
+    pub owner: Option<&'a Kustomization>,
 }
 
 impl Site<'_> {
@@ -99,11 +101,11 @@ impl Site<'_> {
         if is_release {
             return format!("Change the chart or the values of {owner}, which installs it.");
         }
-        let Some(spec) = self.owner.map(|it| &it["spec"]) else {
+        let Some(spec) = self.owner.map(|it| &it.spec) else {
             return format!("Change it in Git, since {owner} applies it.");
         };
-        let path = spec["path"].as_str().filter(|it| !it.is_empty()).unwrap_or("./");
-        let (kind, name) = (text(&spec["sourceRef"]["kind"]), text(&spec["sourceRef"]["name"]));
+        let path = if spec.path.is_empty() { "./" } else { &spec.path };
+        let SourceRef { kind, name, .. } = &spec.source_ref;
         format!("Change it in {path} of {kind} {name}, since {owner} applies it.")
     }
 }

@@ -124,8 +124,7 @@ impl<'a> Folded<'a> {
         if self.commit.is_some() && self.commit != item.commit(snapshot) {
             let owner =
                 origin::owner(snapshot, &self.origin).filter(|_| item.origin == self.origin);
-            let revision = owner.and_then(|it| it["status"]["lastAppliedRevision"].as_str());
-            self.commit = revision.map(|revision| Commit { revision, is_start: false });
+            self.commit = owner.and_then(Commit::applied);
         }
     }
 

@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use kogge_api::kind::KUSTOMIZATION;
 use kogge_model::ObjectKey;
 
 use super::origin::{self, Commit, Origin};
@@ -39,7 +38,7 @@ impl<'a> Item<'a> {
     }
 
     pub fn commit<'s>(&self, snapshot: &'s Snapshot) -> Option<Commit<'s>> {
-        let owner = origin::owner(snapshot, &self.origin).filter(|it| it.is(KUSTOMIZATION))?;
+        let owner = origin::owner(snapshot, &self.origin)?;
         origin::commit(owner, self.rule, self.cluster, (&self.finding.object, &self.workload))
     }
 }

@@ -118,7 +118,13 @@ impl<'a> Run<'a> {
             return vec![Finding::not_assessable(&it.reason, &it.cure)];
         }
         self.ran.entry(rule.id).or_default().push(name);
-        (rule.check)(self.snapshot, cluster)
+        let mut findings = (rule.check)(self.snapshot, cluster);
+        if cluster.target == Target::Hub {
+            let kinds = rule.needs.iter().chain(rule.uses);
+            let unreadable = kinds.filter_map(|it| cluster.unreadable(*it));
+            findings.extend(unreadable.map(|it| Finding::not_assessable(it.reason, it.cure)));
+        }
+        findings
     }
 
     fn add_gap(&mut self, rule: &Rule, cluster: Option<&'a str>, why: Unread, manual: bool) {

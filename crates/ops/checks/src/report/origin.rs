@@ -3,15 +3,10 @@
 use jiff::Timestamp;
 use kogge_api::{
     Kind,
+    flux::{self, Kustomization},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
-use kogge_model::{
-    ObjectKey,
-    json::{items, text},
-    object,
-    well_known::MANAGED_LABEL,
-};
-use serde_json::Value;
+use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
 
 use crate::kinds::{DEPLOYMENT, REPLICA_SET};
 use crate::object::Object;
@@ -88,10 +83,10 @@ fn flux_owner(object: &Object, kind: Kind) -> Option<ObjectKey> {
     Some(kind.key(label("namespace")?, label("name")?))
 }
 
-/// Returns the Kustomization or HelmRelease, if the hub has it and the caller may read it.
-pub(super) fn owner<'a>(snapshot: &'a Snapshot, origin: &Origin) -> Option<&'a Object> {
+/// Returns the Kustomization of an origin, if the hub has it and the caller may read it.
+pub(super) fn owner<'a>(snapshot: &'a Snapshot, origin: &Origin) -> Option<&'a Kustomization> {
     let Origin::Flux { owner, on_hub: true } = origin else { return None };
-    snapshot.hub.as_ref()?.find(owner)
+    snapshot.hub.as_ref()?.typed().kustomizations.get(owner)
 }
 
 /// A revision of a Kustomization.
@@ -102,7 +97,12 @@ pub(super) struct Commit<'a> {
     pub is_start: bool,
 }
 
-impl Commit<'_> {
+impl<'a> Commit<'a> {
+    pub fn applied(kustomization: &'a Kustomization) -> Option<Self> {
+        let revision = &kustomization.status.last_applied_revision;
+        (!revision.is_empty()).then_some(Self { revision, is_start: false })
+    }
+
     /// Returns `since commit 1a2b3c4`, `from commit 1a2b3c4`, or `from revision v1@sha256:...`.
     pub fn phrase(&self) -> String {
         let word = if self.is_start { "since" } else { "from" };
@@ -118,7 +118,7 @@ impl Commit<'_> {
 /// The last change of the workload is the start of a fault in two cases. It created the workload,
 /// and the rule reads only the manifest. Or it began a rollout that has never completed.
 pub(super) fn commit<'a>(
-    kustomization: &'a Object,
+    kustomization: &'a Kustomization,
     rule: &Rule,
     cluster: &Cluster,
     (object, workload): (&ObjectKey, &ObjectKey),
@@ -130,12 +130,9 @@ pub(super) fn commit<'a>(
             began_stuck_rollout(entry, cluster, object, workload).unwrap_or(false)
         }
     });
-    let revision = match start {
-        Some((entry, _)) => &entry["metadata"]["revision"],
-        None => &kustomization["status"]["lastAppliedRevision"],
-    };
-    let revision = revision.as_str().filter(|it| !it.is_empty())?;
-    Some(Commit { revision, is_start: start.is_some() })
+    let Some((entry, _)) = start else { return Commit::applied(kustomization) };
+    let revision = entry.metadata.get("revision").filter(|it| !it.is_empty())?;
+    Some(Commit { revision, is_start: true })
 }
 
 /// With any other kind, a later change of that object may have caused the fault.
@@ -144,15 +141,18 @@ fn has_pods(kind: &Kind) -> bool {
 }
 
 /// Returns the newest entry of the history that lists an object, and the verb of its change.
-fn last_change<'a>(kustomization: &'a Object, key: &ObjectKey) -> Option<(&'a Value, &'a str)> {
+fn last_change<'a>(
+    kustomization: &'a Kustomization,
+    key: &ObjectKey,
+) -> Option<(&'a flux::Snapshot, &'a str)> {
     let id = format!("{}_{}_{}_{}", key.namespace, key.name, key.group, key.kind);
-    for entry in items(&kustomization["status"]["history"]) {
-        let mut lines = text(&entry["metadata"]["changes"]).lines();
+    for entry in &kustomization.status.history {
+        let mut lines = entry.metadata.get("changes").map_or("", String::as_str).lines();
         if let Some(line) = lines.find(|it| it.split(' ').nth(1) == Some(&id)) {
             return Some((entry, line.split(' ').next()?));
         }
         // The entry does not list all its changes.
-        if entry["metadata"]["more"].is_string() {
+        if entry.metadata.contains_key("more") {
             return None;
         }
     }
@@ -160,19 +160,18 @@ fn last_change<'a>(kustomization: &'a Object, key: &ObjectKey) -> Option<(&'a Va
 }
 
 fn began_stuck_rollout(
-    entry: &Value,
+    entry: &flux::Snapshot,
     cluster: &Cluster,
     pod: &ObjectKey,
     workload: &ObjectKey,
 ) -> Option<bool> {
-    let time = |it: &Value| text(it).parse().ok().map(Timestamp::as_second);
     let replica_set = cluster.find(&cluster.find(pod)?.controller()?)?;
     let deployment = cluster.find(workload).filter(|it| it.is(DEPLOYMENT))?;
-    let conditions = items(&deployment["status"]["conditions"]);
-    let progress = conditions.iter().find(|it| it["type"] == "Progressing")?;
-    let created = time(&replica_set["metadata"]["creationTimestamp"])?;
+    let progress = object::condition(deployment, "Progressing")?;
+    let created: Timestamp =
+        object::text(replica_set, "/metadata/creationTimestamp").parse().ok()?;
     Some(
         progress["reason"] != "NewReplicaSetAvailable"
-            && time(&entry["firstReconciled"])? <= created,
+            && entry.first_reconciled.as_second() <= created.as_second(),
     )
 }

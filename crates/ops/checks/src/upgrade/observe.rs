@@ -3,19 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
-use kogge_api::{Kind, kind};
-use kogge_model::{
-    Labels, ObjectKey,
-    json::{items, text},
-    object::group_of,
-};
+use kogge_api::{Condition, Kind, condition::READY, find_condition, kind, work::ResourceBinding};
+use kogge_model::{Labels, ObjectKey};
 
 use super::{
     control_plane, drain,
     plan::{Level, Obstacle},
 };
 use crate::{
-    Cluster, Command, Object, Snapshot, kinds, title,
+    Cluster, Command, Snapshot, kinds, title,
     versions::{self, ApiUse, Minor, Source, Tables, Usage},
 };
 
@@ -81,10 +77,11 @@ pub fn observe(snapshot: &Snapshot) -> Observed {
     let no_hub = Cluster::default();
     let hub = snapshot.hub.as_ref().unwrap_or(&no_hub);
     let input = versions::input(snapshot);
-    let placed: Placed = hub.all(kind::BINDING).iter().map(placement).collect();
+    let placed: Placed = hub.typed().bindings.values().map(placement).collect();
     let mut obstacles = unread(&input.hub, "on the hub");
-    let unknown = [kind::BINDING, kind::CLUSTER].iter().find_map(|it| hub.unread.get(it));
-    obstacles.extend(unknown.map(|it| Obstacle::unread("waves", "Shared workloads", it)));
+    let mut kinds = [kind::BINDING, kind::CLUSTER].into_iter();
+    let unknown = kinds.find_map(|it| hub.unread.get(&it).cloned().or(hub.unreadable(it)));
+    obstacles.extend(unknown.as_ref().map(|it| Obstacle::unread("waves", "Shared workloads", it)));
     let mut clusters = Vec::new();
     for cluster in &snapshot.clusters {
         match versions::minor_of(cluster) {
@@ -108,35 +105,28 @@ pub fn observe(snapshot: &Snapshot) -> Observed {
     }
 }
 
-fn placement(binding: &Object) -> (ObjectKey, BTreeSet<String>) {
-    let field = |name: &str| text(&binding["spec"]["resource"][name]).to_owned();
-    let group = group_of(&field("apiVersion")).to_owned();
-    let key = ObjectKey {
-        group,
-        kind: field("kind"),
-        namespace: field("namespace"),
-        name: field("name"),
-    };
-    let is_divided = binding["spec"]["replicas"].as_i64() > Some(0);
-    let clusters = items(&binding["spec"]["clusters"]).iter();
-    let running = clusters.filter(|it| !is_divided || it["replicas"].as_i64() > Some(0));
-    (key, running.map(|it| text(&it["name"]).to_owned()).collect())
+fn placement(binding: &ResourceBinding) -> (ObjectKey, BTreeSet<String>) {
+    let spec = &binding.spec;
+    let is_divided = spec.replicas > Some(0);
+    let running = spec.clusters.iter().filter(|it| !is_divided || it.replicas > Some(0));
+    (spec.resource.key(), running.map(|it| it.name.clone()).collect())
 }
 
 /// A cluster that is not ready cannot stand in for another, so it is in no group.
 fn groups(hub: &Cluster) -> Groups {
-    let is_ready = |cluster: &&Object| kogge_model::object::is_ready(cluster);
     let mut regions = BTreeMap::<_, BTreeSet<String>>::new();
-    for cluster in hub.all(kind::CLUSTER).iter().filter(is_ready) {
-        regions.entry(text(&cluster["spec"]["region"])).or_default().insert(cluster.name().into());
+    for (key, cluster) in &hub.typed().clusters {
+        if find_condition(&cluster.status.conditions, READY).is_some_and(Condition::is_true) {
+            regions.entry(&cluster.spec.region).or_default().insert(key.name.clone());
+        }
     }
     let ready: BTreeSet<String> = regions.values().flatten().cloned().collect();
     let regions = regions.into_iter().filter(|it| !it.0.is_empty());
     let regions = regions.map(|(name, clusters)| (clusters, format!("region {name}")));
-    let is_workload = |it: &&Object| {
-        it["spec"]["replicas"].as_i64() > Some(0) || it["spec"]["resource"]["kind"] == "DaemonSet"
+    let is_workload = |it: &&ResourceBinding| {
+        it.spec.replicas > Some(0) || it.spec.resource.kind == kinds::DAEMON_SET.name
     };
-    let workloads = hub.all(kind::BINDING).iter().filter(is_workload).map(placement);
+    let workloads = hub.typed().bindings.values().filter(is_workload).map(placement);
     let workloads = workloads.map(|(key, clusters)| (&clusters & &ready, title(&key)));
     regions.chain(workloads).filter(|it| it.0.len() > 1).collect()
 }

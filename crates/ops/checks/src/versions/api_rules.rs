@@ -3,7 +3,6 @@
 use std::sync::LazyLock;
 
 use jiff::civil::Date;
-use kogge_api::kind;
 use kogge_model::json::text;
 
 use super::{Api, ApiUse, Input, Minor, Source};
@@ -74,9 +73,9 @@ pub fn unknown_version() -> Unread {
 
 /// The revision that the Kustomization of a template has applied, or an empty text.
 pub fn revision<'a>(snapshot: &'a Snapshot, it: &ApiUse) -> &'a str {
-    let owner = it.user.as_ref().filter(|it| it.kind == kind::KUSTOMIZATION.name);
-    let owner = owner.zip(snapshot.hub.as_ref()).and_then(|(key, hub)| hub.find(key));
-    owner.map_or("", |it| text(&it["status"]["lastAppliedRevision"]))
+    let owner = it.user.as_ref().zip(snapshot.hub.as_ref());
+    let owner = owner.and_then(|(key, hub)| hub.typed().kustomizations.get(key));
+    owner.map_or("", |it| &it.status.last_applied_revision)
 }
 
 pub(super) fn not_assessable(unread: &Unread) -> Finding {

@@ -47,8 +47,8 @@ pub fn kubelet_of(node: &Object) -> Option<Minor> {
 
 /// The version of each cluster of the hub, also of those that the snapshot leaves out.
 pub fn fleet_versions(snapshot: &Snapshot) -> impl Iterator<Item = Minor> {
-    let clusters = snapshot.hub.iter().flat_map(|it| it.all(kind::CLUSTER));
-    clusters.filter_map(|it| Minor::of(text(&it["status"]["kubernetesVersion"])))
+    let clusters = snapshot.hub.iter().flat_map(|it| it.typed().clusters.values());
+    clusters.filter_map(|it| Minor::of(&it.status.kubernetes_version))
 }
 
 fn with_plan(cluster: &Cluster, object: ObjectKey, message: String) -> Finding {

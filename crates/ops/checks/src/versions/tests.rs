@@ -141,7 +141,7 @@ fn severity_depends_on_the_target_and_the_source() {
 #[test]
 fn template_names_its_kustomization_and_revision() {
     let hub = "{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, \
-               metadata: {name: apps, namespace: ops}, \
+               metadata: {name: apps, namespace: ops}, spec: {}, \
                status: {lastAppliedRevision: 'main@sha1:abc'}}";
     let mut snapshot = fixture::fleet(&[("eu-1", ""), ("hub", hub)]);
     let mut template = cron_job(json!({"labels": {

@@ -2,20 +2,16 @@
 
 use jiff::Timestamp;
 use kogge_api::{
-    Kind, condition,
+    Condition, Kind, ObjectMeta, condition,
+    flux::{Dependency, HelmRelease, Kustomization, SourceRef},
     kind::{GIT_REPOSITORY, HELM_RELEASE, HELM_REPOSITORY, KUSTOMIZATION, OCI_REPOSITORY},
     reason,
 };
-use kogge_model::{
-    ObjectKey,
-    json::{items, text},
-};
-use serde_json::Value;
+use kogge_model::{ObjectKey, well_known::APPROVE_DELETIONS};
 
-use crate::health::status::{
-    BASE, SETTLE, START, condition_is, described, explanation, has_lasted, is_deleted,
-};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot, Target};
+use super::{explanation, has_passed, having};
+use crate::health::status::{BASE, SETTLE, START};
+use crate::{Cluster, Command, Finding, Mend, Rule, Snapshot, Target};
 
 const SOURCES: [Kind; 3] = [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY];
 
@@ -33,7 +29,7 @@ pub const KUSTOMIZATION_FAILED: Rule = Rule {
     title: "A Kustomization fails",
     targets: &[Target::Hub],
     needs: &[KUSTOMIZATION],
-    check: |snapshot, hub| failed_consumers(snapshot, hub, KUSTOMIZATION),
+    check: failed_kustomizations,
     ..BASE
 };
 
@@ -42,107 +38,132 @@ pub const RELEASE_FAILED: Rule = Rule {
     title: "A HelmRelease fails",
     targets: &[Target::Hub],
     needs: &[HELM_RELEASE],
-    check: |snapshot, hub| failed_consumers(snapshot, hub, HELM_RELEASE),
+    check: failed_releases,
     ..BASE
 };
 
-/// Returns the condition `Ready` if it reports a failure, or a wait that takes too long.
-fn failure(object: &Object, now: Timestamp) -> Option<&Value> {
-    let ready = condition_is(object, condition::READY, "False")?;
-    let has_failed = match text(&ready["reason"]) {
-        reason::DEPENDENCY_NOT_READY | "Progressing" => has_lasted(ready, START, now),
-        reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => has_lasted(ready, SETTLE, now),
-        _ => true,
-    };
-    (has_failed && object["spec"]["suspend"] != true && !is_deleted(object)).then_some(ready)
+fn unready(conditions: &[Condition]) -> Option<&Condition> {
+    having(conditions, condition::READY, false)
 }
 
-fn failed(object: &Object, ready: &Value) -> Finding {
-    described(
-        object,
-        format!("It is not ready ({}): {}", text(&ready["reason"]), explanation(ready)),
-    )
+/// Returns the condition `Ready` if it reports a failure, or a wait that takes too long.
+fn failure<'a>(
+    metadata: &ObjectMeta,
+    is_suspended: bool,
+    conditions: &'a [Condition],
+    now: Timestamp,
+) -> Option<&'a Condition> {
+    let ready = unready(conditions)?;
+    let has_lasted = |span| has_passed(ready.last_transition_time, span, now);
+    let has_failed = match ready.reason.as_str() {
+        reason::DEPENDENCY_NOT_READY | "Progressing" => has_lasted(START),
+        reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => has_lasted(SETTLE),
+        _ => true,
+    };
+    (has_failed && !is_suspended && metadata.deletion_timestamp.is_none()).then_some(ready)
+}
+
+fn failed(key: &ObjectKey, ready: &Condition) -> Finding {
+    let message = format!("It is not ready ({}): {}", ready.reason, explanation(ready));
+    Finding::about(key.clone(), message).show(Command::on("describe", key, &[]))
 }
 
 fn failed_sources(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
-    let finding = |source| {
-        let finding = failed(source, failure(source, snapshot.now)?);
+    let typed = hub.typed();
+    let (git, oci, helm) =
+        (&typed.git_repositories, &typed.oci_repositories, &typed.helm_repositories);
+    let git =
+        git.iter().map(|(key, it)| (key, &it.metadata, it.spec.suspend, &it.status.conditions));
+    let oci =
+        oci.iter().map(|(key, it)| (key, &it.metadata, it.spec.suspend, &it.status.conditions));
+    let helm =
+        helm.iter().map(|(key, it)| (key, &it.metadata, it.spec.suspend, &it.status.conditions));
+    let findings = git.chain(oci).chain(helm).filter_map(|(key, metadata, suspend, conditions)| {
+        let finding = failed(key, failure(metadata, suspend, conditions, snapshot.now)?);
         Some(finding.advice("Check the source's URL, reference and credentials."))
-    };
-    SOURCES.into_iter().flat_map(|it| hub.all(it)).filter_map(finding).collect()
+    });
+    findings.collect()
 }
 
-fn failed_consumers(snapshot: &Snapshot, hub: &Cluster, kind: Kind) -> Vec<Finding> {
-    let finding = |object| {
-        let ready = failure(object, snapshot.now)?;
-        let (caused_by, advice) = match text(&ready["reason"]) {
-            reason::DEPENDENCY_NOT_READY => {
-                (unready_dependency(hub, object, kind), "Repair the object in dependsOn.")
+fn failed_kustomizations(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
+    let all = &hub.typed().kustomizations;
+    let is_unready =
+        |key: &ObjectKey| all.get(key).and_then(|it| unready(&it.status.conditions)).is_some();
+    let findings = all.iter().filter_map(|(key, Kustomization { metadata, spec, status, .. })| {
+        let ready = failure(metadata, spec.suspend, &status.conditions, snapshot.now)?;
+        let dependency = dependencies(key, &spec.depends_on).find(is_unready);
+        let finding = failed_consumer(key, ready, Some(&spec.source_ref), dependency);
+        Some(match (ready.reason.as_str(), status.approval()) {
+            (condition::PRUNE_HELD, Some(approval)) => {
+                let annotation = format!("{APPROVE_DELETIONS}={approval}");
+                finding.mend(Mend::Run(Command::on("annotate", key, &[&annotation, "--overwrite"])))
             }
-            reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => {
-                (source(object), "Check its source, and the path or chart in it.")
-            }
-            condition::PRUNE_HELD => {
-                (None, "Review the deletions, then approve them or revert the commit.")
-            }
-            reason::HEALTH_CHECK_FAILED => (None, "Repair the workloads that the message names."),
-            _ => (
-                None,
-                "Correct the files or values that the message names, or revert the last change.",
-            ),
-        };
-        Some(Finding {
-            caused_by,
-            ..failed(object, ready).advice(advice).mend(remedy(object, ready))
+            (reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY, _) => finding,
+            // The files of a Kustomization are in its source, so no edit on the hub helps.
+            _ => finding.mend(Mend::Advice),
         })
-    };
-    hub.all(kind).iter().filter_map(finding).collect()
+    });
+    findings.collect()
 }
 
-fn remedy(object: &Object, ready: &Value) -> Mend {
-    // This value approves only the deletions that wait now.
-    let approval = object["status"]["history"][0]["metadata"]["approval"].as_str();
-    match (text(&ready["reason"]), approval) {
-        (condition::PRUNE_HELD, Some(approval)) => {
-            let annotation = format!("kogge.dev/approve-deletions={approval}");
-            Mend::Run(Command::on("annotate", &object.key(), &[&annotation, "--overwrite"]))
+fn failed_releases(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
+    let all = &hub.typed().releases;
+    let is_unready =
+        |key: &ObjectKey| all.get(key).and_then(|it| unready(&it.status.conditions)).is_some();
+    let findings = all.iter().filter_map(|(key, HelmRelease { metadata, spec, status, .. })| {
+        let ready = failure(metadata, spec.suspend, &status.conditions, snapshot.now)?;
+        let source = spec.chart_ref.as_ref().or(spec.chart.as_ref().map(|it| &it.spec.source_ref));
+        let dependency = dependencies(key, &spec.depends_on).find(is_unready);
+        Some(failed_consumer(key, ready, source, dependency))
+    });
+    findings.collect()
+}
+
+/// `dependency` is the first object in `dependsOn` that is not ready.
+fn failed_consumer(
+    key: &ObjectKey,
+    ready: &Condition,
+    source: Option<&SourceRef>,
+    dependency: Option<ObjectKey>,
+) -> Finding {
+    let (caused_by, advice, mend) = match ready.reason.as_str() {
+        reason::DEPENDENCY_NOT_READY => {
+            (dependency, "Repair the object in dependsOn.", Mend::Advice)
         }
-        (reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY, _) => Mend::Edit,
-        (reason::DEPENDENCY_NOT_READY | reason::HEALTH_CHECK_FAILED, _) => Mend::Advice,
-        // A HelmRelease has its values, but the files of a Kustomization are in its source.
-        _ if object.is(HELM_RELEASE) => Mend::Edit,
-        _ => Mend::Advice,
-    }
+        reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => {
+            let source = source.and_then(|it| source_key(key, it));
+            (source, "Check its source, and the path or chart in it.", Mend::Edit)
+        }
+        condition::PRUNE_HELD => {
+            (None, "Review the deletions, then approve them or revert the commit.", Mend::Edit)
+        }
+        reason::HEALTH_CHECK_FAILED => {
+            (None, "Repair the workloads that the message names.", Mend::Advice)
+        }
+        _ => {
+            let advice =
+                "Correct the files or values that the message names, or revert the last change.";
+            (None, advice, Mend::Edit)
+        }
+    };
+    Finding { caused_by, ..failed(key, ready).advice(advice).mend(mend) }
 }
 
-fn referenced(object: &Object, kind: Kind, reference: &Value) -> ObjectKey {
-    kind.key(
-        reference["namespace"].as_str().unwrap_or(object.namespace()),
-        text(&reference["name"]),
-    )
-}
-
-fn unready_dependency(hub: &Cluster, object: &Object, kind: Kind) -> Option<ObjectKey> {
-    let mut keys =
-        items(&object["spec"]["dependsOn"]).iter().map(|it| referenced(object, kind, it));
-    keys.find(|key| {
-        hub.find(key).is_some_and(|it| condition_is(it, condition::READY, "False").is_some())
+fn dependencies(consumer: &ObjectKey, all: &[Dependency]) -> impl Iterator<Item = ObjectKey> {
+    all.iter().map(move |Dependency { reference, .. }| {
+        let namespace = reference.namespace.as_ref().unwrap_or(&consumer.namespace);
+        ObjectKey::new(&consumer.group, &consumer.kind, namespace, &reference.name)
     })
 }
 
-fn source(object: &Object) -> Option<ObjectKey> {
-    let spec = &object["spec"];
-    [&spec["sourceRef"], &spec["chartRef"], &spec["chart"]["spec"]["sourceRef"]]
-        .into_iter()
-        .find_map(|reference| {
-            let kind = SOURCES.into_iter().find(|it| reference["kind"] == it.name)?;
-            Some(referenced(object, kind, reference))
-        })
+fn source_key(consumer: &ObjectKey, source: &SourceRef) -> Option<ObjectKey> {
+    let kind = SOURCES.into_iter().find(|it| source.kind == it.name)?;
+    Some(kind.key(source.namespace.as_ref().unwrap_or(&consumer.namespace), &source.name))
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::health::fixture::*;
@@ -170,7 +191,8 @@ mod tests {
     #[test]
     fn long_wait_names_the_source_or_dependency() {
         let app = |reason, minutes| failing(KUSTOMIZATION, "app", reason, minutes);
-        check(&KUSTOMIZATION_FAILED, &[app("ArtifactFailed", 1), app("DependencyNotReady", 9)], "");
+        check(&KUSTOMIZATION_FAILED, &[app("ArtifactFailed", 1)], "");
+        check(&KUSTOMIZATION_FAILED, &[app("DependencyNotReady", 9)], "");
         let want = "It is not ready (ArtifactFailed): no. <- GitRepository shop/repo";
         check(&KUSTOMIZATION_FAILED, &[app("ArtifactFailed", 2)], want);
         let want = "It is not ready (DependencyNotReady): no. <- Kustomization shop/base";

@@ -1,13 +1,15 @@
 //! States in which the clusters do not get the hub's objects until a person acts.
 
 use kogge_api::{
-    condition,
+    condition, find_condition,
     kind::{CLUSTER, CLUSTER_ROLLOUT, ROLLOUT},
+    rollout::{Phase, StagedRollout},
 };
-use kogge_model::{json::text, object::condition};
+use kogge_model::ObjectKey;
 
-use crate::health::status::{BASE, condition_is, explanation};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Target};
+use super::{explanation, having};
+use crate::health::status::BASE;
+use crate::{Cluster, Command, Finding, Mend, Rule, Severity, Target};
 
 pub const HUB_RECOVERING: Rule = Rule {
     id: "hub-recovering",
@@ -25,35 +27,37 @@ pub const ROLLOUT_HALTED: Rule = Rule {
     needs: &[ROLLOUT],
     uses: &[CLUSTER_ROLLOUT],
     check: |_, hub| {
-        hub.all(ROLLOUT).iter().chain(hub.all(CLUSTER_ROLLOUT)).filter_map(halted).collect()
+        let rollouts = hub.typed().rollouts.iter().chain(&hub.typed().cluster_rollouts);
+        rollouts.filter_map(|(key, rollout)| halted(key, rollout)).collect()
     },
     ..BASE
 };
 
 /// Each Cluster has the same condition.
 fn recovery(hub: &Cluster) -> Option<Finding> {
-    let mut clusters = hub.all(CLUSTER).iter();
-    let (cluster, found) =
-        clusters.find_map(|it| Some((it, condition_is(it, condition::HUB_RECOVERING, "True")?)))?;
-    let cause = text(&found["message"]).split(';').next().unwrap_or_default();
-    let finding = Finding::about(cluster.key(), format!("No cluster gets changes, since {cause}."));
+    let (key, found) = hub.typed().clusters.iter().find_map(|(key, cluster)| {
+        Some((key, having(&cluster.status.conditions, condition::HUB_RECOVERING, true)?))
+    })?;
+    let cause = found.message.split(';').next().unwrap_or_default();
+    let finding = Finding::about(key.clone(), format!("No cluster gets changes, since {cause}."));
     let preview = Command::line(["kogge", "identity", "recovered", "--dry-run"]);
     let advice = "Apply the objects that the hub lacks. Then run: kogge identity recovered";
     Some(finding.show(preview).advice(advice).mend(Mend::Advice))
 }
 
-fn halted(rollout: &Object) -> Option<Finding> {
-    let (severity, advice) = match text(&rollout["status"]["phase"]) {
-        "Stopped" => (Severity::Error, "Correct the change, or undo the rollout."),
-        "Undone" => (Severity::Warning, "Revert or correct the change on the hub, or in Git."),
+fn halted(key: &ObjectKey, rollout: &StagedRollout) -> Option<Finding> {
+    let (severity, advice) = match rollout.status.phase {
+        Phase::Stopped => (Severity::Error, "Correct the change, or undo the rollout."),
+        Phase::Undone => (Severity::Warning, "Revert or correct the change on the hub, or in Git."),
         _ => return None,
     };
-    let why = condition(rollout, condition::READY).map(explanation).unwrap_or_default();
-    let scope = match rollout.namespace() {
+    let ready = find_condition(&rollout.status.conditions, condition::READY);
+    let why = ready.map(explanation).unwrap_or_default();
+    let scope = match key.namespace.as_str() {
         "" => vec!["--cluster-wide"],
         namespace => vec!["-n", namespace],
     };
-    let status = ["kogge", "rollout", "status", rollout.name()].into_iter().chain(scope);
-    let finding = Finding::about(rollout.key(), format!("The clusters differ from the hub: {why}"));
+    let status = ["kogge", "rollout", "status", &key.name].into_iter().chain(scope);
+    let finding = Finding::about(key.clone(), format!("The clusters differ from the hub: {why}"));
     Some(finding.severity(severity).show(Command::line(status)).advice(advice).mend(Mend::Advice))
 }

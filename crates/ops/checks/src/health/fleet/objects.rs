@@ -2,9 +2,10 @@
 //! contested fields.
 
 use kogge_api::{condition, kind::CLUSTER};
-use kogge_model::{ObjectKey, command, json::text};
+use kogge_model::{ObjectKey, command};
 
-use crate::health::status::{BASE, condition_is};
+use super::having;
+use crate::health::status::BASE;
 use crate::{Cluster, Command, Finding, Mend, Rule, Severity, Target};
 
 /// The words before the command in a line of a condition.
@@ -38,14 +39,14 @@ pub const FIELD_CONTESTED: Rule = Rule {
 /// After its first line, the message of such a condition has lines `OBJECT: TEXT`.
 fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for cluster in hub.all(CLUSTER) {
+    for cluster in hub.typed().clusters.values() {
+        let name = &cluster.metadata.name;
         let message =
-            condition_is(cluster, condition, "True").map_or("", |it| text(&it["message"]));
+            having(&cluster.status.conditions, condition, true).map_or("", |it| &it.message);
         for (object, state) in message.lines().skip(1).filter_map(|it| it.split_once(": ")) {
             let key = key(object);
-            let kubectl = |verb: &str| {
-                Command::Line(command!("kubectl --context {} {} {}", cluster.name(), verb, key))
-            };
+            let kubectl =
+                |verb: &str| Command::Line(command!("kubectl --context {} {} {}", name, verb, key));
             let (show, delete) = (kubectl("get"), kubectl("delete"));
             // The text quotes users and agents, so no command is taken from it.
             let removal = format!("{REMOVAL}{}", delete.in_context(None));
@@ -53,7 +54,7 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
                 Some(state) if condition == condition::DATA_LEFT => (state, Mend::Run(delete)),
                 _ => (state, Mend::Advice),
             };
-            let finding = Finding::about(key, format!("On {}: {state}.", cluster.name()));
+            let finding = Finding::about(key, format!("On {name}: {state}."));
             findings.push(finding.severity(Severity::Warning).show(show).advice(advice).mend(mend));
         }
     }
@@ -80,7 +81,7 @@ mod tests {
         let cluster = |kind: &str, state: &str| {
             let message = format!("1 object\nsecret/a -n shop: {state}");
             [json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
-                "metadata": {"name": "eu"},
+                "metadata": {"name": "eu"}, "spec": {},
                 "status": {"conditions": [{"type": kind, "status": "True", "message": message}]}})]
         };
         let (forged, own) =

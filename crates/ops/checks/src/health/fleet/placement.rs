@@ -1,25 +1,23 @@
 //! Clusters that are not ready, and templates that the hub cannot place or apply.
 
+use std::collections::BTreeMap;
+
 use kogge_api::{
-    Kind, condition,
-    kind::{
-        BINDING, CLUSTER, CLUSTER_BINDING, CLUSTER_POLICY, HELM_RELEASE, KUSTOMIZATION, POLICY,
-    },
+    Condition, Kind, condition, find_condition,
+    fleet::{self, SyncMode},
+    kind::{BINDING, CLUSTER, CLUSTER_BINDING, CLUSTER_POLICY, POLICY},
     reason,
+    work::{AggregatedStatusItem, ResourceBinding},
 };
 use kogge_model::{
     ObjectKey, command,
-    json::{items, text},
-    object::{condition, group_of},
-    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME},
+    well_known::{CLUSTER_POLICY_NAME, HELM_RELEASE_NAME, KUSTOMIZATION_NAME, POLICY_NAME},
 };
-use serde_json::Value;
 
-use crate::health::status::{
-    BASE, SETTLE, condition_is, excerpt, explanation, is_deleted, is_settled,
-};
+use super::{explanation, has_passed, having};
+use crate::health::status::{BASE, SETTLE, condition_is, excerpt, is_settled};
 use crate::kinds::{DAEMON_SET, DEPLOYMENT, JOB, STATEFUL_SET};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot, Target};
+use crate::{Cluster, Command, Finding, Mend, Rule, Severity, Snapshot, Target};
 
 /// The kinds whose status on the hub shows that no policy selects them.
 const WORKLOADS: [Kind; 4] = [DEPLOYMENT, STATEFUL_SET, DAEMON_SET, JOB];
@@ -70,27 +68,27 @@ fn explained(key: ObjectKey, message: String) -> Finding {
 }
 
 /// A cluster that is joining has no failure yet.
-fn failure(cluster: &Object, snapshot: &Snapshot) -> Option<String> {
-    let ready = condition(cluster, condition::READY);
-    let has_failed =
-        ready.is_none_or(|it| it["status"] != "True") && is_settled(cluster, SETTLE, snapshot.now);
+fn failure(cluster: &fleet::Cluster, snapshot: &Snapshot) -> Option<String> {
+    let ready = find_condition(&cluster.status.conditions, condition::READY);
+    let has_failed = !ready.is_some_and(Condition::is_true)
+        && cluster.metadata.deletion_timestamp.is_none()
+        && has_passed(cluster.metadata.creation_timestamp, SETTLE, snapshot.now);
     has_failed.then(|| ready.map_or_else(|| "it has never reported.".to_owned(), explanation))
 }
 
 fn failed_clusters(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
-    let finding = |cluster: &Object| {
+    let finding = |(key, cluster): (&ObjectKey, &fleet::Cluster)| {
         let message = format!("The cluster is not ready: {}", failure(cluster, snapshot)?);
-        let finding = explained(cluster.key(), message);
-        let reason = condition(cluster, condition::READY).map_or("", |it| text(&it["reason"]));
-        let needs_token = cluster["spec"]["syncMode"] == "Push"
+        let finding = explained(key.clone(), message);
+        let ready = find_condition(&cluster.status.conditions, condition::READY);
+        let needs_token = cluster.spec.sync_mode == SyncMode::Push
             && matches!(
-                reason,
+                ready.map_or("", |it| &it.reason),
                 reason::NO_CREDENTIALS | reason::BAD_CREDENTIALS | reason::CREDENTIALS_REFUSED
             );
         Some(if needs_token {
-            let file = format!("{}.yaml", cluster.name());
-            let join =
-                Command::line(["kogge", "join", cluster.name(), "--cluster-kubeconfig", &file]);
+            let file = format!("{}.yaml", key.name);
+            let join = Command::line(["kogge", "join", &key.name, "--cluster-kubeconfig", &file]);
             finding
                 .advice("Join it again with its kubeconfig, which creates a new token.")
                 .mend(Mend::Run(join))
@@ -99,32 +97,20 @@ fn failed_clusters(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
             finding.advice(advice).mend(Mend::Advice)
         })
     };
-    hub.all(CLUSTER).iter().filter_map(finding).collect()
+    hub.typed().clusters.iter().filter_map(finding).collect()
 }
 
 /// Returns each binding with the key of its template.
-fn bindings(hub: &Cluster) -> impl Iterator<Item = (&Object, ObjectKey)> {
-    let all = hub.all(BINDING).iter().chain(hub.all(CLUSTER_BINDING));
-    all.filter(|it| !is_deleted(it)).map(|binding| {
-        let field = |name| text(&binding["spec"]["resource"][name]).to_owned();
-        let group = group_of(&field("apiVersion")).to_owned();
-        (
-            binding,
-            ObjectKey {
-                group,
-                kind: field("kind"),
-                namespace: field("namespace"),
-                name: field("name"),
-            },
-        )
-    })
+fn bindings(hub: &Cluster) -> impl Iterator<Item = (&ResourceBinding, ObjectKey)> {
+    let all = hub.typed().bindings.values().chain(hub.typed().cluster_bindings.values());
+    all.filter(|it| it.metadata.deletion_timestamp.is_none()).map(|it| (it, it.spec.resource.key()))
 }
 
 fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     let unfit = bindings(hub).filter_map(|(binding, key)| {
-        let reasons = text(&condition_is(binding, condition::SCHEDULED, "False")?["message"])
-            .replace('\n', "; ");
-        let runs = !items(&binding["spec"]["clusters"]).is_empty();
+        let scheduled = having(&binding.status.conditions, condition::SCHEDULED, false)?;
+        let reasons = scheduled.message.replace('\n', "; ");
+        let runs = !binding.spec.clusters.is_empty();
         let finding = explained(key, format!("The hub cannot place it: {}", excerpt(&reasons)))
             .severity(if runs { Severity::Warning } else { Severity::Error })
             .advice("Change its policy, or add a cluster that fits.");
@@ -147,8 +133,9 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
 
 /// The condition `Scheduled` has a line `POLICY also selects it, ...; to move it, run: COMMAND`.
 /// Other lines quote users' text, so the command is built again.
-fn kept(binding: &Object, key: ObjectKey) -> Option<Finding> {
-    let mut lines = text(&condition(binding, condition::SCHEDULED)?["message"]).lines();
+fn kept(binding: &ResourceBinding, key: ObjectKey) -> Option<Finding> {
+    let mut lines =
+        find_condition(&binding.status.conditions, condition::SCHEDULED)?.message.lines();
     let policy = lines.find_map(|it| {
         let (policy, rest) = it.split_once(" also selects it")?;
         rest.contains("; to move it, run: ").then_some(policy)
@@ -172,30 +159,31 @@ fn kept(binding: &Object, key: ObjectKey) -> Option<Finding> {
 }
 
 /// Returns no command for a policy from Git or a chart, since the hub would revert the change.
-fn edit_policy(hub: &Cluster, binding: &Object) -> Option<Command> {
-    let policy = match binding.annotation(POLICY_NAME) {
-        Some(name) => hub.get(POLICY, binding.namespace(), name)?,
-        None => hub.get(CLUSTER_POLICY, "", binding.annotation(CLUSTER_POLICY_NAME)?)?,
+fn edit_policy(hub: &Cluster, binding: &ResourceBinding) -> Option<Command> {
+    let metadata = &binding.metadata;
+    let policy = match metadata.annotations.get(POLICY_NAME) {
+        Some(name) => hub.get(POLICY, &metadata.namespace, name)?,
+        None => hub.get(CLUSTER_POLICY, "", metadata.annotations.get(CLUSTER_POLICY_NAME)?)?,
     };
-    let is_from = |kind: Kind| policy.label(&format!("{}/name", kind.group)).is_some();
-    (!is_from(KUSTOMIZATION) && !is_from(HELM_RELEASE))
+    (policy.label(KUSTOMIZATION_NAME).is_none() && policy.label(HELM_RELEASE_NAME).is_none())
         .then(|| Command::on("edit", &policy.key(), &[]))
 }
 
 fn unapplied(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
-    let finding = |key: &ObjectKey, report: &Value| {
-        let name = text(&report["clusterName"]);
-        if let Some(cluster) =
-            hub.get(CLUSTER, "", name).filter(|it| failure(it, snapshot).is_some())
-        {
+    let clusters = hub.typed().clusters.iter();
+    let failed = clusters.filter(|(_, cluster)| failure(cluster, snapshot).is_some());
+    let failed: BTreeMap<_, _> = failed.map(|(key, _)| (&key.name, key)).collect();
+    let finding = |key: &ObjectKey, report: &AggregatedStatusItem| {
+        let name = &report.cluster_name;
+        if let Some(&cluster) = failed.get(name) {
             let finding = explained(key.clone(), format!("Changes do not reach cluster {name}."));
             return Some(
-                finding.caused_by(cluster.key()).advice("Repair the cluster.").mend(Mend::Advice),
+                finding.caused_by(cluster.clone()).advice("Repair the cluster.").mend(Mend::Advice),
             );
         }
         // An applied object that fails has a finding on its cluster.
-        (report["applied"] != true && report["state"] == "Failed").then(|| {
-            let reason = excerpt(text(&report["appliedMessage"]));
+        (!report.applied && report.state == "Failed").then(|| {
+            let reason = excerpt(&report.applied_message);
             let finding = explained(key.clone(), format!("It is not applied on {name}: {reason}"))
                 .cause(&reason);
             if reason.contains("exists already") {
@@ -212,16 +200,14 @@ fn unapplied(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     };
     let mut findings = Vec::new();
     for (binding, key) in bindings(hub) {
-        findings.extend(
-            items(&binding["status"]["aggregatedStatus"]).iter().filter_map(|it| finding(&key, it)),
-        );
+        findings.extend(binding.status.aggregated_status.iter().filter_map(|it| finding(&key, it)));
     }
     findings
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::health::fixture::*;
@@ -249,7 +235,8 @@ mod tests {
             &[cluster("Ready=Unknown X: no answer")],
             "The cluster is not ready: no answer.",
         );
-        check(&CLUSTER_NOT_READY, &[cluster("Ready=True"), young(cluster("Ready=False"))], "");
+        check(&CLUSTER_NOT_READY, &[cluster("Ready=True")], "");
+        check(&CLUSTER_NOT_READY, &[young(cluster("Ready=False"))], "");
     }
 
     #[test]
@@ -274,11 +261,9 @@ mod tests {
         check(&NOT_APPLIED, &[binding(false, "Failed")], "It is not applied on eu-1: denied.");
         let want = "Changes do not reach cluster eu-1. <- Cluster eu-1";
         check(&NOT_APPLIED, &[binding(true, "Unknown"), cluster("Ready=Unknown")], want);
-        check(
-            &NOT_APPLIED,
-            &[binding(false, "InProgress"), binding(false, "Pending"), binding(true, "Failed")],
-            "",
-        );
+        for (applied, state) in [(false, "InProgress"), (false, "Pending"), (true, "Failed")] {
+            check(&NOT_APPLIED, &[binding(applied, state)], "");
+        }
     }
 
     #[test]

@@ -1,6 +1,11 @@
 //! Changes that wait for a person's approval, as the conditions of objects show them.
 
-use kogge_api::{condition, reason, rollout::RolloutRequest};
+use kogge_api::{
+    Unreadable, condition,
+    flux::Kustomization,
+    kind, read, reason,
+    rollout::{RolloutRequest, StagedRollout},
+};
 use kogge_model::{
     ObjectKey,
     object::{items, text},
@@ -19,7 +24,7 @@ pub struct Hold {
 }
 
 impl Hold {
-    /// Returns the holds in the conditions of an object.
+    /// Returns the holds in the conditions of an object of any kind.
     pub fn all_of(object: &Value) -> Vec<Self> {
         let hold = |it: &Value| {
             let subject = match (text(it, "/type"), text(it, "/status"), text(it, "/reason")) {
@@ -36,15 +41,15 @@ impl Hold {
     }
 
     /// The approval of this hold. For a stage or a prune, its value fits no later hold.
-    pub fn approval(&self, object: &Value) -> Approval {
-        let status = &object["status"];
+    pub fn approval(&self, object: &Value) -> Result<Approval, Unreadable> {
         let value = if self.subject == "stage" {
-            let status = serde_json::from_value(status.clone()).unwrap_or_default();
-            RolloutRequest::Approve.value(&status)
+            RolloutRequest::Approve.value(&read::<StagedRollout>(object)?.status)
+        } else if kind::KUSTOMIZATION.matches(&self.key) {
+            read::<Kustomization>(object)?.status.approval().unwrap_or("true").to_owned()
         } else {
-            status["history"][0]["metadata"]["approval"].as_str().unwrap_or("true").to_owned()
+            "true".to_owned()
         };
         let annotation = format!("kogge.dev/approve-{}", self.subject);
-        Approval { objects: vec![self.key.clone()], annotation, value }
+        Ok(Approval { objects: vec![self.key.clone()], annotation, value })
     }
 }

@@ -1,5 +1,6 @@
 //! The state of an object on one cluster, from the item in the status of its binding.
 
+use kogge_api::work::AggregatedStatusItem;
 use kogge_model::object::{self, text};
 use serde::Serialize;
 use serde_json::Value;
@@ -51,20 +52,20 @@ pub struct OnCluster {
 
 impl OnCluster {
     /// Reads the item of a binding for an object of this kind.
-    pub fn of(kind: &str, item: &Value) -> Self {
-        let number = |paths: [&str; 2]| paths.iter().find_map(|it| object::number(item, it));
-        let replicas = number(["/status/replicas", "/status/desiredNumberScheduled"]);
-        let ready = number(["/status/readyReplicas", "/status/numberReady"]);
-        let applied = item["applied"] == true;
+    pub fn of(kind: &str, item: &AggregatedStatusItem) -> Self {
+        let status = item.status.as_ref().unwrap_or(&Value::Null);
+        let number = |fields: [&str; 2]| fields.iter().find_map(|it| object::number(status, it));
+        let replicas = number(["replicas", "desiredNumberScheduled"]);
+        let ready = number(["readyReplicas", "numberReady"]);
         Self {
-            name: text(item, "/clusterName").to_owned(),
-            state: if applied { state(kind, item) } else { State::NotApplied },
-            applied,
+            name: item.cluster_name.clone(),
+            state: if item.applied { state(kind, item) } else { State::NotApplied },
+            applied: item.applied,
             ready: replicas.map(|_| ready.unwrap_or(0)),
             replicas,
-            message: text(item, "/appliedMessage").to_owned(),
-            is_refused: !applied && text(item, "/health") == "Unhealthy",
-            has_failed: has_failed(kind, item),
+            message: item.applied_message.clone(),
+            is_refused: !item.applied && item.health == "Unhealthy",
+            has_failed: has_failed(kind, status),
         }
     }
 
@@ -119,32 +120,32 @@ impl State {
     }
 }
 
-fn has_failed(kind: &str, item: &Value) -> bool {
+fn has_failed(kind: &str, status: &Value) -> bool {
     match kind {
-        "Job" => object::condition(item, "Failed").is_some_and(|it| it["status"] == "True"),
-        "Pod" => text(item, "/status/phase") == "Failed",
+        "Job" => object::condition_in(status, "Failed").is_some_and(|it| it["status"] == "True"),
+        "Pod" => text(status, "phase") == "Failed",
         _ => false,
     }
 }
 
 /// Returns the state of an object whose newest version is on the cluster.
-fn state(kind: &str, item: &Value) -> State {
+fn state(kind: &str, item: &AggregatedStatusItem) -> State {
     let has_pods = ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"].contains(&kind);
-    let is_claimed = text(item, "/status/phase") == "Pending";
-    match (text(item, "/state"), text(item, "/health")) {
+    let phase = item.status.as_ref().map_or("", |it| text(it, "phase"));
+    match (item.state.as_str(), item.health.as_str()) {
         // No rule can judge its status.
         ("Current", "Unknown") => State::Applied,
         ("Current", _) | ("", "Healthy") => match kind {
             "Job" => State::Complete,
-            "Pod" if text(item, "/status/phase") == "Succeeded" => State::Complete,
-            _ if item.get("status").is_none() => State::Applied,
+            "Pod" if phase == "Succeeded" => State::Complete,
+            _ if item.status.is_none() => State::Applied,
             _ => State::Healthy,
         },
         ("InProgress", _) if has_pods => State::RollingOut,
         ("InProgress", _) if kind == "Job" => State::Running,
         ("InProgress" | "Pending", _) => State::Pending,
         // An older hub reports only the health.
-        ("", "Unhealthy") if is_claimed => State::Pending,
+        ("", "Unhealthy") if phase == "Pending" => State::Pending,
         ("Failed", _) | ("", "Unhealthy") => State::Unhealthy,
         ("Terminating", _) => State::Deleting,
         _ => State::Unknown,

@@ -1,18 +1,22 @@
 //! Derives the explanation from the observed objects. Pure.
 
 use jiff::Timestamp;
-use kogge_api::{condition, reason};
+use kogge_api::{
+    Condition, ConditionStatus, condition, find_condition, flux::Kustomization, kind::CLUSTER,
+    reason, work::ResourceBinding,
+};
 use kogge_model::{
     ObjectKey,
-    object::{self, condition, items, number, text},
+    object::{self, items, number, text},
     text::span,
 };
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     cluster::{OnCluster, State},
     fleet_cluster,
+    observed::{Observed, Typed},
 };
 
 /// The largest number of events in an explanation.
@@ -20,34 +24,6 @@ const MAX_EVENTS: usize = 5;
 
 /// The time, in seconds, after which a change that has not reached a cluster counts as not applied.
 const APPLY_TIME: i64 = 10;
-
-/// The objects on the hub that an explanation depends on, read at one time.
-#[derive(Debug)]
-pub struct Observed {
-    pub key: ObjectKey,
-    /// False for objects that configure the hub.
-    pub may_run: bool,
-    pub object: Value,
-    /// The Kustomization that created the object, or null.
-    pub source: Value,
-    /// Null if no policy selects the object.
-    pub binding: Value,
-    /// The workloads that need the object, with their clusters: `deployment.apps/web on eu, us`.
-    pub needed_by: Vec<String>,
-    /// The Clusters where the object runs. For a Cluster, the object itself.
-    pub clusters: Vec<Value>,
-    /// The volume claims that the object's pods mount.
-    pub volume_claims: Vec<VolumeClaim>,
-    /// The newest event is the first.
-    pub events: Vec<Value>,
-}
-
-#[derive(Debug)]
-pub struct VolumeClaim {
-    pub name: String,
-    /// Null if the volume claim is on no cluster.
-    pub binding: Value,
-}
 
 /// The result. `kogge why --help` documents the fields.
 #[derive(Debug, Serialize)]
@@ -87,31 +63,22 @@ pub struct Event {
     pub message: String,
 }
 
-/// Returns the names of the volume claims that a workload's pods mount.
-pub fn volume_claims(workload: &Value) -> Vec<String> {
-    let pod = if workload["kind"] == "Pod" { workload } else { &workload["spec"]["template"] };
-    let volumes = items(pod, "/spec/volumes").iter();
-    let name = |it: &Value| Some(it.pointer("/persistentVolumeClaim/claimName")?.as_str()?.into());
-    volumes.filter_map(name).collect()
-}
-
 pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
-    let clusters = clusters(observed);
-    let (state, summary) = summary(observed, &clusters, now);
-    let moves =
-        condition(&observed.binding, condition::FAILOVER).map(|it| text(it, "/message").to_owned());
-    let source = observed.source.pointer("/metadata/name").and_then(Value::as_str);
-    let namespace = object::namespace(&observed.source);
+    let typed = Typed::of(observed);
+    let clusters = clusters(&observed.key.kind, &typed.binding);
+    let (state, summary) = summary(observed, &typed, &clusters, now);
+    let moves = find_condition(&typed.binding.status.conditions, condition::FAILOVER);
+    let relays = typed.clusters.iter().filter_map(|it| fleet_cluster::relay(&it.status.conditions));
     let unnamespaced = ObjectKey { namespace: String::new(), ..observed.key.clone() };
     Explanation {
         object: unnamespaced.to_string(),
         namespace: observed.key.namespace.clone(),
-        from: source.map(|name| format!("Kustomization {namespace}/{name}")),
-        placed: placement(observed),
-        failover: moves,
-        routes: routes(&observed.clusters),
-        waits_for: observed.volume_claims.iter().filter_map(unbound).collect(),
-        wrong: problems(observed, state),
+        from: typed.source.as_ref().map(title),
+        placed: placement(observed, &typed),
+        failover: moves.map(|it| it.message.clone()),
+        routes: relays.map(|it| it.message.clone()).collect(),
+        waits_for: typed.volume_claims.iter().filter_map(|it| unbound(&it.0, &it.1)).collect(),
+        wrong: problems(observed, &typed, state),
         events: events(observed),
         state,
         summary,
@@ -119,21 +86,36 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
     }
 }
 
+fn title(source: &Kustomization) -> String {
+    format!("Kustomization {}/{}", source.metadata.namespace, source.metadata.name)
+}
+
+/// Returns a condition if its status is `False`.
+fn failed<'a>(conditions: &'a [Condition], kind: &str) -> Option<&'a Condition> {
+    find_condition(conditions, kind).filter(|it| it.status == ConditionStatus::False)
+}
+
 /// Returns the state on each cluster. Clusters that were chosen a moment ago have not reported yet.
-fn clusters(observed: &Observed) -> Vec<OnCluster> {
-    let reports = items(&observed.binding, "/status/aggregatedStatus");
+fn clusters(kind: &str, binding: &ResourceBinding) -> Vec<OnCluster> {
+    let reports = &binding.status.aggregated_status;
     if reports.is_empty() {
-        let chosen = items(&observed.binding, "/spec/clusters").iter();
-        return chosen.map(|it| OnCluster::unreported(text(it, "/name"))).collect();
+        return binding.spec.clusters.iter().map(|it| OnCluster::unreported(&it.name)).collect();
     }
-    reports.iter().map(|it| OnCluster::of(&observed.key.kind, it)).collect()
+    reports.iter().map(|it| OnCluster::of(kind, it)).collect()
 }
 
 /// Returns the state in the fleet, and the text of the first line.
-fn summary(observed: &Observed, clusters: &[OnCluster], now: Timestamp) -> (State, String) {
-    if fleet_cluster::is_cluster(&observed.key) {
-        let conditions = items(&observed.object, "/status/conditions");
-        let (state, text) = fleet_cluster::summary(conditions);
+fn summary(
+    observed: &Observed,
+    typed: &Typed,
+    clusters: &[OnCluster],
+    now: Timestamp,
+) -> (State, String) {
+    if typed.is_unknown {
+        return (State::Unknown, "is in an unknown state".to_owned());
+    }
+    if let Some(cluster) = typed.clusters.first().filter(|_| CLUSTER.matches(&observed.key)) {
+        let (state, text) = fleet_cluster::summary(&cluster.status.conditions);
         return (state, text.to_owned());
     }
     if !observed.may_run {
@@ -149,7 +131,7 @@ fn summary(observed: &Observed, clusters: &[OnCluster], now: Timestamp) -> (Stat
     let all_clusters = kogge_model::text::count(all, "cluster");
     let count = |state: State| clusters.iter().filter(|it| it.state == state).count();
     let missing = count(State::NotApplied);
-    let (is_late, elapsed) = lateness(observed, now);
+    let (is_late, elapsed) = lateness(&typed.binding, now);
     if 0 < missing && (is_late || clusters.iter().any(|it| it.is_refused)) {
         let text = format!("is not applied on {missing} of {all_clusters} for {elapsed}");
         return (State::NotApplied, text);
@@ -177,10 +159,9 @@ fn summary(observed: &Observed, clusters: &[OnCluster], now: Timestamp) -> (Stat
 
 /// Returns whether the last change is overdue on a cluster, and for how long it has been missing
 /// there.
-fn lateness(observed: &Observed, now: Timestamp) -> (bool, String) {
-    let applied =
-        condition(&observed.binding, condition::FULLY_APPLIED).filter(|it| it["status"] == "False");
-    let since = applied.and_then(|it| text(it, "/lastTransitionTime").parse::<Timestamp>().ok());
+fn lateness(binding: &ResourceBinding, now: Timestamp) -> (bool, String) {
+    let applied = failed(&binding.status.conditions, condition::FULLY_APPLIED);
+    let since = applied.and_then(|it| it.last_transition_time);
     let seconds = since.map_or(0, |it| now.duration_since(it).as_secs().max(0));
     (APPLY_TIME <= seconds, span(seconds))
 }
@@ -207,9 +188,12 @@ fn progress(observed: &Observed) -> Option<(i64, i64)> {
 }
 
 /// Returns the message of the binding's condition about the placement.
-fn placement(observed: &Observed) -> String {
-    if fleet_cluster::is_cluster(&observed.key) {
+fn placement(observed: &Observed, typed: &Typed) -> String {
+    if CLUSTER.matches(&observed.key) {
         return String::new();
+    }
+    if typed.is_unknown {
+        return "unknown, since its binding cannot be read".to_owned();
     }
     if !observed.may_run {
         return "on no cluster, whatever a policy says".to_owned();
@@ -221,57 +205,48 @@ fn placement(observed: &Observed) -> String {
         let hint = "no PropagationPolicy or ClusterPropagationPolicy selects it";
         return format!("nowhere: {hint}");
     }
-    match condition(&observed.binding, condition::SCHEDULED) {
-        Some(it) if it["status"] == "True" => text(it, "/message").to_owned(),
-        Some(it) if items(&observed.binding, "/spec/clusters").is_empty() => {
-            format!("nowhere ({}): {}", text(it, "/reason"), text(it, "/message"))
-        }
-        Some(it) => format!("as before ({}): {}", text(it, "/reason"), text(it, "/message")),
+    let runs = !typed.binding.spec.clusters.is_empty();
+    match find_condition(&typed.binding.status.conditions, condition::SCHEDULED) {
+        Some(it) if it.is_true() => it.message.clone(),
+        Some(it) if runs => format!("as before ({}): {}", it.reason, it.message),
+        Some(it) => format!("nowhere ({}): {}", it.reason, it.message),
         None => "not decided yet".to_owned(),
     }
 }
 
-fn routes(clusters: &[Value]) -> Vec<String> {
-    let connected = clusters.iter().filter_map(|it| condition(it, condition::CONNECTED));
-    let relayed = connected.filter(|it| it["reason"] == reason::THROUGH_MEMBER);
-    relayed.map(|it| text(it, "/message").to_owned()).collect()
-}
-
 /// Describes a volume claim that is not bound on all its clusters, since pods wait for it there.
-fn unbound(claim: &VolumeClaim) -> Option<String> {
-    let reports = items(&claim.binding, "/status/aggregatedStatus").iter();
-    let unbound: Vec<&Value> = reports.filter(|it| it["health"] != "Healthy").collect();
-    let reason = text(unbound.first()?, "/appliedMessage");
-    let clusters: Vec<&str> = unbound.iter().map(|it| text(it, "/clusterName")).collect();
-    Some(format!("persistentvolumeclaim/{}: {reason} on {}", claim.name, clusters.join(", ")))
+fn unbound(name: &str, binding: &ResourceBinding) -> Option<String> {
+    let reports = binding.status.aggregated_status.iter();
+    let unbound: Vec<_> = reports.filter(|it| it.health != "Healthy").collect();
+    let reason = &unbound.first()?.applied_message;
+    let clusters: Vec<&str> = unbound.iter().map(|it| it.cluster_name.as_str()).collect();
+    Some(format!("persistentvolumeclaim/{name}: {reason} on {}", clusters.join(", ")))
 }
 
 /// Returns the conditions that report a problem. During a rollout some are normal, so they are
 /// omitted then. Conditions of the binding are omitted, since they repeat the lines of the
 /// clusters.
-fn problems(observed: &Observed, state: State) -> Vec<String> {
-    let mut problems = Vec::new();
-    if let Some(it) =
-        condition(&observed.source, condition::READY).filter(|it| it["status"] == "False")
+fn problems(observed: &Observed, typed: &Typed, state: State) -> Vec<String> {
+    let mut problems: Vec<String> = typed.unreadable.iter().map(ToString::to_string).collect();
+    if let Some(source) = &typed.source
+        && let Some(ready) = failed(&source.status.conditions, condition::READY)
     {
-        let (name, namespace) =
-            (object::name(&observed.source), object::namespace(&observed.source));
-        problems.push(format!("Kustomization {namespace}/{name}: {}", describe(it)));
+        problems.push(format!("{}: {}", title(source), describe(&json!(ready))));
     }
     if object::is_deleting(&observed.object) {
         let finalizers = items(&observed.object, "/metadata/finalizers").iter();
         let names: Vec<&str> = finalizers.filter_map(Value::as_str).collect();
         problems.push(format!("it is being deleted, and held by finalizers: {}", names.join(", ")));
     }
-    let conditions = items(&observed.object, "/status/conditions").iter();
-    if fleet_cluster::is_cluster(&observed.key) {
+    if CLUSTER.matches(&observed.key) {
+        let conditions = typed.clusters.iter().flat_map(|it| &it.status.conditions);
         let reported = conditions.filter(|it| fleet_cluster::is_problem(it));
-        problems.extend(reported.map(describe));
+        problems.extend(reported.map(|it| describe(&json!(it))));
         return problems;
     }
     let fails = [State::Unhealthy, State::Unknown, State::NotApplied, State::HubOnly];
     // An export or import can be applied everywhere and still lack its endpoints.
-    if !fails.contains(&state) && observed.key.group != "multicluster.x-k8s.io" {
+    if !fails.contains(&state) && observed.key.group != kogge_api::services::GROUP {
         return problems;
     }
     let is_problem = |it: &&Value| {
@@ -282,6 +257,7 @@ fn problems(observed: &Observed, state: State) -> Vec<String> {
         let is_repeated = kind == condition::POD_FAILURE && state == State::Unhealthy;
         !is_repeated && it["status"] == if is_failure { "True" } else { "False" }
     };
+    let conditions = items(&observed.object, "/status/conditions").iter();
     problems.extend(conditions.filter(is_problem).map(describe));
     problems
 }

@@ -2,12 +2,12 @@ use jiff::Timestamp;
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
-use crate::{
-    explain::{Observed, VolumeClaim, explain, volume_claims},
-    text::text,
-};
+use crate::{Observed, VolumeClaim, explain::explain, text::text, volume_claims};
 
-fn observed(binding: Value) -> Observed {
+fn observed(mut binding: Value) -> Observed {
+    if let Some(fields) = binding.as_object_mut() {
+        fields.entry("spec").or_insert(json!({}));
+    }
     Observed {
         key: ObjectKey::new("apps", "Deployment", "shop", "web"),
         may_run: true,
@@ -58,7 +58,7 @@ fn healthy_object_has_a_short_explanation() {
             item("eu", "Current", "", &json!({"replicas": 2, "readyReplicas": 2})),
             item("us", "Current", "", &json!({"replicas": 1, "readyReplicas": 1}))]}}));
     it.events = vec![event("DriftHealed", "on eu"), event("DriftHealed", "on us")];
-    it.source = json!({"metadata": {"name": "shop", "namespace": "kogge-system"},
+    it.source = json!({"metadata": {"name": "shop", "namespace": "kogge-system"}, "spec": {},
         "status": {"conditions": [{"type": "Ready", "status": "True"}]}});
     insta::assert_snapshot!(explained(&it), @r"
     deployment.apps/web -n shop is healthy on 2 of 2 clusters
@@ -123,11 +123,11 @@ fn problems_and_unbound_volume_claims_are_listed() {
          "message": "available on 0 of 2 clusters"}]}});
     it.volume_claims = vec![VolumeClaim {
         name: "data".into(),
-        binding: json!({"status": {"aggregatedStatus": [
+        binding: json!({"spec": {}, "status": {"aggregatedStatus": [
             {"clusterName": "eu", "health": "Unhealthy",
              "appliedMessage": "no volume is bound yet"}]}}),
     }];
-    it.source = json!({"metadata": {"name": "shop", "namespace": "kogge-system"},
+    it.source = json!({"metadata": {"name": "shop", "namespace": "kogge-system"}, "spec": {},
         "status": {"conditions": [{"type": "Ready", "status": "False",
             "reason": "BuildFailed", "message": "web.yaml:3: unclosed bracket '{'"}]}});
     insta::assert_snapshot!(explained(&it), @r"
@@ -181,11 +181,22 @@ fn unplaced_object_is_explained() {
     ");
 }
 
+#[test]
+fn unreadable_binding_gives_an_unknown_state() {
+    let odd = json!({"apiVersion": "work.karmada.io/v1alpha2", "kind": "ResourceBinding",
+        "metadata": {"name": "web", "namespace": "shop"}, "spec": {"clusters": 1}});
+    insta::assert_snapshot!(explained(&observed(odd)), @r"
+    deployment.apps/web -n shop is in an unknown state
+      placed  unknown, since its binding cannot be read
+      wrong   could not read resourcebinding.work.karmada.io/web -n shop: invalid type: integer `1`, expected a sequence
+    ");
+}
+
 /// Explains a Cluster with these conditions: type, status, reason and message.
 fn explained_cluster(conditions: &[[&str; 4]]) -> String {
     let condition = |[kind, status, reason, message]: &[&str; 4]| json!({"type": kind, "status": status, "reason": reason, "message": message});
     let conditions: Vec<Value> = conditions.iter().map(condition).collect();
-    let object = json!({"status": {"conditions": conditions}});
+    let object = json!({"spec": {}, "status": {"conditions": conditions}});
     explained(&Observed {
         key: ObjectKey::new("cluster.karmada.io", "Cluster", "", "eu"),
         may_run: false,

@@ -46,7 +46,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             None => bail!("{key} holds no deletions, so there is nothing to approve"),
         }
     };
-    let approval = hold.approval(&found);
+    let approval = hold.approval(&found)?;
     if !args.dry_run.show(&hub, &Request::Approval(approval.clone()), out).await? {
         return Ok(());
     }

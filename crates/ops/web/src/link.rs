@@ -1,5 +1,6 @@
 //! The console's URLs. The whole state of a page is in its URL.
 
+use kogge_api::kind;
 use kogge_client::encode;
 use kogge_model::ObjectKey;
 
@@ -63,12 +64,12 @@ pub fn cluster(name: &str) -> String {
 
 /// Returns the main page of an object of the hub or of the fleet view.
 pub fn to(key: &ObjectKey) -> String {
-    match (key.group.as_str(), key.kind.as_str()) {
-        ("cluster.karmada.io", "Cluster") => cluster(&key.name),
-        ("kustomize.toolkit.fluxcd.io", "Kustomization") => {
-            format!("/ui/git/{}/{}", encode(&key.namespace), encode(&key.name))
-        }
-        _ => object(key),
+    if kind::CLUSTER.matches(key) {
+        cluster(&key.name)
+    } else if kind::KUSTOMIZATION.matches(key) {
+        format!("/ui/git/{}/{}", encode(&key.namespace), encode(&key.name))
+    } else {
+        object(key)
     }
 }
 

@@ -46,6 +46,12 @@ impl From<kogge_client::Error> for Problem {
     }
 }
 
+impl From<kogge_api::Unreadable> for Problem {
+    fn from(error: kogge_api::Unreadable) -> Self {
+        Self::unavailable(error.to_string())
+    }
+}
+
 pub trait Optional<T> {
     /// Returns `None` for data that does not exist, or that the user may not read.
     fn optional(self) -> Result<Option<T>>;

@@ -1,9 +1,10 @@
 //! Sync now, suspend and resume, as the `flux` command does them, and approvals.
 
+use kogge_api::{kind, read, rollout::StagedRollout};
 use kogge_model::{command, object, well_known::REQUESTED_AT};
 use kogge_plan::Approval;
 use maud::{Markup, html};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     Action,
@@ -26,11 +27,12 @@ const MAX_LINES: usize = 1000;
 /// A Kustomization also fetches its repository, if the user may request that.
 pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, object, time } = request;
-    if object["spec"]["suspend"] == true {
+    let row = GitObject::of(object);
+    if row.is_suspended {
         return Ok(Plan::nothing(Markup::default(), SUSPENDED));
     }
     let mut keys = vec![(*key).clone()];
-    if let Some(source) = GitObject::of(object).source
+    if let Some(source) = row.source
         && Action::Sync.is_allowed(visit, &source).await?
         && visit.get(&source).await.optional()?.is_some()
     {
@@ -70,14 +72,15 @@ pub(super) fn suspend(request: &Request<'_>, suspends: bool) -> Plan {
     }
 }
 
-pub(super) async fn approve(request: &Request<'_>) -> Plan {
+pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, object, .. } = request;
     let is_chosen = |it: &Hold| ["", it.subject].contains(&visit.param("hold"));
     let Some(hold) = Hold::all_of(object).into_iter().find(is_chosen) else {
-        return Plan::nothing(Markup::default(), "Nothing waits for an approval.");
+        return Ok(Plan::nothing(Markup::default(), "Nothing waits for an approval."));
     };
-    if object["spec"]["suspend"] == true {
-        return Plan::nothing(Markup::default(), SUSPENDED);
+    let kustomization = kind::KUSTOMIZATION.matches(key).then(|| GitObject::of(object));
+    if kustomization.as_ref().is_some_and(|it| it.is_suspended) {
+        return Ok(Plan::nothing(Markup::default(), SUSPENDED));
     }
     let summary = match (hold.subject, key.kind.as_str()) {
         ("failover", _) => {
@@ -94,11 +97,12 @@ pub(super) async fn approve(request: &Request<'_>) -> Plan {
         _ => "The hub deletes the objects that have left Git, also from all clusters.",
     };
     // This value and the version keep the approval from applying to a later hold.
-    let approval = hold.approval(object);
+    let approval = hold.approval(object)?;
     let Approval { annotation, value, .. } = &approval;
     let mut warnings = vec![hold.message];
-    let changes = object::items(object, "/status/changes").iter().filter_map(Value::as_str);
-    warnings.extend(changes.map(str::to_owned));
+    if hold.subject == "stage" {
+        warnings.extend(read::<StagedRollout>(object)?.status.changes);
+    }
     let metadata = json!({"resourceVersion": object::resource_version(object),
         "annotations": {annotation: value}});
     let (mut effects, mut forecast) = (on_clusters(visit, &approval).await, Markup::default());
@@ -106,15 +110,16 @@ pub(super) async fn approve(request: &Request<'_>) -> Plan {
     if hold.subject == "failover" {
         std::mem::swap(&mut effects, &mut forecast);
     }
-    Plan {
+    let held = kustomization.as_ref().map(held_objects).unwrap_or_default();
+    Ok(Plan {
         summary: summary.to_owned(),
         warnings,
-        effects: html! { (held_objects(&GitObject::of(object))) (effects) },
+        effects: html! { (held) (effects) },
         forecast,
         writes: vec![Write::merge(key, json!({"metadata": metadata}))],
         command: command!("kubectl annotate {} {}={}", key, annotation, value).into(),
         ..Plan::default()
-    }
+    })
 }
 
 /// The changes on each cluster, as `kogge plan` prints them.

@@ -12,6 +12,7 @@ mod relocate;
 mod rollout;
 mod scale;
 
+use kogge_api::kind;
 use kogge_model::ObjectKey;
 use maud::{Markup, html};
 
@@ -61,25 +62,20 @@ impl Action {
     }
 
     fn applies_to(self, key: &ObjectKey) -> bool {
-        let resources = match self {
-            Self::Scale => ["Deployment", "StatefulSet"].map(kinds::apps).into(),
-            Self::Restart | Self::RollBack => {
-                ["Deployment", "StatefulSet", "DaemonSet"].map(kinds::apps).into()
-            }
+        let is_app = |names: &[&str]| names.iter().any(|it| kinds::is(key, &kinds::apps(it)));
+        match self {
+            Self::Scale => is_app(&["Deployment", "StatefulSet"]),
+            Self::Restart | Self::RollBack => is_app(&["Deployment", "StatefulSet", "DaemonSet"]),
             // A Job or a Pod would run again on its new cluster.
-            Self::Move => return kinds::is_workload(key) && !matches!(&*key.kind, "Job" | "Pod"),
-            Self::Sync | Self::Suspend | Self::Resume => {
-                vec![kinds::kustomizations(), kinds::repositories(), kinds::oci_repositories()]
+            Self::Move => kinds::is_workload(key) && !matches!(&*key.kind, "Job" | "Pod"),
+            Self::Sync | Self::Suspend | Self::Resume => kinds::is_git(key),
+            Self::Approve => {
+                use kind::{CLUSTER, CLUSTER_ROLLOUT, FEDERATION, KUSTOMIZATION, ROLLOUT};
+                [KUSTOMIZATION, CLUSTER, FEDERATION, ROLLOUT, CLUSTER_ROLLOUT]
+                    .iter()
+                    .any(|it| it.matches(key))
             }
-            Self::Approve => vec![
-                kinds::kustomizations(),
-                kinds::clusters(),
-                kinds::federations(),
-                kinds::rollouts(true),
-                kinds::rollouts(false),
-            ],
-        };
-        resources.iter().any(|it| kinds::is(key, it))
+        }
     }
 
     pub async fn is_allowed(self, visit: &Visit, key: &ObjectKey) -> Result<bool> {
@@ -98,8 +94,8 @@ impl Action {
                     may_patch(name) && allow(&["list"], rollout::revisions_of(key), "")
                 }
                 Self::Move => {
-                    allow(&["get", "create", "patch"], kinds::policies(), "")
-                        && allow(&["get", "list"], kinds::bindings(true), "")
+                    allow(&["get", "create", "patch"], kind::POLICY.resource(), "")
+                        && allow(&["get", "list"], kind::BINDING.resource(), "")
                 }
                 _ => may_patch(name),
             }
@@ -117,7 +113,7 @@ impl Action {
             Self::Sync => git::sync(request).await,
             Self::Suspend => Ok(git::suspend(request, true)),
             Self::Resume => Ok(git::suspend(request, false)),
-            Self::Approve => Ok(git::approve(request).await),
+            Self::Approve => git::approve(request).await,
         }
     }
 }

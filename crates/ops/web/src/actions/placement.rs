@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::{
+    read,
+    work::{ResourceBinding, TargetCluster},
+};
 use kogge_model::{
-    Resource,
-    object::{self, items, text},
+    Resource, object,
     text::{count, list},
 };
 use maud::{Markup, html};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::plan::Request;
@@ -19,32 +23,38 @@ use crate::{
     ui::parts,
 };
 
-/// Null if there is none, or the user may not read it.
-pub(super) async fn binding(request: &Request<'_>) -> Result<Value> {
-    match Binding::find(request.visit, request.key).await.optional()?.flatten() {
-        Some(it) => Ok(request.visit.get(&it.key).await.optional()?.unwrap_or_default()),
-        None => Ok(Value::Null),
-    }
+/// The placement that the hub would choose.
+#[derive(Deserialize)]
+pub(super) struct Decision {
+    scheduled: bool,
+    pub message: String,
+    clusters: Vec<TargetCluster>,
 }
 
-pub(super) async fn decide(request: &Request<'_>, input: Value) -> Result<Value> {
+/// Returns the workload's binding. It is empty if there is none, or the user may not read it.
+pub(super) async fn binding(request: &Request<'_>) -> Result<ResourceBinding> {
+    let found = match Binding::find(request.visit, request.key).await.optional()?.flatten() {
+        Some(row) => request.visit.get(&row.key).await.optional()?,
+        None => None,
+    };
+    Ok(found.as_ref().map(read).transpose()?.unwrap_or_default())
+}
+
+pub(super) async fn decide(request: &Request<'_>, input: Value) -> Result<Decision> {
     api::post(request.visit.client(), "/kogge/v1/placement", &input).await
 }
 
-pub(super) fn failure(decision: &Value) -> Option<String> {
-    (decision["scheduled"] != true).then(|| shorten(text(decision, "/message"), 600))
+pub(super) fn failure(decision: &Decision) -> Option<String> {
+    (!decision.scheduled).then(|| shorten(&decision.message, 600))
 }
 
 /// A table of the replicas before and after. Clusters with the same change share a row.
-pub(super) fn effects(binding: &Value, decision: &Value) -> Markup {
+pub(super) fn effects(binding: &ResourceBinding, decision: &Decision) -> Markup {
     let mut clusters = BTreeMap::<_, [Option<String>; 2]>::new();
-    for (side, targets) in
-        [items(binding, "/spec/clusters"), items(decision, "/clusters")].into_iter().enumerate()
-    {
-        for it in targets {
-            let replicas = it["replicas"].as_u64().and_then(|it| usize::try_from(it).ok());
-            clusters.entry(natural(text(it, "/name"))).or_default()[side] =
-                Some(replicas.map_or("placed".into(), |it| count(it, "replica")));
+    for (side, targets) in [&binding.spec.clusters, &decision.clusters].into_iter().enumerate() {
+        for target in targets {
+            clusters.entry(natural(&target.name)).or_default()[side] =
+                Some(target.replicas.map_or("placed".into(), |it| count(it, "replica")));
         }
     }
     let mut changes = BTreeMap::<_, Vec<&str>>::new();

@@ -2,10 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::condition;
+use kogge_api::{
+    condition, find_condition, kind,
+    policy::{ActivationPreference, PropagationPolicy},
+    read,
+    work::{ResourceBinding, Suspension},
+};
 use kogge_model::{
     ObjectKey, command,
-    object::{self, condition, items, text},
+    object::{self, items},
 };
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -15,10 +20,8 @@ use super::{
     plan::{Plan, Request, Write},
 };
 use crate::{
-    data::Row as _,
-    kinds,
     problem::{Optional as _, Result},
-    rows::{Binding, Cluster, omission, workload},
+    rows::{Cluster, omission, policy_of, workload},
     text::natural,
 };
 
@@ -28,17 +31,13 @@ const INHERITED: [&str; 5] =
 
 pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
     let (visit, binding) = (request.visit, binding(request).await?);
-    let present: BTreeSet<&str> =
-        items(&binding, "/spec/clusters").iter().map(|it| text(it, "/name")).collect();
+    let present: BTreeSet<&str> = binding.spec.clusters.iter().map(|it| it.name.as_str()).collect();
     let mut chosen = BTreeSet::from_iter(visit.params.all("to"));
     if chosen.is_empty() && visit.param("edited").is_empty() {
         chosen.clone_from(&present);
     }
     let fields = choices(request, &binding, &present, &chosen).await?;
-    let suspension = &binding["spec"]["suspension"];
-    if suspension["dispatching"] == true
-        || !items(suspension, "/dispatchingOnClusters/clusterNames").is_empty()
-    {
+    if binding.spec.suspension.as_ref().is_some_and(Suspension::holds_any) {
         return Ok(Plan::nothing(fields, "Its policy suspends changes. End the suspension first."));
     }
     if chosen == present || chosen.is_empty() {
@@ -57,7 +56,7 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
     let mut warnings = warnings(request).await?;
     for (start, lines) in [
         ("The present policy leaves out", reasons(&binding)),
-        ("It will not run on", text(&decision, "/message")),
+        ("It will not run on", decision.message.as_str()),
     ] {
         let omitted = lines.lines().filter_map(omission).filter(|it| chosen.contains(it.0));
         warnings.extend(omitted.take(3).map(|(cluster, why)| format!("{start} {cluster}: {why}.")));
@@ -68,7 +67,7 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
 /// Users who may not list clusters get those that the binding names.
 async fn choices(
     request: &Request<'_>,
-    binding: &Value,
+    binding: &ResourceBinding,
     present: &BTreeSet<&str>,
     chosen: &BTreeSet<&str>,
 ) -> Result<Markup> {
@@ -90,53 +89,57 @@ async fn choices(
     })
 }
 
-fn reasons(binding: &Value) -> &str {
-    condition(binding, condition::SCHEDULED).map_or("", |it| text(it, "/message"))
+fn reasons(binding: &ResourceBinding) -> &str {
+    find_condition(&binding.status.conditions, condition::SCHEDULED).map_or("", |it| &it.message)
 }
 
 /// Returns the workload's policy if the move may change it, or else a new one.
-async fn own_policy(request: &Request<'_>, binding: &Value) -> Result<Value> {
-    let present = match Binding::of(binding).policy {
+///
+/// The result is JSON, since a write through the type would add defaults and lose other fields.
+async fn own_policy(request: &Request<'_>, binding: &ResourceBinding) -> Result<Value> {
+    let present = match policy_of(binding) {
         Some(key) => request.visit.get(&key).await.optional()?,
         None => None,
     };
-    Ok(match present {
-        Some(it) if is_own_policy(&it, request.key) => it,
-        present => new_policy(&request.object, present.as_ref().unwrap_or(binding)),
-    })
+    let Some(present) = present else { return Ok(new_policy(&request.object, &json!(binding), 0)) };
+    let typed: PropagationPolicy = read(&present)?;
+    // Git would revert a change of its policy.
+    if is_own_policy(&typed, request.key) && workload::source(&present).is_none() {
+        return Ok(present);
+    }
+    Ok(new_policy(&request.object, &present, typed.spec.priority))
 }
 
-/// Whether a change of the policy applies at once and only to this workload, and stays.
-fn is_own_policy(policy: &Value, workload: &ObjectKey) -> bool {
-    let is_only = matches!(items(policy, "/spec/resourceSelectors"),
-        [it] if it["kind"] == workload.kind && it["name"] == workload.name);
+/// Whether a change of the policy applies at once and only to this workload.
+fn is_own_policy(policy: &PropagationPolicy, workload: &ObjectKey) -> bool {
+    let is_only = matches!(&policy.spec.resource_selectors[..],
+        [it] if it.kind == workload.kind && it.name == workload.name);
     is_only
-        && policy["spec"]["activationPreference"] != "Lazy"
-        && policy["kind"] == "PropagationPolicy"
-        && workload::source(policy).is_none()
+        && policy.spec.activation_preference != Some(ActivationPreference::Lazy)
+        && policy.kind == kind::POLICY.name
 }
 
-/// Returns a policy that takes only this workload over from `old`.
-fn new_policy(workload: &Value, old: &Value) -> Value {
+/// Returns a policy that takes only this workload over from `old`, which has this priority.
+fn new_policy(workload: &Value, old: &Value, priority: i32) -> Value {
     let key = ObjectKey::of(workload);
     let mut spec = json!({
         "resourceSelectors": [
             {"apiVersion": workload["apiVersion"], "kind": key.kind, "name": key.name}],
         "preemption": "Always",
-        "priority": object::number(old, "/spec/priority").unwrap_or(0) + 1,
+        "priority": i64::from(priority) + 1,
     });
     for field in INHERITED {
         if let Some(value) = old["spec"].get(field) {
             spec[field] = value.clone();
         }
     }
-    if old["kind"] == "PropagationPolicy"
+    if old["kind"] == kind::POLICY.name
         && let Some(names) = old["spec"].get("dependentOverrides")
     {
         spec["dependentOverrides"] = names.clone();
     }
     let name = format!("{}-{}-moved", key.name, key.kind.to_lowercase());
-    json!({"apiVersion": kinds::policies().api_version(), "kind": "PropagationPolicy",
+    json!({"apiVersion": kind::POLICY.api_version(), "kind": kind::POLICY.name,
         "metadata": {"name": name, "namespace": key.namespace}, "spec": spec})
 }
 
@@ -203,8 +206,8 @@ mod tests {
     fn shared_policy_is_not_changed() {
         let web = ObjectKey::new("apps", "Deployment", "shop", "web");
         let policy = |selector| {
-            json!({"kind": "PropagationPolicy",
-            "spec": {"resourceSelectors": [selector]}})
+            let spec = json!({"resourceSelectors": [selector]});
+            read::<PropagationPolicy>(&json!({"kind": "PropagationPolicy", "spec": spec})).unwrap()
         };
         assert!(is_own_policy(&policy(json!({"kind": "Deployment", "name": "web"})), &web));
         assert!(!is_own_policy(&policy(json!({"kind": "Deployment"})), &web));

@@ -10,6 +10,7 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use http::{Request, header::ACCEPT};
+use kogge_api::kind;
 use kogge_client::{Client, encode, watch::METADATA_LIST};
 use kogge_model::Resource;
 use serde::Deserialize;
@@ -20,7 +21,7 @@ use tokio::{
 };
 
 use super::{Visit, api};
-use crate::{kinds, problem::Result, text};
+use crate::{problem::Result, text};
 
 /// The shortest times between two listings. An unused index ends after [`IDLE`].
 const HUB_REFRESH: Duration = Duration::from_secs(5);
@@ -81,7 +82,7 @@ pub async fn of_hub(visit: &Visit) -> Result<Index> {
 /// Returns the other objects of these clusters. `kind` is empty, or a name that kubectl accepts.
 pub async fn of_clusters(visit: &Visit, mut clusters: Vec<String>, kind: &str) -> Result<Index> {
     let rights = visit.rights("").await?;
-    clusters.retain(|it| rights.allow("get", &kinds::clusters(), &format!("{it}/proxy")));
+    clusters.retain(|it| rights.allow("get", &kind::CLUSTER.resource(), &format!("{it}/proxy")));
     let name = text::hash(&format!("{kind} {clusters:?}"));
     let (hub, kind) = (visit.client().clone(), kind.to_owned());
     let list =
@@ -96,7 +97,7 @@ pub fn is_in_fleet_view(resource: &Resource) -> bool {
 
 fn is_builtin(resource: &Resource) -> bool {
     let group = &resource.group;
-    !group.contains('.') || group.ends_with(".k8s.io") || group == "work.karmada.io"
+    !group.contains('.') || group.ends_with(".k8s.io") || group == kind::WORK.group
 }
 
 async fn read(visit: &Visit, mut index: Receiver<Index>) -> Index {

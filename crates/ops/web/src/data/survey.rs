@@ -6,6 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_api::kind;
 use kogge_client::Client;
 use tokio::{
     sync::{Semaphore, watch},
@@ -14,7 +15,6 @@ use tokio::{
 
 use super::Visit;
 use crate::{
-    kinds,
     problem::{Problem, Result},
     text::hash,
 };
@@ -87,7 +87,7 @@ impl Visit {
         F: Future<Output = Result<T>> + Send + 'static,
     {
         let rights = self.rights("").await?;
-        if !rights.allow("list", &kinds::clusters(), "") {
+        if !rights.allow("list", &kind::CLUSTER.resource(), "") {
             return Err(Problem::forbidden("your roles do not allow you to list clusters"));
         }
         // With the rights in the key, a user who loses a role loses its results too.

@@ -2,20 +2,21 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_model::{
-    Resource, command,
-    object::{items, text},
-    text::count,
+use kogge_api::{
+    fleet::{self, SyncMode},
+    kind, read,
 };
+use kogge_model::{Resource, command, text::count};
+use kogge_why::fleet_cluster::is_problem;
 use maud::{Markup, html};
-use serde_json::Value;
 
 use super::{gossip, holds};
 use crate::{
     data::{Query, Row as _, Visit},
-    kinds, link,
+    link,
     problem::{Optional as _, Result},
     rows::{Cluster, Node, Pod, Usage},
+    text::without_credentials,
     ui::{
         Page, Section,
         parts::{self, card, figure},
@@ -24,9 +25,9 @@ use crate::{
 };
 
 pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
-    let key = kinds::key(&kinds::clusters(), "", name);
+    let key = kind::CLUSTER.key("", name);
     let object = visit.get(&key).await?;
-    let cluster = Cluster::of(&object);
+    let (cluster, typed) = (Cluster::of(&object), read::<fleet::Cluster>(&object)?);
     let (nodes, pods, observers) = tokio::join!(
         visit.list::<Node>(Query::all(Resource::nodes()).clusters(&[name])),
         visit.list::<Pod>(Query::all(Resource::pods()).clusters(&[name])),
@@ -34,19 +35,17 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
     );
     let (nodes, pods, held) =
         (nodes.optional()?, pods.optional()?, holds::card(visit, &cluster.holds).await?);
-    let problems = items(&object, "/status/conditions")
-        .iter()
-        .filter(|it| kogge_why::fleet_cluster::is_problem(it));
+    let problems = typed.status.conditions.iter().filter(|it| is_problem(it));
     let body = html! {
         (held)
-        @for it in problems.filter(|it| !text(it, "/type").ends_with("Held")) {
-            (parts::notice(cluster.status.tone, text(it, "/message")))
+        @for it in problems.filter(|it| !it.kind.ends_with("Held")) {
+            (parts::notice(cluster.status.tone, &it.message))
         }
         @if !cluster.is_ready {
             p.muted { "The figures below are those of its last report." }
         }
         (strip(&cluster))
-        div.columns { (details(&object, nodes.as_deref().unwrap_or_default())) (observers?) }
+        div.columns { (details(&typed, nodes.as_deref().unwrap_or_default())) (observers?) }
         @if let Some(nodes) = nodes { (tables::nodes(visit, nodes)) }
         @if let Some(pods) = pods { (tables::pods(visit, pods)) }
         (tables::conditions(visit, &object))
@@ -98,32 +97,28 @@ fn strip(it: &Cluster) -> Markup {
     }
 }
 
-fn details(cluster: &Value, nodes: &[Arc<Node>]) -> Markup {
+fn details(cluster: &fleet::Cluster, nodes: &[Arc<Node>]) -> Markup {
+    let fleet::Cluster { metadata, spec, status, .. } = cluster;
     let mut versions = BTreeMap::<&str, usize>::new();
     for it in nodes {
         *versions.entry(&it.version).or_default() += 1;
     }
     let kubelets =
         versions.iter().map(|(version, nodes)| format!("{version} on {}", count(*nodes, "node")));
-    let taints = items(cluster, "/spec/taints")
-        .iter()
-        .map(|it| format!("{}:{}", text(it, "/key"), text(it, "/effect")));
-    let field = |pointer| text(cluster, pointer).to_owned();
-    let connection = match text(cluster, "/spec/syncMode") {
-        "Pull" => "Its agent dials the hub".to_owned(),
-        _ => format!(
-            "The hub dials {}",
-            crate::text::without_credentials(text(cluster, "/spec/apiEndpoint"))
-        ),
+    let labels = metadata.labels.iter().map(|(key, value)| format!("{key}={value}"));
+    let taints = spec.taints.iter().map(|it| format!("{}:{}", it.key, it.effect));
+    let connection = match spec.sync_mode {
+        SyncMode::Pull => "Its agent dials the hub".to_owned(),
+        SyncMode::Push => format!("The hub dials {}", without_credentials(&spec.api_endpoint)),
     };
     let facts = [
-        ("Control plane", field("/status/kubernetesVersion")),
+        ("Control plane", status.kubernetes_version.clone()),
         ("Kubelets", kubelets.collect::<Vec<_>>().join("\n")),
-        ("Provider", field("/spec/provider")),
-        ("Region", field("/spec/region")),
+        ("Provider", spec.provider.clone()),
+        ("Region", spec.region.clone()),
         ("Connection", connection),
-        ("Joined", field("/metadata/creationTimestamp")),
-        ("Labels", parts::labels(cluster)),
+        ("Joined", metadata.creation_timestamp.map(|it| it.to_string()).unwrap_or_default()),
+        ("Labels", labels.collect::<Vec<_>>().join("\n")),
         ("Taints", taints.collect::<Vec<_>>().join("\n")),
     ];
     card("Details", "", parts::details(&facts))

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kogge_api::kind;
 use kogge_model::{ObjectKey, command};
 use maud::{Markup, html};
 
@@ -23,9 +24,9 @@ use crate::{
 
 pub async fn list(visit: &Visit) -> Result<Page> {
     let (kustomizations, mut repositories, registries) = tokio::try_join!(
-        matching(visit, kinds::kustomizations()),
-        matching(visit, kinds::repositories()),
-        matching(visit, kinds::oci_repositories())
+        matching(visit, kind::KUSTOMIZATION.resource()),
+        matching(visit, kind::GIT_REPOSITORY.resource()),
+        matching(visit, kind::OCI_REPOSITORY.resource())
     )?;
     repositories.extend(registries);
     repositories.sort_by_key(|it| it.status.tone.rank());
@@ -115,14 +116,13 @@ async fn table(
 }
 
 pub async fn buttons(visit: &Visit, it: &GitObject) -> Result<Markup> {
-    let is_suspended = it.status.tone == Tone::Idle;
     let offered: &[Action] =
-        if is_suspended { &[Action::Resume] } else { &[Action::Sync, Action::Suspend] };
+        if it.is_suspended { &[Action::Resume] } else { &[Action::Sync, Action::Suspend] };
     actions::buttons(visit, &it.key, offered).await
 }
 
 pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
-    let object = visit.get(&kinds::key(&kinds::kustomizations(), namespace, name)).await?;
+    let object = visit.get(&kind::KUSTOMIZATION.key(namespace, name)).await?;
     let it = GitObject::of(&object);
     let source = match &it.source {
         Some(key) => visit.get(key).await.optional()?.map(|it| GitObject::of(&it)),

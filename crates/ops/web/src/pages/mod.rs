@@ -15,12 +15,13 @@ mod upgrade;
 mod workloads;
 
 use futures::FutureExt as _;
+use kogge_api::kind;
 use kogge_model::{Resource, well_known};
 
 use crate::{
     actions,
     data::Visit,
-    kinds, link,
+    link,
     problem::{Problem, Result},
     ui::{Page, Section},
 };
@@ -55,19 +56,19 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
 pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
     let rights = visit.rights("").await?;
     let may_list = |resource| rights.allow("list", &resource, "");
-    let sees_git = !visit.namespaces(&kinds::kustomizations()).await?.is_empty();
+    let sees_git = !visit.namespaces(&kind::KUSTOMIZATION.resource()).await?.is_empty();
     let backups = backups::resource("Backup");
     let sees_backups = may_list(backups.clone())
         || visit.rights(well_known::SYSTEM_NAMESPACE).await?.allow("list", &backups, "");
     let sections = [
-        (Section::FLEET, may_list(kinds::clusters())),
+        (Section::FLEET, may_list(kind::CLUSTER.resource())),
         (Section::WORKLOADS, true),
-        (Section::GIT, sees_git || may_list(kinds::repositories())),
-        (Section::CHECKS, may_list(kinds::clusters())),
-        (Section::UPGRADE, may_list(kinds::clusters())),
+        (Section::GIT, sees_git || may_list(kind::GIT_REPOSITORY.resource())),
+        (Section::CHECKS, may_list(kind::CLUSTER.resource())),
+        (Section::UPGRADE, may_list(kind::CLUSTER.resource())),
         (Section::BACKUPS, sees_backups),
-        (Section::COST, may_list(kinds::clusters())),
-        (Section::NODES, may_list(kinds::autoscalers()) || may_list(Resource::nodes())),
+        (Section::COST, may_list(kind::CLUSTER.resource())),
+        (Section::NODES, may_list(kind::AUTOSCALER.resource()) || may_list(Resource::nodes())),
         (Section::GOSSIP, rights.allow_path(gossip::PATH)),
     ];
     Ok(sections.into_iter().filter(|it| it.1).map(|it| it.0).collect())

@@ -2,20 +2,20 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use kogge_api::condition;
-use kogge_client::encode;
-use kogge_model::{
-    ObjectKey, Resource,
-    object::{self, condition, items, number, text},
-    text, well_known,
+use kogge_api::{
+    Condition, condition, find_condition, kind,
+    nodes::{ClusterAutoscaler, ClusterAutoscalerSpec, ClusterNodeCounts},
+    read,
 };
+use kogge_client::encode;
+use kogge_model::{Resource, text, well_known};
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::{
     data::{Query, Visit, api},
-    kinds, link,
+    link,
     problem::{Optional as _, Problem, Result},
     rows::{Node, Tone},
     text::{matches, natural},
@@ -32,13 +32,6 @@ const HOURS: [(&str, &str); 3] =
 /// A chart starts where the hub's record starts, but covers at least this many seconds.
 const MIN_SPAN: i64 = 10;
 
-const COUNTS: [(&str, &str); 4] = [
-    ("current", "/currentNodeCount"),
-    ("up", "/desiredScaleUpCount"),
-    ("down", "/desiredScaleDownCount"),
-    ("new", "/newNodeCount"),
-];
-
 #[derive(Default, Deserialize)]
 struct History {
     since: i64,
@@ -51,7 +44,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let hours: i64 =
         hours.ok_or_else(|| Problem::invalid("hours: it must be a number from 1 to 24"))?;
     let (autoscalers, nodes) = tokio::join!(
-        visit.list::<Value>(Query::all(kinds::autoscalers())),
+        visit.list::<Value>(Query::all(kind::AUTOSCALER.resource())),
         visit.list::<Node>(Query::all(Resource::nodes()).labels(well_known::CLUSTER_LABEL)),
     );
     let autoscalers = autoscalers.optional()?;
@@ -60,7 +53,10 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         Paged::of(&visit.params, "autoscalers", autoscalers.as_deref().unwrap_or_default(), 3);
     let mut cards = Vec::new();
     for it in page.items {
-        cards.push(autoscaler(visit, it, hours).await?);
+        cards.push(match read(it) {
+            Ok(typed) => autoscaler(visit, &typed, hours).await?,
+            Err(unreadable) => parts::problem(&unreadable.into()),
+        });
     }
     let fields = html! {
         (form::text(visit, "cluster", "Clusters, such as eu-*"))
@@ -102,15 +98,16 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     })
 }
 
-async fn autoscaler(visit: &Visit, it: &Value, hours: i64) -> Result<Markup> {
-    let mut clusters: Vec<&Value> = items(it, "/status/clusters").iter().collect();
-    clusters.retain(|it| matches(visit.param("cluster"), text(it, "/name")));
-    clusters.sort_by_cached_key(|it| natural(text(it, "/name")));
+async fn autoscaler(visit: &Visit, autoscaler: &ClusterAutoscaler, hours: i64) -> Result<Markup> {
+    let ClusterAutoscaler { metadata, spec, status, .. } = autoscaler;
+    let mut clusters = Vec::from_iter(&status.clusters);
+    clusters.retain(|it| matches(visit.param("cluster"), &it.name));
+    clusters.sort_by_cached_key(|it| natural(&it.name));
     let page = Paged::of(&visit.params, "clusters", &clusters, 9);
-    let names: Vec<&str> = page.items.iter().map(|it| text(it, "/name")).collect();
+    let names: Vec<&str> = page.items.iter().map(|it| it.name.as_str()).collect();
     let path = format!(
         "/kogge/v1/clusterautoscalers/{}/history?cluster={}",
-        encode(object::name(it)),
+        encode(&metadata.name),
         names.join(",")
     );
     let history: History = if names.is_empty() {
@@ -120,13 +117,12 @@ async fn autoscaler(visit: &Visit, it: &Value, hours: i64) -> Result<Markup> {
     };
     let now = visit.now.as_second();
     let seconds = history.since.clamp(now - hours * 3600, now - MIN_SPAN)..now;
-    let ready = condition(it, condition::READY).unwrap_or(&Value::Null);
+    let ready = find_condition(&status.conditions, condition::READY);
+    let tone = if ready.is_some_and(Condition::is_true) { Tone::Good } else { Tone::Warn };
+    let key = kind::AUTOSCALER.key("", &metadata.name);
     let aside = html! {
-        (parts::status(
-            if ready["status"] == "True" { Tone::Good } else { Tone::Warn },
-            text(ready, "/message"),
-        ))
-        a href=(link::tab(&ObjectKey::of(it), "yaml")) { (bounds(it)) }
+        (parts::status(tone, ready.map_or("", |it| &it.message)))
+        a href=(link::tab(&key, "yaml")) { (bounds(spec)) }
         (page)
     };
     let body = html! {
@@ -135,19 +131,25 @@ async fn autoscaler(visit: &Visit, it: &Value, hours: i64) -> Result<Markup> {
         }
         @if names.is_empty() { (parts::empty("It scales none of these clusters.", "")) }
     };
-    Ok(parts::card(object::name(it), aside, body))
+    Ok(parts::card(&metadata.name, aside, body))
 }
 
-fn bounds(autoscaler: &Value) -> String {
-    let least = number(autoscaler, "/spec/minAvailable").unwrap_or(0);
-    match number(autoscaler, "/spec/maxAvailable") {
+fn bounds(spec: &ClusterAutoscalerSpec) -> String {
+    let least = spec.min_available;
+    match spec.max_available {
         Some(most) => format!("{least} to {most} nodes each"),
         None => format!("{least} or more nodes each"),
     }
 }
 
-fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
-    let name = text(counts, "/name");
+fn cluster(counts: &ClusterNodeCounts, history: &History, seconds: &Range<i64>) -> Markup {
+    let name = &counts.name;
+    let numbers = [
+        ("current", counts.current_node_count),
+        ("up", counts.desired_scale_up_count),
+        ("down", counts.desired_scale_down_count),
+        ("new", counts.new_node_count),
+    ];
     let samples = history.clusters.get(name).map_or(&[][..], Vec::as_slice);
     let samples =
         &samples[samples.partition_point(|it| it.second <= seconds.start).saturating_sub(1)..];
@@ -157,10 +159,10 @@ fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
             div.counts {
                 h3 { (name) }
                 dl {
-                    @for (label, pointer) in COUNTS {
+                    @for (label, number) in numbers {
                         div.(label) {
                             dt { (label) }
-                            dd { (number(counts, pointer).unwrap_or(0)) }
+                            dd { (number) }
                         }
                     }
                 }
@@ -176,7 +178,7 @@ fn cluster(counts: &Value, history: &History, seconds: &Range<i64>) -> Markup {
                 span { "peak " (most) }
                 span { "now" }
             }
-            small { (text(counts, "/message")) }
+            small { (counts.message) }
         }
     }
 }

@@ -2,18 +2,23 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_api::condition;
+use kogge_api::{
+    Condition, condition, find_condition, kind,
+    policy::Placement,
+    work::{BindingSpec, ResourceBinding},
+};
 use kogge_model::{
     ObjectKey,
-    object::{self, condition, items, text},
+    object::{group, text},
+    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME},
 };
 use kogge_why::{OnCluster, State};
+use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{Status, Tone};
+use super::{Status, Tone, status::read_or_default};
 use crate::{
     data::{Query, Row, Visit},
-    kinds::{self, POLICY_GROUP},
     problem::Result,
     text::natural,
 };
@@ -29,6 +34,7 @@ pub struct Binding {
     pub division: &'static str,
     /// In the natural order of the clusters' names.
     pub shares: Vec<Share>,
+    unreadable: Option<Status>,
 }
 
 /// A template on one cluster.
@@ -80,9 +86,11 @@ impl Share {
 impl Binding {
     /// Returns the binding of a template. Fails if the user may not list bindings.
     pub async fn find(visit: &Visit, template: &ObjectKey) -> Result<Option<Arc<Self>>> {
-        let query = Query::all(kinds::bindings(!template.namespace.is_empty()));
+        let kind =
+            if template.namespace.is_empty() { kind::CLUSTER_BINDING } else { kind::BINDING };
+        let query = Query::all(kind.resource());
         // The overview pages have already listed the bindings of the whole fleet.
-        let sees_all = visit.rights("").await?.allow("list", &kinds::bindings(true), "");
+        let sees_all = visit.rights("").await?.allow("list", &kind::BINDING.resource(), "");
         let query = if sees_all { query } else { query.namespace(&template.namespace) };
         Ok(visit.list::<Self>(query).await?.into_iter().find(|it| it.template == *template))
     }
@@ -101,7 +109,7 @@ impl Binding {
 
     pub fn status(&self) -> Status {
         match self.shares.iter().max_by_key(|it| (it.tone(), it.report.state)) {
-            None => State::Nowhere.into(),
+            None => self.unreadable.clone().unwrap_or_else(|| State::Nowhere.into()),
             Some(it) if !self.is_scheduled && !it.tone().is_problem() => {
                 Status::new(Tone::Warn, "not scheduled")
             }
@@ -111,55 +119,53 @@ impl Binding {
 }
 
 impl Row for Binding {
-    fn of(binding: &Value) -> Self {
-        let template = reference(&binding["spec"]["resource"]);
+    fn of(object: &Value) -> Self {
+        let (binding, unreadable) = read_or_default::<ResourceBinding>(object);
+        let scheduled = find_condition(&binding.status.conditions, condition::SCHEDULED);
         Self {
-            key: ObjectKey::of(binding),
-            policy: policy(binding),
-            is_scheduled: condition(binding, condition::SCHEDULED)
-                .is_none_or(|it| it["status"] == "True"),
-            division: division(&binding["spec"]),
-            shares: shares(&template.kind, binding),
-            template,
+            key: ObjectKey::of(object),
+            // Not from the type, so that the template of an unreadable binding shows its status.
+            template: reference(&object["spec"]["resource"]),
+            policy: policy_of(&binding),
+            is_scheduled: scheduled.is_none_or(Condition::is_true),
+            division: division(&binding.spec),
+            shares: shares(&binding),
+            unreadable,
         }
     }
 }
 
-fn shares(kind: &str, binding: &Value) -> Vec<Share> {
-    let suspension = &binding["spec"]["suspension"];
-    let suspended = items(suspension, "/dispatchingOnClusters/clusterNames");
+fn shares(ResourceBinding { spec, status, .. }: &ResourceBinding) -> Vec<Share> {
     let new = |report: OnCluster, is_unknown| {
-        let is_suspended =
-            suspension["dispatching"] == true || suspended.iter().any(|it| *it == report.name);
+        let is_suspended = spec.suspension.as_ref().is_some_and(|it| it.holds(&report.name));
         Share { desired: report.replicas, report, is_unknown, is_suspended }
     };
     let mut shares = BTreeMap::new();
-    for it in items(binding, "/status/aggregatedStatus") {
-        let share = new(OnCluster::of(kind, it), it["state"] == "Unknown");
-        shares.insert(natural(text(it, "/clusterName")), share);
+    for item in &status.aggregated_status {
+        let share = new(OnCluster::of(&spec.resource.kind, item), item.state == "Unknown");
+        shares.insert(natural(&item.cluster_name), share);
     }
     // The replicas of a Job or a Pod only reserve room.
-    let has_replicas = !matches!(kind, "Job" | "CronJob" | "Pod");
-    for it in items(binding, "/spec/clusters") {
-        let name = text(it, "/name");
-        let unreported = || new(OnCluster::unreported(name), false);
-        let share = shares.entry(natural(name)).or_insert_with(unreported);
+    let has_replicas = !matches!(spec.resource.kind.as_str(), "Job" | "CronJob" | "Pod");
+    for target in &spec.clusters {
+        let unreported = || new(OnCluster::unreported(&target.name), false);
+        let share = shares.entry(natural(&target.name)).or_insert_with(unreported);
         // A healthy copy has the replicas that it should have, also if an autoscaler has set them.
         if has_replicas && (share.desired.is_none() || share.report.state != State::Healthy) {
-            share.desired = it["replicas"].as_i64().or(share.desired);
+            share.desired = target.replicas.map(i64::from).or(share.desired);
         }
     }
     shares.into_values().collect()
 }
 
-fn division(spec: &Value) -> &'static str {
-    let rule = &spec["placement"]["replicaScheduling"];
-    if !spec["clusters"][0]["replicas"].is_number() {
-        ""
-    } else if rule.is_null() || rule["replicaSchedulingType"] == "Duplicated" {
-        "each runs all replicas"
-    } else {
-        "they share the replicas"
+fn division(spec: &BindingSpec) -> &'static str {
+    if spec.clusters.first().is_none_or(|it| it.replicas.is_none()) {
+        return "";
+    }
+    match spec.placement.as_ref().map(Placement::deserialize) {
+        Some(Err(_)) => "its rule for replicas is unreadable",
+        Some(Ok(placement)) if placement.is_divided() => "they share the replicas",
+        _ => "each runs all replicas",
     }
 }
 
@@ -170,19 +176,17 @@ pub fn omission(line: &str) -> Option<(&str, &str)> {
 }
 
 /// Reads an ObjectReference.
-pub fn reference(it: &Value) -> ObjectKey {
-    let group = text(it, "/apiVersion").split_once('/').map_or("", |it| it.0);
-    ObjectKey::new(group, text(it, "/kind"), text(it, "/namespace"), text(it, "/name"))
+pub fn reference(reference: &Value) -> ObjectKey {
+    let [kind, namespace, name] = ["kind", "namespace", "name"].map(|it| text(reference, it));
+    ObjectKey::new(group(reference), kind, namespace, name)
 }
 
-fn policy(binding: &Value) -> Option<ObjectKey> {
-    let recorded = |kind: &str, namespace| {
-        let name =
-            object::annotation(binding, &format!("{}.karmada.io/name", kind.to_lowercase()))?;
-        Some(ObjectKey::new(POLICY_GROUP, kind, namespace, name))
-    };
-    recorded("PropagationPolicy", object::namespace(binding))
-        .or_else(|| recorded("ClusterPropagationPolicy", ""))
+/// Returns the policy that has placed the template of a binding.
+pub fn policy_of(ResourceBinding { metadata, .. }: &ResourceBinding) -> Option<ObjectKey> {
+    match metadata.annotations.get(POLICY_NAME) {
+        Some(name) => Some(kind::POLICY.key(&metadata.namespace, name)),
+        None => Some(kind::CLUSTER_POLICY.key("", metadata.annotations.get(CLUSTER_POLICY_NAME)?)),
+    }
 }
 
 #[cfg(test)]
@@ -212,5 +216,12 @@ mod tests {
         check(report("Unknown", 5), Tone::Warn, "?/3");
         check(report("Current", 5), Tone::Good, "5/5");
         check(json!({"applied": false, "health": "Unhealthy"}), Tone::Bad, "0/3");
+    }
+
+    #[test]
+    fn unreadable_binding_gives_its_template_a_status() {
+        let binding = Binding::of(&json!({"spec": {"resource": {"name": "web"}, "clusters": 1}}));
+        assert_eq!(binding.template.name, "web");
+        assert!(binding.status().text.starts_with("unreadable: invalid type"));
     }
 }

@@ -1,17 +1,15 @@
 //! A cluster of the fleet.
 
-use kogge_api::{condition, reason};
-use kogge_model::{
-    Quantity,
-    object::{self, condition, number, text},
-};
-use kogge_why::fleet_cluster::is_problem;
+use std::collections::BTreeMap;
+
+use kogge_api::{Condition, condition, find_condition, fleet, kind};
+use kogge_model::{Quantity, object};
+use kogge_why::fleet_cluster::{is_problem, relay};
 use serde_json::Value;
 
-use super::{Hold, Status, Tone};
+use super::{Hold, Status, Tone, status::read_or_default};
 use crate::{
     data::{Query, Row, Rows, Visit},
-    kinds,
     problem::Result,
     text::natural,
 };
@@ -30,7 +28,7 @@ pub struct Cluster {
     pub memory_bytes: Usage,
     pub pods: Usage,
     /// The condition `Connected`, while a relay carries the connection.
-    pub relay: Option<Value>,
+    pub relay: Option<Condition>,
     pub holds: Vec<Hold>,
 }
 
@@ -62,7 +60,7 @@ impl std::iter::Sum for Usage {
 
 impl Cluster {
     pub async fn all(visit: &Visit) -> Result<Rows<Self>> {
-        let mut all: Rows<Self> = visit.list(Query::all(kinds::clusters())).await?;
+        let mut all: Rows<Self> = visit.list(Query::all(kind::CLUSTER.resource())).await?;
         all.sort_by(|a, b| natural(&a.name).cmp(&natural(&b.name)));
         Ok(all)
     }
@@ -76,39 +74,55 @@ impl Cluster {
 
 impl Row for Cluster {
     fn of(cluster: &Value) -> Self {
+        let (fleet::Cluster { spec, status, .. }, unreadable) = read_or_default(cluster);
+        let (conditions, resources) =
+            (&status.conditions, status.resource_summary.unwrap_or_default());
         let usage = |name: &str, unit: fn(Quantity) -> i64| {
-            let pointer = |part| format!("/status/resourceSummary/{part}/{name}");
-            let amount = |part| text(cluster, &pointer(part)).parse().map_or(0, unit);
-            Usage { used: amount("allocated"), total: amount("allocatable") }
+            let amount = |all: &BTreeMap<String, String>| {
+                all.get(name).and_then(|it| it.parse().ok()).map_or(0, unit)
+            };
+            Usage { used: amount(&resources.allocated), total: amount(&resources.allocatable) }
         };
-        let nodes = |field| number(cluster, &format!("/status/nodeSummary/{field}")).unwrap_or(0);
+        let nodes = status.node_summary.unwrap_or_default();
         Self {
             name: object::name(cluster).to_owned(),
-            region: text(cluster, "/spec/region").to_owned(),
-            provider: text(cluster, "/spec/provider").to_owned(),
-            version: text(cluster, "/status/kubernetesVersion").to_owned(),
-            is_ready: condition(cluster, condition::READY).is_some_and(|it| it["status"] == "True"),
-            status: status(cluster),
-            nodes: Usage { used: nodes("readyNum"), total: nodes("totalNum") },
+            region: spec.region,
+            provider: spec.provider,
+            version: status.kubernetes_version,
+            is_ready: find_condition(conditions, condition::READY).is_some_and(Condition::is_true),
+            status: unreadable.unwrap_or_else(|| health(conditions)),
+            nodes: Usage { used: nodes.ready_num.into(), total: nodes.total_num.into() },
             milli_cpu: usage("cpu", Quantity::milli),
             memory_bytes: usage("memory", Quantity::units),
             pods: usage("pods", Quantity::units),
-            relay: condition(cluster, condition::CONNECTED)
-                .filter(|it| it["reason"] == reason::THROUGH_MEMBER)
-                .cloned(),
+            relay: relay(conditions).cloned(),
             holds: Hold::all_of(cluster),
         }
     }
 }
 
-fn status(cluster: &Value) -> Status {
-    let status = |kind| condition(cluster, kind).map(|it| text(it, "/status"));
-    let problem = object::items(cluster, "/status/conditions").iter().find(|it| is_problem(it));
-    match (status(condition::DEAD), status(condition::READY), problem) {
-        (Some("True"), ..) => Status::new(Tone::Bad, "dead"),
+fn health(conditions: &[Condition]) -> Status {
+    let is_true = |kind| find_condition(conditions, kind).map(Condition::is_true);
+    let problem = conditions.iter().find(|it| is_problem(it));
+    match (is_true(condition::DEAD), is_true(condition::READY), problem) {
+        (Some(true), ..) => Status::new(Tone::Bad, "dead"),
         (_, None, _) => Status::new(Tone::Idle, "joining"),
-        (_, Some("True"), None) => Status::new(Tone::Good, "ready"),
-        (_, Some("True"), Some(it)) => Status::new(Tone::Warn, text(it, "/reason")),
+        (_, Some(true), None) => Status::new(Tone::Good, "ready"),
+        (_, Some(true), Some(it)) => Status::new(Tone::Warn, &it.reason),
         _ => Status::new(Tone::Bad, "not ready"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreadable_cluster_keeps_its_row_and_is_not_ready() {
+        let odd = serde_json::json!({"metadata": {"name": "eu"},
+            "status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+        let row = Cluster::of(&odd);
+        assert_eq!((row.name.as_str(), row.is_ready), ("eu", false));
+        assert_eq!(row.status, Status::new(Tone::Bad, "unreadable: missing field `spec`"));
     }
 }

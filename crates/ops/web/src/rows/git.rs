@@ -1,17 +1,17 @@
 //! A source or a Kustomization, and the commits that a Kustomization has applied.
 
-use kogge_api::{condition, reason};
-use kogge_model::{
-    ObjectKey,
-    object::{self, condition, items, text},
+use kogge_api::{
+    Condition, ConditionStatus, condition, find_condition,
+    flux::{Artifact, GitRepository, Kustomization, OciRepository, Snapshot},
+    kind, reason,
 };
+use kogge_model::ObjectKey;
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
-use super::{Hold, Status, Tone};
+use super::{Hold, Status, Tone, status::read_or_default};
 use crate::{
     data::Row,
-    kinds,
     text::{shorten, without_credentials},
 };
 
@@ -23,6 +23,7 @@ pub struct GitObject {
     pub source: Option<ObjectKey>,
     /// The revision that was fetched or applied last.
     pub revision: String,
+    pub is_suspended: bool,
     pub status: Status,
     pub message: String,
     pub holds: Vec<Hold>,
@@ -61,9 +62,9 @@ impl Commit {
         self.held.lines().filter_map(inventory_key)
     }
 
-    fn of(entry: &Value) -> Self {
-        let field = |name: &str| entry["metadata"][name].as_str().unwrap_or_default().to_owned();
-        let status = match text(entry, "/lastReconciledStatus") {
+    fn of(entry: &Snapshot) -> Self {
+        let field = |name: &str| entry.metadata.get(name).cloned().unwrap_or_default();
+        let status = match entry.last_reconciled_status.as_str() {
             reason::RECONCILIATION_SUCCEEDED => Status::new(Tone::Good, "applied"),
             condition::PRUNE_HELD => Status::new(Tone::Warn, "held"),
             "Progressing" => Status::new(Tone::Busy, "syncing"),
@@ -73,7 +74,7 @@ impl Commit {
             revision: field("revision"),
             subject: field("subject"),
             author: field("author"),
-            time: text(entry, "/firstReconciled").to_owned(),
+            time: entry.first_reconciled.to_string(),
             status,
             changes: field("changes"),
             held: field("held"),
@@ -95,43 +96,77 @@ impl GitObject {
 
     /// Returns the objects that a Kustomization has applied.
     pub fn inventory(kustomization: &Value) -> Vec<ObjectKey> {
-        let entries = items(kustomization, "/status/inventory/entries");
-        entries.iter().filter_map(|it| inventory_key(text(it, "/id"))).collect()
+        let (Kustomization { status, .. }, _) = read_or_default(kustomization);
+        let entries = status.inventory.unwrap_or_default().entries;
+        entries.iter().filter_map(|it| inventory_key(&it.id)).collect()
+    }
+
+    /// Returns a row without location, source, revision and commits.
+    fn new(
+        object: &Value,
+        is_suspended: bool,
+        conditions: &[Condition],
+        unreadable: Option<Status>,
+    ) -> Self {
+        let (ready, holds) = (find_condition(conditions, condition::READY), Hold::all_of(object));
+        let status = match ready.map(|it| (it.status, it.reason.as_str())) {
+            _ if is_suspended => Status::new(Tone::Idle, "suspended"),
+            _ if !holds.is_empty() => Status::new(Tone::Warn, "held"),
+            Some((ConditionStatus::True, _)) => Status::new(Tone::Good, "synced"),
+            Some((ConditionStatus::False, reason::DEPENDENCY_NOT_READY)) => {
+                Status::new(Tone::Busy, "waiting")
+            }
+            Some((ConditionStatus::False, reason)) => Status::new(Tone::Bad, reason),
+            _ => Status::new(Tone::Busy, "syncing"),
+        };
+        let message = unreadable.as_ref().map(|it| &it.text).or(ready.map(|it| &it.message));
+        Self {
+            key: ObjectKey::of(object),
+            location: String::new(),
+            source: None,
+            revision: String::new(),
+            is_suspended,
+            message: shorten(message.map_or("", String::as_str), 1000),
+            status: unreadable.unwrap_or(status),
+            holds,
+            commits: Vec::new(),
+        }
+    }
+
+    fn fetched(self, url: &str, artifact: Option<Artifact>) -> Self {
+        let revision = artifact.unwrap_or_default().revision;
+        Self { location: without_credentials(url), revision, ..self }
+    }
+
+    fn of_kustomization(object: &Value) -> Self {
+        let (Kustomization { metadata, spec, status, .. }, unreadable) = read_or_default(object);
+        let source = &spec.source_ref;
+        let kind = [kind::GIT_REPOSITORY, kind::OCI_REPOSITORY]
+            .into_iter()
+            .find(|it| it.name == source.kind);
+        let namespace = source.namespace.as_ref().unwrap_or(&metadata.namespace);
+        Self {
+            location: without_credentials(if spec.path.is_empty() { "./" } else { &spec.path }),
+            source: kind.map(|it| it.key(namespace, &source.name)),
+            commits: status.history.iter().map(Commit::of).collect(),
+            revision: status.last_applied_revision,
+            ..Self::new(object, spec.suspend, &status.conditions, unreadable)
+        }
     }
 }
 
 impl Row for GitObject {
-    fn of(it: &Value) -> Self {
-        let first = |pointers: [&str; 2]| pointers.iter().find_map(|at| it.pointer(at)?.as_str());
-        let (ready, holds) =
-            (condition(it, condition::READY).unwrap_or(&Value::Null), Hold::all_of(it));
-        let status = match (text(ready, "/status"), text(ready, "/reason")) {
-            _ if it["spec"]["suspend"] == true => Status::new(Tone::Idle, "suspended"),
-            _ if !holds.is_empty() => Status::new(Tone::Warn, "held"),
-            ("True", _) => Status::new(Tone::Good, "synced"),
-            ("False", reason::DEPENDENCY_NOT_READY) => Status::new(Tone::Busy, "waiting"),
-            ("False", reason) => Status::new(Tone::Bad, reason),
-            _ => Status::new(Tone::Busy, "syncing"),
-        };
-        let source = it.pointer("/spec/sourceRef").and_then(|source| {
-            let resource = match text(source, "/kind") {
-                "GitRepository" => kinds::repositories(),
-                "OCIRepository" => kinds::oci_repositories(),
-                _ => return None,
-            };
-            let namespace = source["namespace"].as_str().unwrap_or(object::namespace(it));
-            Some(kinds::key(&resource, namespace, text(source, "/name")))
-        });
-        let revision = first(["/status/lastAppliedRevision", "/status/artifact/revision"]);
-        Self {
-            key: ObjectKey::of(it),
-            location: without_credentials(first(["/spec/url", "/spec/path"]).unwrap_or("./")),
-            source,
-            revision: revision.unwrap_or_default().to_owned(),
-            status,
-            message: shorten(text(ready, "/message"), 1000),
-            holds,
-            commits: items(it, "/status/history").iter().map(Commit::of).collect(),
+    fn of(object: &Value) -> Self {
+        if object["kind"] == kind::GIT_REPOSITORY.name {
+            let (GitRepository { spec, status, .. }, unreadable) = read_or_default(object);
+            Self::new(object, spec.suspend, &status.conditions, unreadable)
+                .fetched(&spec.url, status.artifact)
+        } else if object["kind"] == kind::OCI_REPOSITORY.name {
+            let (OciRepository { spec, status, .. }, unreadable) = read_or_default(object);
+            Self::new(object, spec.suspend, &status.conditions, unreadable)
+                .fetched(&spec.url, status.artifact)
+        } else {
+            Self::of_kustomization(object)
         }
     }
 }
@@ -162,7 +197,7 @@ mod tests {
             "spec": {"sourceRef": {"kind": "OCIRepository", "name": "web"}},
             "status": {"lastAppliedRevision": "1.0.0@sha256:0123456789abcdef"},
         }));
-        assert_eq!(it.source, Some(kinds::key(&kinds::oci_repositories(), "team", "web")));
+        assert_eq!(it.source, Some(kind::OCI_REPOSITORY.key("team", "web")));
         assert_eq!(it.revisions(), "1.0.0@0123456");
     }
 }

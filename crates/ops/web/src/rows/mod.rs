@@ -13,7 +13,7 @@ pub mod workload;
 pub use kogge_plan::Hold;
 
 pub use self::{
-    binding::{Binding, Share, omission, reference},
+    binding::{Binding, Share, omission, policy_of, reference},
     cluster::{Cluster, Usage},
     event::Event,
     git::{Commit, GitObject, short_revision},

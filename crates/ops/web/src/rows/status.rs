@@ -1,6 +1,10 @@
 //! The health of anything, in a colour and a few words.
 
 use kogge_why::State;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::text::shorten;
 
 /// A colour and a shape. The variants are ordered from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,6 +54,18 @@ pub struct Status {
 impl Status {
     pub fn new(tone: Tone, text: impl Into<String>) -> Self {
         Self { tone, text: text.into() }
+    }
+}
+
+/// Reads an object through its type. An unreadable object gives the type's default, and a status
+/// that its row must show.
+pub fn read_or_default<T: DeserializeOwned + Default>(object: &Value) -> (T, Option<Status>) {
+    match kogge_api::read(object) {
+        Ok(typed) => (typed, None),
+        Err(error) => {
+            let text = format!("unreadable: {}", shorten(&error.cause, 120));
+            (T::default(), Some(Status::new(Tone::Bad, text)))
+        }
     }
 }
 

@@ -7,9 +7,11 @@ use std::{
 
 use futures::future::try_join_all;
 use jiff::Timestamp;
+use kogge_api::kind;
 use kogge_model::{
     ObjectKey,
-    object::{items, pod_template, text},
+    object::{items, label, pod_template, text},
+    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use kogge_sync::{
     fault,
@@ -68,9 +70,9 @@ impl Workload {
         let query = |it| Query::all(it).namespace(namespace);
         let templates =
             kinds::workloads().map(|it| visit.visible::<Template>(query(it).labels(kinds::ON_HUB)));
-        let bindings = visit.visible::<Binding>(query(kinds::bindings(true)));
+        let bindings = visit.visible::<Binding>(query(kind::BINDING.resource()));
         let (templates, bindings) = tokio::try_join!(try_join_all(templates), bindings)?;
-        let readable = BTreeSet::from_iter(visit.namespaces(&kinds::bindings(true)).await?);
+        let readable = BTreeSet::from_iter(visit.namespaces(&kind::BINDING.resource()).await?);
         let bindings: BTreeMap<_, _> = bindings.iter().map(|it| (&it.template, it)).collect();
         let workload = |template: Arc<Template>| {
             let binding = bindings.get(&template.key).map(|it| Arc::clone(it));
@@ -122,10 +124,8 @@ pub fn pod_selector(workload: &Value) -> String {
 
 /// Returns the Kustomization that has applied an object.
 pub fn source(object: &Value) -> Option<ObjectKey> {
-    let label =
-        |it| kogge_model::object::label(object, &format!("kustomize.toolkit.fluxcd.io/{it}"));
-    let name = label("name").filter(|it| !it.is_empty())?;
-    Some(kinds::key(&kinds::kustomizations(), label("namespace")?, name))
+    let name = label(object, KUSTOMIZATION_NAME).filter(|it| !it.is_empty())?;
+    Some(kind::KUSTOMIZATION.key(label(object, KUSTOMIZATION_NAMESPACE)?, name))
 }
 
 #[cfg(test)]

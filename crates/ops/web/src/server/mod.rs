@@ -18,6 +18,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode, request::Parts};
 use jiff::Timestamp;
+use kogge_api::kind;
 use kogge_client::Client;
 
 pub use self::{
@@ -32,7 +33,6 @@ use self::{
 };
 use crate::{
     data::Viewer,
-    kinds,
     link::{self, Params},
     problem::{Problem, Result},
     ui::layout,
@@ -58,7 +58,7 @@ impl Console {
     ) -> std::result::Result<(Self, String), String> {
         let viewer = Arc::new(Viewer::connect(client).await.map_err(|it| it.message)?);
         if let Err(error) =
-            viewer.client.resource_of_kind(&kinds::clusters().group, "Cluster").await
+            viewer.client.resource_of_kind(kind::CLUSTER.group, kind::CLUSTER.name).await
         {
             return Err(format!("it is not a hub: {}", error.fault));
         }

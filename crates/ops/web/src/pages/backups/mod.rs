@@ -5,6 +5,7 @@
 mod history;
 mod setup;
 
+use kogge_api::kind;
 use kogge_backup::{
     Backup, Kind, Location, Object, Protection, ProtectionState, Restore, Schedule, Source,
     names::GROUP, protection,
@@ -16,7 +17,6 @@ use serde_json::Value;
 
 use crate::{
     data::{Query, Row, Visit},
-    kinds,
     problem::{Optional as _, Result},
     rows::{Cluster, Tone},
     text::{contains_all, natural},
@@ -43,7 +43,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         list::<Schedule>(visit, "Schedule"),
         list::<Location>(visit, "BackupStorageLocation"),
         list::<Restore>(visit, "Restore"),
-        visit.visible::<Cluster>(Query::all(kinds::clusters())),
+        visit.visible::<Cluster>(Query::all(kind::CLUSTER.resource())),
     );
     let (backups, schedules) = (backups?, schedules.optional()?);
     let (locations, restores) = (locations.optional()?, restores.optional()?);

@@ -5,6 +5,7 @@ mod table;
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
+use kogge_api::kind;
 use kogge_model::text::count;
 use maud::{Markup, html};
 
@@ -42,7 +43,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let (workloads, holds, events) = (workloads?, holds?, events?);
     let (cells, held) = (cells(&clusters, &workloads), holds::card(visit, &holds).await?);
     let (activity, failures) = (activity(visit, &events).await, git_failures(visit).await?);
-    let sees_git = visit.rights("").await?.allow("list", &kinds::kustomizations(), "");
+    let sees_git = visit.rights("").await?.allow("list", &kind::KUSTOMIZATION.resource(), "");
     let body = html! {
         (strip(&clusters, &workloads, &holds, sees_git))
         (failures)
@@ -138,9 +139,9 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
 }
 
 async fn git_failures(visit: &Visit) -> Result<Markup> {
-    let mut all = visit.visible::<GitObject>(Query::all(kinds::repositories())).await?;
-    all.extend(visit.visible(Query::all(kinds::oci_repositories())).await?);
-    all.extend(visit.visible(Query::all(kinds::kustomizations())).await?);
+    let mut all = visit.visible::<GitObject>(Query::all(kind::GIT_REPOSITORY.resource())).await?;
+    all.extend(visit.visible(Query::all(kind::OCI_REPOSITORY.resource())).await?);
+    all.extend(visit.visible(Query::all(kind::KUSTOMIZATION.resource())).await?);
     all.retain(|it| it.status.tone == Tone::Bad);
     let failure = |it: &GitObject| {
         html! {

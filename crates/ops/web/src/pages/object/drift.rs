@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use futures::future::{join_all, try_join};
-use kogge_model::{ObjectKey, command, object::items};
+use kogge_api::{kind, work::Work};
+use kogge_model::{ObjectKey, command};
 use kogge_sync::strip::strip;
 use maud::{Markup, html};
+use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -20,6 +22,11 @@ use crate::{
 
 /// A silent cluster delays the others by this time at most.
 const WAIT: Duration = Duration::from_secs(3);
+
+#[derive(Deserialize)]
+struct Works {
+    items: Vec<Work>,
+}
 
 pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)> {
     let mut shares = it.shares(visit);
@@ -86,16 +93,14 @@ async fn compare(visit: &Visit, it: &Subject, share: &Share) -> Result<Option<Ma
 
 /// Returns the object that the hub sends to a cluster, if the user may read works.
 async fn work(visit: &Visit, key: &ObjectKey, cluster: &str) -> Result<Option<Value>> {
-    if !visit.rights("").await?.allow("list", &kinds::works(), "") {
+    if !visit.rights("").await?.allow("list", &kind::WORK.resource(), "") {
         return Ok(None);
     }
-    let path = api::path(&kinds::works(), &format!("karmada-es-{cluster}"), "");
-    let works: Value = api::get(visit.client(), &path).await?;
+    let path = api::path(&kind::WORK.resource(), &format!("karmada-es-{cluster}"), "");
+    let works: Works = api::get(visit.client(), &path).await?;
     // A suspended work has the version that the cluster keeps, and not the newest one.
-    let works =
-        items(&works, "/items").iter().filter(|it| it["spec"]["suspendDispatching"] != true);
-    let mut manifests = works.flat_map(|it| items(it, "/spec/workload/manifests"));
-    Ok(manifests.find(|it| ObjectKey::of(it) == *key).cloned())
+    let works = works.items.into_iter().filter(|it| it.spec.suspend_dispatching != Some(true));
+    Ok(works.flat_map(|it| it.spec.workload.manifests).find(|it| ObjectKey::of(it) == *key))
 }
 
 /// Null if the cluster lacks the object.

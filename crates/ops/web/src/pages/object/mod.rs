@@ -11,6 +11,7 @@ mod subject;
 mod tree;
 mod why;
 
+use kogge_api::kind;
 use kogge_model::ObjectKey;
 use maud::{Markup, html};
 use serde_json::Value;
@@ -18,7 +19,7 @@ use serde_json::Value;
 use self::subject::Subject;
 use crate::{
     data::Visit,
-    kinds, link,
+    link,
     problem::{Optional as _, Problem, Result},
     ui::{Page, Paged, form, parts, tables, yaml},
 };
@@ -90,7 +91,7 @@ async fn overview(
     it: &Subject,
     explanation: Option<&kogge_why::Explanation>,
 ) -> Result<Markup> {
-    let links_clusters = visit.rights("").await?.allow("get", &kinds::clusters(), "");
+    let links_clusters = visit.rights("").await?.allow("get", &kind::CLUSTER.resource(), "");
     let pods = if it.is_workload() { it.pods(visit).await.optional()? } else { None };
     let picture = match explanation {
         Some(explanation) => why::picture(visit, it, explanation, links_clusters).await,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kogge_api::kind;
 use kogge_model::{
     ObjectKey, Resource, command, object, shell::Command, well_known::CLUSTER_LABEL,
 };
@@ -61,18 +62,15 @@ impl Subject {
     }
 
     pub fn is_git(&self) -> bool {
-        self.cluster.is_empty()
-            && [kinds::kustomizations(), kinds::repositories(), kinds::oci_repositories()]
-                .iter()
-                .any(|it| self.is(it))
+        self.cluster.is_empty() && kinds::is_git(&self.key)
     }
 
     pub fn section(&self) -> Option<Section> {
         let sections = [
             (Section::WORKLOADS, kinds::is_workload(&self.key)),
             (Section::GIT, self.is_git()),
-            (Section::NODES, self.is(&Resource::nodes()) || self.is(&kinds::autoscalers())),
-            (Section::FLEET, self.is(&kinds::clusters())),
+            (Section::NODES, self.is(&Resource::nodes()) || kind::AUTOSCALER.matches(&self.key)),
+            (Section::FLEET, kind::CLUSTER.matches(&self.key)),
         ];
         sections.into_iter().find(|it| it.1).map(|it| it.0)
     }
@@ -82,7 +80,8 @@ impl Subject {
         let (pods, on_fleet) = (Resource::pods(), visit.param("on").is_empty());
         let has_pods = on_fleet && rights.allow("list", &pods, "");
         let has_logs = if self.is_workload() { has_pods } else { on_fleet && self.is(&pods) };
-        let sees_live = self.is_workload() || rights.allow("get", &kinds::clusters(), "/proxy");
+        let sees_live =
+            self.is_workload() || rights.allow("get", &kind::CLUSTER.resource(), "/proxy");
         let tabs = [
             ("Overview", true),
             ("Pods", has_pods && (self.is_workload() || self.is(&Resource::nodes()))),

@@ -2,6 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::{
+    Condition,
+    fleet::{self, ClusterStatus},
+    kind,
+};
 use kogge_model::{
     ObjectKey, command,
     text::{count, list},
@@ -37,11 +42,15 @@ pub(super) async fn explain(visit: &Visit, it: &Subject) -> Result<Option<Explan
     let (binding, source, clusters, events) = tokio::try_join!(
         or_null(visit, it.binding.as_ref().map(|it| it.key.clone())),
         or_null(visit, workload::source(&it.object)),
-        visit.visible::<Cluster>(Query::all(kinds::clusters())),
+        visit.visible::<Cluster>(Query::all(kind::CLUSTER.resource())),
         Event::newest(visit, |all| all.namespace(&it.key.namespace).labels(kinds::ON_HUB)),
     )?;
     let runs_on = |name: &str| it.binding.as_ref().is_some_and(|it| it.on(name).is_some());
     let relays = clusters.iter().filter_map(|it| it.relay.as_ref().filter(|_| runs_on(&it.name)));
+    let relayed = |connected: &Condition| {
+        let status = ClusterStatus { conditions: vec![connected.clone()], ..Default::default() };
+        json!(fleet::Cluster { status, ..Default::default() })
+    };
     let events = events.iter().filter(|event| event.subject == it.key).map(
         |it| json!({"lastTimestamp": it.time, "reason": it.reason.text, "message": it.message}),
     );
@@ -52,7 +61,7 @@ pub(super) async fn explain(visit: &Visit, it: &Subject) -> Result<Option<Explan
         source,
         binding,
         needed_by: Vec::new(),
-        clusters: relays.map(|it| json!({"status": {"conditions": [it]}})).collect(),
+        clusters: relays.map(relayed).collect(),
         volume_claims,
         events: events.collect(),
     };

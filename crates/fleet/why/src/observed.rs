@@ -1,0 +1,85 @@
+//! The objects that an explanation depends on, as JSON and through their types.
+
+use kogge_api::{Unreadable, fleet::Cluster, flux::Kustomization, kind, work::ResourceBinding};
+use kogge_model::{ObjectKey, object::items};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+/// The objects on the hub that an explanation depends on, read at one time.
+#[derive(Debug)]
+pub struct Observed {
+    pub key: ObjectKey,
+    /// False for objects that configure the hub.
+    pub may_run: bool,
+    pub object: Value,
+    /// The Kustomization that created the object, or null.
+    pub source: Value,
+    /// Null if no policy selects the object.
+    pub binding: Value,
+    /// The workloads that need the object, with their clusters: `deployment.apps/web on eu, us`.
+    pub needed_by: Vec<String>,
+    /// The Clusters where the object runs. For a Cluster, the object itself.
+    pub clusters: Vec<Value>,
+    /// The volume claims that the object's pods mount.
+    pub volume_claims: Vec<VolumeClaim>,
+    /// The newest event is the first.
+    pub events: Vec<Value>,
+}
+
+#[derive(Debug)]
+pub struct VolumeClaim {
+    pub name: String,
+    /// Null if the volume claim is on no cluster.
+    pub binding: Value,
+}
+
+/// Returns the names of the volume claims that a workload's pods mount.
+pub fn volume_claims(workload: &Value) -> Vec<String> {
+    let pod = if workload["kind"] == "Pod" { workload } else { &workload["spec"]["template"] };
+    let volumes = items(pod, "/spec/volumes").iter();
+    let name = |it: &Value| Some(it.pointer("/persistentVolumeClaim/claimName")?.as_str()?.into());
+    volumes.filter_map(name).collect()
+}
+
+/// The observed objects of kogge's own kinds. An unreadable object counts as absent.
+pub(crate) struct Typed {
+    pub source: Option<Kustomization>,
+    /// Empty if the object has no binding.
+    pub binding: ResourceBinding,
+    pub clusters: Vec<Cluster>,
+    /// The names of the volume claims, with their bindings.
+    pub volume_claims: Vec<(String, ResourceBinding)>,
+    pub unreadable: Vec<Unreadable>,
+    /// Whether the object with the state is unreadable: the binding, or the explained Cluster.
+    pub is_unknown: bool,
+}
+
+impl Typed {
+    pub fn of(observed: &Observed) -> Self {
+        let mut unreadable = Vec::new();
+        let binding = read(&observed.binding, &mut unreadable).unwrap_or_default();
+        let lacks_binding = !unreadable.is_empty();
+        let clusters = observed.clusters.iter().filter_map(|it| read(it, &mut unreadable));
+        let clusters: Vec<Cluster> = clusters.collect();
+        let mounted = observed.volume_claims.iter();
+        Self {
+            volume_claims: mounted
+                .filter_map(|it| Some((it.name.clone(), read(&it.binding, &mut unreadable)?)))
+                .collect(),
+            source: read(&observed.source, &mut unreadable),
+            is_unknown: lacks_binding
+                || kind::CLUSTER.matches(&observed.key) && clusters.is_empty(),
+            binding,
+            clusters,
+            unreadable,
+        }
+    }
+}
+
+/// Returns `None` for null, and for an object that it adds to `unreadable`.
+fn read<T: DeserializeOwned>(object: &Value, unreadable: &mut Vec<Unreadable>) -> Option<T> {
+    if object.is_null() {
+        return None;
+    }
+    kogge_api::read(object).map_err(|error| unreadable.push(error)).ok()
+}

@@ -26,8 +26,10 @@ pub struct Hold {
 impl Hold {
     /// Returns the holds in the conditions of an object of any kind.
     pub fn all_of(object: &Value) -> Vec<Self> {
-        let hold = |it: &Value| {
-            let subject = match (text(it, "/type"), text(it, "/status"), text(it, "/reason")) {
+        let hold = |found: &Value| {
+            let [kind, status, reason, message] =
+                ["type", "status", "reason", "message"].map(|it| text(found, it));
+            let subject = match (kind, status, reason) {
                 (condition::FAILOVER_HELD, "True", _) => "failover",
                 (condition::DELETIONS_HELD, "True", _)
                 | (condition::READY, _, condition::PRUNE_HELD) => "deletions",
@@ -35,7 +37,7 @@ impl Hold {
                 (condition::READY, _, reason::WAITING_FOR_APPROVAL) => "stage",
                 _ => return None,
             };
-            Some(Self { key: ObjectKey::of(object), subject, message: text(it, "/message").into() })
+            Some(Self { key: ObjectKey::of(object), subject, message: message.into() })
         };
         items(object, "/status/conditions").iter().filter_map(hold).collect()
     }

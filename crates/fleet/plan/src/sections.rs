@@ -52,7 +52,10 @@ pub(crate) fn problems(plan: &Plan) -> Vec<Section> {
 pub(crate) fn summary(plan: &Plan) -> String {
     let number = |wanted: &dyn Fn(&Change) -> bool| -> usize {
         let all = plan.clusters.iter();
-        all.map(|it| it.names.len() * it.changes.iter().filter(|it| wanted(it)).count()).sum()
+        all.map(|clusters| {
+            clusters.names.len() * clusters.changes.iter().filter(|it| wanted(it)).count()
+        })
+        .sum()
     };
     let due = |action| number(&|it| it.action == action && !it.suspended);
     let counts = [
@@ -119,35 +122,35 @@ fn by_cluster(plan: &Plan) -> Vec<(Vec<String>, Vec<String>)> {
     shared
 }
 
-fn change(it: &Change) -> Vec<String> {
-    let action = match it.action {
+fn change(change: &Change) -> Vec<String> {
+    let action = match change.action {
         Action::Create => "+ create",
         Action::Change => "~ change",
         Action::Delete => "- delete",
         Action::Release => "= release",
     };
-    let mut head = format!("{action} {}", it.object);
-    if let Some(replicas) = it.replicas.and_then(|it| usize::try_from(it).ok()) {
+    let mut head = format!("{action} {}", change.object);
+    if let Some(replicas) = change.replicas.and_then(|it| usize::try_from(it).ok()) {
         head += &format!(" ({})", count(replicas, "replica"));
     }
-    if it.suspended {
+    if change.suspended {
         head += " (waits: dispatching is suspended)";
     }
-    let fields = it.fields.iter().flat_map(field).map(|it| format!("    {it}"));
+    let fields = change.fields.iter().flat_map(field).map(|it| format!("    {it}"));
     [head].into_iter().chain(fields).collect()
 }
 
-fn field(it: &Field) -> Vec<String> {
-    let path = &it.path;
-    if it.hidden {
+fn field(field: &Field) -> Vec<String> {
+    let path = &field.path;
+    if field.hidden {
         return vec![format!("{path}: (hidden)")];
     }
-    let lines = changed_lines(&it.old, &it.new);
+    let lines = changed_lines(&field.old, &field.new);
     if !lines.is_empty() {
         return [vec![format!("{path}:")], lines].concat();
     }
     let shown = |it: &Value| if it.is_null() { "(none)".to_owned() } else { it.to_string() };
-    let (old, new) = (shown(&it.old), shown(&it.new));
+    let (old, new) = (shown(&field.old), shown(&field.new));
     // Long values start shortly before their first difference.
     let equal = old.chars().zip(new.chars()).take_while(|it| it.0 == it.1).count();
     let start = if VALUE_CHARS < old.len().max(new.len()) { equal.saturating_sub(40) } else { 0 };
@@ -179,19 +182,19 @@ fn excerpt(text: &str, start: usize) -> String {
     format!("{}{shown}{}", dots(0 < start), dots(rest.next().is_some()))
 }
 
-fn moved(it: &Move) -> String {
+fn moved(moved: &Move) -> String {
     let shares = |all: &[Share], sign: char| {
-        let share = |it: &Share| match it.replicas {
-            Some(replicas) => format!("{} ({sign}{replicas})", it.cluster),
-            None => it.cluster.clone(),
+        let share = |share: &Share| match share.replicas {
+            Some(replicas) => format!("{} ({sign}{replicas})", share.cluster),
+            None => share.cluster.clone(),
         };
         list(&all.iter().map(share).collect::<Vec<_>>())
     };
-    format!("{}: from {} to {}", it.object, shares(&it.from, '-'), shares(&it.to, '+'))
+    format!("{}: from {} to {}", moved.object, shares(&moved.from, '-'), shares(&moved.to, '+'))
 }
 
-fn remark(it: &Remark) -> Vec<String> {
-    let mut lines = it.message.lines();
-    let head = format!("{}: {}", it.about, lines.next().unwrap_or_default());
+fn remark(remark: &Remark) -> Vec<String> {
+    let mut lines = remark.message.lines();
+    let head = format!("{}: {}", remark.about, lines.next().unwrap_or_default());
     [head].into_iter().chain(lines.map(|it| format!("    {it}"))).collect()
 }

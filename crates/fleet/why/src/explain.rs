@@ -249,13 +249,13 @@ fn problems(observed: &Observed, typed: &Typed, state: State) -> Vec<String> {
     if !fails.contains(&state) && observed.key.group != kogge_api::services::GROUP {
         return problems;
     }
-    let is_problem = |it: &&Value| {
-        let kind = text(it, "/type");
+    let is_problem = |found: &&Value| {
+        let kind = text(found, "/type");
         let is_failure =
             kind.ends_with("Failure") || matches!(kind, "Failed" | condition::SCALING_LIMITED);
         // The lines of the clusters have the faults of pods.
         let is_repeated = kind == condition::POD_FAILURE && state == State::Unhealthy;
-        !is_repeated && it["status"] == if is_failure { "True" } else { "False" }
+        !is_repeated && found["status"] == if is_failure { "True" } else { "False" }
     };
     let conditions = items(&observed.object, "/status/conditions").iter();
     problems.extend(conditions.filter(is_problem).map(describe));
@@ -279,11 +279,11 @@ fn events(observed: &Observed) -> Vec<Event> {
         "Conflict",
     ];
     let is_new = |it: &&Value| !REPEATED.contains(&text(it, "/reason"));
-    let event = |it: &Value| Event {
-        time: text(it, "/lastTimestamp").to_owned(),
-        kind: text(it, "/type").to_owned(),
-        reason: text(it, "/reason").to_owned(),
-        message: text(it, "/message").replace('\n', "; "),
+    let event = |found: &Value| Event {
+        time: text(found, "/lastTimestamp").to_owned(),
+        kind: text(found, "/type").to_owned(),
+        reason: text(found, "/reason").to_owned(),
+        message: text(found, "/message").replace('\n', "; "),
     };
     observed.events.iter().filter(is_new).take(MAX_EVENTS).map(event).collect()
 }

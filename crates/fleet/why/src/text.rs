@@ -6,29 +6,31 @@ use kogge_model::text::{Table, age_of};
 use crate::explain::Explanation;
 
 /// Returns the explanation as text. The ages of events are relative to `now`.
-pub fn text(it: &Explanation, now: Timestamp) -> String {
+pub fn text(explanation: &Explanation, now: Timestamp) -> String {
     let line = |label: &str, fact: &str| (label.to_owned(), fact.to_owned());
     let lines_of = |label: &'static str, facts: &[String]| -> Vec<(String, String)> {
         facts.iter().map(|fact| line(label, fact)).collect()
     };
-    let mut lines: Vec<(String, String)> = it.from.iter().map(|it| line("from", it)).collect();
-    if !it.placed.is_empty() {
-        lines.push(line("placed", &it.placed));
+    let mut lines: Vec<(String, String)> =
+        explanation.from.iter().map(|it| line("from", it)).collect();
+    if !explanation.placed.is_empty() {
+        lines.push(line("placed", &explanation.placed));
     }
-    lines.extend(it.failover.iter().map(|it| line("failover", it)));
-    lines.extend(it.clusters.iter().map(|it| (it.name.clone(), it.text())));
-    lines.extend(lines_of("route", &it.routes));
-    lines.extend(lines_of("waits for", &it.waits_for));
-    lines.extend(lines_of("wrong", &it.wrong));
-    lines.extend(it.events.first().map(|it| {
-        let fact = format!("{} ago  {}: {}", age_of(&it.time, now), it.reason, it.message);
+    lines.extend(explanation.failover.iter().map(|it| line("failover", it)));
+    lines.extend(explanation.clusters.iter().map(|it| (it.name.clone(), it.text())));
+    lines.extend(lines_of("route", &explanation.routes));
+    lines.extend(lines_of("waits for", &explanation.waits_for));
+    lines.extend(lines_of("wrong", &explanation.wrong));
+    lines.extend(explanation.events.first().map(|newest| {
+        let fact =
+            format!("{} ago  {}: {}", age_of(&newest.time, now), newest.reason, newest.message);
         ("event".to_owned(), fact)
     }));
-    let namespace = match it.namespace.as_str() {
+    let namespace = match explanation.namespace.as_str() {
         "" => String::new(),
         namespace => format!(" -n {namespace}"),
     };
-    format!("{}{namespace} {}\n{}", it.object, it.summary, aligned(&lines))
+    format!("{}{namespace} {}\n{}", explanation.object, explanation.summary, aligned(&lines))
 }
 
 /// Aligns the facts in a column. A label that equals the one above it is omitted.

@@ -61,11 +61,11 @@ impl Exceptions {
         objects: [&ObjectKey; 2],
         now: Timestamp,
     ) -> Option<usize> {
-        self.0.iter().position(|it| {
-            it.rule == rule
-                && allows(it.cluster.as_deref(), cluster)
-                && objects.iter().any(|key| it.covers(key))
-                && !it.has_expired(now)
+        self.0.iter().position(|exception| {
+            exception.rule == rule
+                && allows(exception.cluster.as_deref(), cluster)
+                && objects.iter().any(|key| exception.covers(key))
+                && !exception.has_expired(now)
         })
     }
 }

@@ -11,10 +11,10 @@ pub fn now() -> Timestamp {
 }
 
 fn objects(yaml: &str, file: Option<&str>) -> Vec<Object> {
-    let found = documents(yaml, Reading::Kubectl).unwrap().into_iter().map(|mut it| {
-        trim(&mut it.value);
-        let location = file.map(|file| Location { file: file.to_owned(), line: it.line });
-        Object { value: it.value, location }
+    let found = documents(yaml, Reading::Kubectl).unwrap().into_iter().map(|mut document| {
+        trim(&mut document.value);
+        let location = file.map(|file| Location { file: file.to_owned(), line: document.line });
+        Object { value: document.value, location }
     });
     found.collect()
 }

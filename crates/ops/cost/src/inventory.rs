@@ -149,16 +149,19 @@ fn pod(object: &Value) -> Pod {
     let (spec, status) = (&object["spec"], &object["status"]);
     let sidecars =
         items(&spec["initContainers"]).iter().filter(|it| it["restartPolicy"] == "Always");
-    let container = |it: &Value| Container {
-        name: shown(&it["name"]),
-        requests: amounts(&it["resources"]["requests"]),
+    let container = |container: &Value| Container {
+        name: shown(&container["name"]),
+        requests: amounts(&container["resources"]["requests"]),
         ran_out_of_memory: items(&status["containerStatuses"]).iter().any(|state| {
-            state["name"] == it["name"] && state["lastState"]["terminated"]["reason"] == "OOMKilled"
+            state["name"] == container["name"]
+                && state["lastState"]["terminated"]["reason"] == "OOMKilled"
         }),
     };
-    let claim = |it: &Value| match it["persistentVolumeClaim"].get("claimName") {
+    let claim = |volume: &Value| match volume["persistentVolumeClaim"].get("claimName") {
         Some(name) => Some(shown(name)),
-        None => it.get("ephemeral").map(|_| format!("{}-{}", key(object).1, shown(&it["name"]))),
+        None => {
+            volume.get("ephemeral").map(|_| format!("{}-{}", key(object).1, shown(&volume["name"])))
+        }
     };
     let [requests, init_requests] = reservations(spec);
     Pod {

@@ -30,9 +30,9 @@ impl Saving {
     }
 
     pub fn evidence(&self) -> String {
-        let sentences = self.changes.iter().map(|it| {
-            let name = if it.resource == "cpu" { "CPU" } else { "Memory" };
-            format!("{name}: {} requested, {} at the peak.", it.request, it.peak)
+        let sentences = self.changes.iter().map(|change| {
+            let name = if change.resource == "cpu" { "CPU" } else { "Memory" };
+            format!("{name}: {} requested, {} at the peak.", change.request, change.peak)
         });
         sentences.collect::<Vec<_>>().join(" ")
     }
@@ -48,7 +48,7 @@ impl Report {
     pub fn cells(&self, cost: Option<&Cost>) -> Vec<String> {
         let part = |at: usize| cost.map(|it| it.0[at]).filter(|it| it.0 > 0);
         let parts = self.columns().into_iter().map(part);
-        let parts = parts.map(|it| it.map_or("-".to_owned(), |it| it.to_string()));
+        let parts = parts.map(|part| part.map_or("-".to_owned(), |it| it.to_string()));
         parts.chain([cost.map_or("unknown".to_owned(), |it| it.total().to_string())]).collect()
     }
 
@@ -109,7 +109,8 @@ impl Report {
                 _ if self.by == By::Workload => csv_cell(&subject.label()) + ",",
                 _ => csv_cell(&subject.label()),
             };
-            let parts = cost.map_or_else(Default::default, |it| it.0.map(|it| it.to_string()));
+            let parts =
+                cost.map_or_else(Default::default, |known| known.0.map(|it| it.to_string()));
             let total = cost.map_or("unknown".to_owned(), |it| it.total().to_string());
             let (currency, per) = (&self.currency, self.per.name());
             text += &format!("{names},{},{total},{currency},{per}\n", parts.join(","));

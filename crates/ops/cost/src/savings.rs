@@ -146,9 +146,10 @@ fn lower(instances: &[Instance], resource: usize) -> Option<[u64; 3]> {
 /// pod of a workload with a longer name may count too. That can only raise a suggestion.
 fn peak_of_departed_pods(instances: &[Instance], resource: usize) -> u64 {
     let clusters = instances.chunk_by(|a, b| a.cluster == b.cluster).map(|it| &it[0]);
-    let samples = clusters.flat_map(|it| {
-        let all = it.inventory.usage.named_after(&it.pod.workload, &it.container.name);
-        all.filter(|(pod, _)| !it.inventory.pods.contains_key(pod))
+    let samples = clusters.flat_map(|instance| {
+        let all =
+            instance.inventory.usage.named_after(&instance.pod.workload, &instance.container.name);
+        all.filter(|(pod, _)| !instance.inventory.pods.contains_key(pod))
     });
     samples.map(|it| it.1.peak[resource]).max().unwrap_or(0)
 }
@@ -163,28 +164,32 @@ fn shown(resource: usize, amount: u64) -> String {
     .to_string()
 }
 
-fn instruction(it: &Instance, changes: &[Change], is_partial: bool) -> (String, Option<String>) {
-    if is_partial && it.controller.is_managed {
+fn instruction(
+    instance: &Instance,
+    changes: &[Change],
+    is_partial: bool,
+) -> (String, Option<String>) {
+    if is_partial && instance.controller.is_managed {
         return (UNMEASURED.to_owned(), None);
     }
     let requests: Vec<_> =
         changes.iter().map(|it| format!("{}={}", it.resource, it.suggested)).collect();
     let requests = requests.join(",");
-    if let Some(source) = &it.controller.source {
+    if let Some(source) = &instance.controller.source {
         return (format!("Set the requests {requests} in {source}."), None);
     }
-    let (sentence, context) = if it.controller.is_managed {
+    let (sentence, context) = if instance.controller.is_managed {
         ("Change it at the hub, for all its clusters:", Command::default())
     } else {
-        ("Change it on the cluster:", command!(" --context {}", context_of(it.cluster)))
+        ("Change it on the cluster:", command!(" --context {}", context_of(instance.cluster)))
     };
-    let workload = &it.pod.workload;
+    let workload = &instance.pod.workload;
     let command = command!(
         "kubectl{} -n {} set resources {} -c {} --requests={}",
         context,
         workload.namespace,
         workload.to_string(),
-        it.container.name,
+        instance.container.name,
         requests
     );
     (sentence.to_owned(), Some(command.into()))

@@ -40,7 +40,9 @@ impl Workload {
         let (kind, name) = (shown(&owner["kind"]), shown(&owner["name"]));
         let hash = label(pod, "pod-template-hash");
         // The Job of a CronJob ends with its time in minutes since 1970.
-        let is_time = |it: &str| it.len() == 8 && it.parse::<u32>().is_ok_and(|it| it > 25_000_000);
+        let is_time = |suffix: &str| {
+            suffix.len() == 8 && suffix.parse::<u32>().is_ok_and(|it| it > 25_000_000)
+        };
         let (kind, name) = match (kind.as_str(), name.rsplit_once('-')) {
             ("ReplicaSet", Some((name, end))) if hash == Some(end) => ("Deployment", name),
             ("Job", Some((name, end))) if is_time(end) => ("CronJob", name),

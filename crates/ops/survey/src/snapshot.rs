@@ -178,7 +178,7 @@ impl Reader<'_> {
             Err(Failure::DeniedByHub) => self.objects(Source::Fleet, kinds::POD).await,
             bindings => bindings,
         };
-        let found = found.map_err(|it| match (it, &self.request.namespace) {
+        let found = found.map_err(|failure| match (failure, &self.request.namespace) {
             (Failure::DeniedByHub, None) => Error::Denied,
             (Failure::DeniedByHub, Some(name)) => Error::NamespaceDenied(name.clone()),
             (other, _) => Error::Clusters(other),

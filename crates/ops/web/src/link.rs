@@ -43,8 +43,8 @@ pub fn query(pairs: &[(&str, &str)]) -> String {
 
 /// Splits a path below `/ui` into decoded segments.
 pub fn segments(path: &str) -> Result<Vec<String>> {
-    let decode = |it| {
-        let text = percent_encoding::percent_decode_str(it).decode_utf8_lossy();
+    let decode = |segment| {
+        let text = percent_encoding::percent_decode_str(segment).decode_utf8_lossy();
         checked_name("the address", &text).map(str::to_owned)
     };
     path.split('/').filter(|it| !it.is_empty()).skip(1).map(decode).collect()

@@ -19,7 +19,7 @@ pub struct Warnings<'a>(BTreeMap<[&'a str; 3], Vec<&'a Object>>);
 
 impl<'a> Warnings<'a> {
     pub fn of(cluster: &'a Cluster, now: Timestamp) -> Self {
-        let is_recent = |it| last_seen(it).is_some_and(|it| now.duration_since(it) < MAX_AGE);
+        let is_recent = |event| last_seen(event).is_some_and(|it| now.duration_since(it) < MAX_AGE);
         let mut all = BTreeMap::<_, Vec<_>>::new();
         for event in cluster.all(EVENT) {
             let counts = event["type"] == "Warning" || EXPLAINING.contains(&text(&event["reason"]));

@@ -149,9 +149,9 @@ pub fn mend(rule: &Rule, objects: &[Value]) -> String {
 /// Compares the findings with lines of the form `message` or `message <- Kind cause`.
 #[track_caller]
 pub fn check(rule: &Rule, objects: &[Value], want: &str) {
-    let line = |it: &Finding| match &it.caused_by {
-        Some(cause) => format!("{} <- {}", it.message, title(cause)),
-        None => it.message.clone(),
+    let line = |finding: &Finding| match &finding.caused_by {
+        Some(cause) => format!("{} <- {}", finding.message, title(cause)),
+        None => finding.message.clone(),
     };
     let found = findings(rule, objects);
     assert_eq!(found.iter().map(line).collect::<Vec<_>>().join("\n"), want);

@@ -32,7 +32,7 @@ fn failed_jobs(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             .show(Command::on("logs", &job.key(), &["--all-containers"]));
         Some(finding.mend(Mend::Delete))
     };
-    let is_alone = |it: &&Object| it.controller().is_none_or(|it| it.kind != CRON_JOB.name);
+    let is_alone = |job: &&Object| job.controller().is_none_or(|it| it.kind != CRON_JOB.name);
     cluster
         .all(JOB)
         .iter()

@@ -158,11 +158,12 @@ fn is_stalled(workload: &Object) -> bool {
 
 fn stalled_rollouts(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let faulty = faulty_pods(cluster, snapshot.now);
-    let finding = |it: &Object| {
-        let finding = Finding::new(it, "The rollout has made no progress within its deadline.")
-            .advice("Correct the last change of the pod template, or revert it.")
-            .show(Command::on("rollout status", &it.key(), &[]));
-        Finding { caused_by: faulty.get(&it.key()).cloned(), ..finding }
+    let finding = |deployment: &Object| {
+        let finding =
+            Finding::new(deployment, "The rollout has made no progress within its deadline.")
+                .advice("Correct the last change of the pod template, or revert it.")
+                .show(Command::on("rollout status", &deployment.key(), &[]));
+        Finding { caused_by: faulty.get(&deployment.key()).cloned(), ..finding }
     };
     let is_refused = |it: &Object| condition_is(it, "ReplicaFailure", "True").is_some();
     long_running(cluster).filter(|it| is_stalled(it) && !is_refused(it)).map(finding).collect()
@@ -195,7 +196,8 @@ fn quota(workload: &Object, refusal: &str) -> Option<ObjectKey> {
 fn webhook(cluster: &Cluster, refusal: &str) -> Option<ObjectKey> {
     let name = between(refusal, "failed calling webhook \"", '"')?;
     let mut all = cluster.all(MUTATING_WEBHOOKS).iter().chain(cluster.all(VALIDATING_WEBHOOKS));
-    all.find(|it| items(&it["webhooks"]).iter().any(|it| it["name"] == name)).map(Object::key)
+    all.find(|configuration| items(&configuration["webhooks"]).iter().any(|it| it["name"] == name))
+        .map(Object::key)
 }
 
 fn refused_pods(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {

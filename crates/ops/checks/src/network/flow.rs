@@ -111,7 +111,8 @@ impl<'a> Network<'a> {
 
     /// The pods of the cluster's DNS.
     pub fn dns(&self) -> impl Iterator<Item = &Pods> {
-        let is_dns = |it: &&Pods| it.labels.get(DNS_LABEL.0).is_some_and(|it| it == DNS_LABEL.1);
+        let is_dns =
+            |pods: &&Pods| pods.labels.get(DNS_LABEL.0).is_some_and(|it| it == DNS_LABEL.1);
         self.pods.iter().filter(|it| it.workload.namespace == KUBE_SYSTEM).filter(is_dns)
     }
 

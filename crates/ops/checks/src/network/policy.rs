@@ -48,7 +48,7 @@ impl<'a> Policy<'a> {
         let spec = &object["spec"];
         let types = spec["policyTypes"].as_array().filter(|it| !it.is_empty());
         let rules = |name: &str, is_default: bool, list: &str, peers: &str| {
-            let applies = types.map_or(is_default, |it| it.iter().any(|it| it == name));
+            let applies = types.map_or(is_default, |listed| listed.iter().any(|it| it == name));
             let read = || each(spec, list, |it| Rule::read(it, peers));
             applies.then(read).transpose().map_err(|it| it.within("spec"))
         };
@@ -126,5 +126,5 @@ fn each<T>(
     read: impl Fn(&Value) -> Result<T, Error>,
 ) -> Result<Vec<T>, Error> {
     let all = items(&parent[field]).iter().enumerate();
-    all.map(|(at, it)| read(it).map_err(|it| it.within(&format!("{field}[{at}]")))).collect()
+    all.map(|(at, item)| read(item).map_err(|it| it.within(&format!("{field}[{at}]")))).collect()
 }

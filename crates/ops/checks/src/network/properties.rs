@@ -84,9 +84,9 @@ fn cluster() -> impl Strategy<Value = Cluster> {
         let namespaces = NAMESPACES.iter().zip(labels).map(|(name, labels)| {
             json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}})
         });
-        let named = pods.into_iter().chain(policies).enumerate().map(|(at, mut it)| {
-            it["metadata"]["name"] = format!("n{at}").into();
-            it
+        let named = pods.into_iter().chain(policies).enumerate().map(|(at, mut object)| {
+            object["metadata"]["name"] = format!("n{at}").into();
+            object
         });
         let mut cluster = Cluster::new("test", Target::Cluster);
         cluster.extend(named.chain(namespaces).map(Object::from));

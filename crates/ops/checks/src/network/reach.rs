@@ -77,9 +77,9 @@ pub fn workload(text: &str, namespace: &str) -> Result<ObjectKey, String> {
     };
     let (word, group) =
         kind.split_once('.').map_or((kind, None), |(word, group)| (word, Some(group)));
-    let found = SHORT_NAMES.into_iter().find(|(it, short)| {
-        [it.name, it.plural, short].iter().any(|it| it.eq_ignore_ascii_case(word))
-            && group.is_none_or(|group| group == it.group)
+    let found = SHORT_NAMES.into_iter().find(|(candidate, short)| {
+        [candidate.name, candidate.plural, short].iter().any(|it| it.eq_ignore_ascii_case(word))
+            && group.is_none_or(|group| group == candidate.group)
     });
     let (kind, _) = found.ok_or_else(|| {
         format!("{kind:?} is not pod, deployment, statefulset, daemonset, job or cronjob")
@@ -251,7 +251,7 @@ impl Asking<'_> {
         let mut sources: BTreeMap<String, Side<'_>> = BTreeMap::new();
         for (policy, rules) in &policies {
             for rule in *rules {
-                let blocks = rule.peers.iter().filter_map(|it| match it {
+                let blocks = rule.peers.iter().filter_map(|peer| match peer {
                     Peer::Block(block) => Some(block.to_string()),
                     Peer::Pods { .. } => None,
                 });

@@ -48,10 +48,10 @@ pub fn json(report: &Report) -> String {
 
 /// Returns a list of rules as JSON.
 pub fn rules_json(rules: &[&Rule]) -> String {
-    let entry = |it: &&Rule| {
-        let needs: Vec<String> = it.needs.iter().map(kogge_api::Kind::qualified_plural).collect();
-        json!({"id": it.id, "group": it.group, "severity": it.severity, "title": it.title,
-            "targets": it.targets, "needs": needs})
+    let entry = |rule: &&Rule| {
+        let needs: Vec<String> = rule.needs.iter().map(kogge_api::Kind::qualified_plural).collect();
+        json!({"id": rule.id, "group": rule.group, "severity": rule.severity, "title": rule.title,
+            "targets": rule.targets, "needs": needs})
     };
     pretty(&rules.iter().map(entry).collect::<Vec<_>>())
 }

@@ -64,21 +64,25 @@ fn results(problem: &Problem) -> Vec<Value> {
         let text = text::problem(problem, usize::MAX)[1..].join("\n");
         return vec![result(text.trim_start().to_owned(), json!({"logicalLocations": names}))];
     }
-    let each = problem.occurrences.iter().map(|it| {
-        let mut location = json!({"logicalLocations": [logical(it)]});
-        if let Some(place) = &it.location {
+    let each = problem.occurrences.iter().map(|occurrence| {
+        let mut location = json!({"logicalLocations": [logical(occurrence)]});
+        if let Some(place) = &occurrence.location {
             location["physicalLocation"] = physical(place);
         }
-        result(format!("{}: {} {}", title(&it.object), it.message, problem.advice), location)
+        result(
+            format!("{}: {} {}", title(&occurrence.object), occurrence.message, problem.advice),
+            location,
+        )
     });
     each.collect()
 }
 
-fn logical(it: &Occurrence) -> Value {
-    let parts = [&it.cluster, &it.object.namespace, &it.object.kind, &it.object.name];
+fn logical(occurrence: &Occurrence) -> Value {
+    let Occurrence { cluster, object, .. } = occurrence;
+    let parts = [cluster, &object.namespace, &object.kind, &object.name];
     let parts: Vec<&str> =
         parts.into_iter().map(String::as_str).filter(|it| !it.is_empty()).collect();
-    json!({"name": it.object.name, "fullyQualifiedName": parts.join("/"), "kind": "resource"})
+    json!({"name": object.name, "fullyQualifiedName": parts.join("/"), "kind": "resource"})
 }
 
 fn physical(location: &Location) -> Value {

@@ -38,16 +38,17 @@ pub fn text(report: &Report, limit: Option<usize>) -> String {
 
 /// Splits the problems in their order, so that neither one rule nor hints crowd out the others.
 fn select(problems: &[Problem], limit: usize) -> (Vec<&Problem>, Vec<&Problem>) {
-    let rules = |it: &[&Problem]| it.iter().map(|it| it.rule.id).collect::<BTreeSet<_>>().len();
+    let rules =
+        |problems: &[&Problem]| problems.iter().map(|it| it.rule.id).collect::<BTreeSet<_>>().len();
     let mut wanted: Vec<&Problem> = problems.iter().collect();
     let has_info = wanted.len() <= SHORT || rules(&wanted) == 1;
     let is_wanted = |it: &Problem| has_info || it.severity > Severity::Info;
     wanted.retain(|it| is_wanted(it));
     let share = if wanted.len() <= limit { limit } else { FEW.max(limit / rules(&wanted)) };
     let (mut room, mut counts) = (limit, BTreeMap::new());
-    problems.iter().partition(|it| {
-        let shown = counts.entry(it.rule.id).or_insert(0);
-        let fits = is_wanted(it) && room > 0 && *shown < share;
+    problems.iter().partition(|problem| {
+        let shown = counts.entry(problem.rule.id).or_insert(0);
+        let fits = is_wanted(problem) && room > 0 && *shown < share;
         *shown += usize::from(fits);
         room -= usize::from(fits);
         fits
@@ -55,25 +56,25 @@ fn select(problems: &[Problem], limit: usize) -> (Vec<&Problem>, Vec<&Problem>) 
 }
 
 /// Returns the lines of a problem, with at most `names` names in each list.
-pub(super) fn problem(it: &Problem, names: usize) -> Vec<String> {
+pub(super) fn problem(problem: &Problem, names: usize) -> Vec<String> {
     let mut lines = vec![
-        format!("{}: {} [{}]", it.severity.name(), it.rule.title, it.rule.id),
-        format!("  {}, {}", it.subject, it.reach),
-        format!("  {}", it.message),
+        format!("{}: {} [{}]", problem.severity.name(), problem.rule.title, problem.rule.id),
+        format!("  {}, {}", problem.subject, problem.reach),
+        format!("  {}", problem.message),
     ];
-    if !it.advice.is_empty() {
-        lines.push(format!("  {}", it.advice));
+    if !problem.advice.is_empty() {
+        lines.push(format!("  {}", problem.advice));
     }
-    if it.clusters.len() > 1 {
-        lines.push(format!("  clusters: {}", list(&it.clusters, names)));
+    if problem.clusters.len() > 1 {
+        lines.push(format!("  clusters: {}", list(&problem.clusters, names)));
     }
-    let effects = it.effects.iter().take(names);
+    let effects = problem.effects.iter().take(names);
     lines.extend(effects.map(|it| format!("  causes: {}: {}", it.subject, it.title)));
-    if it.effects.len() > names {
-        lines.push(format!("  causes: {} more", it.effects.len() - names));
+    if problem.effects.len() > names {
+        lines.push(format!("  causes: {} more", problem.effects.len() - names));
     }
-    lines.extend(it.show.iter().map(|it| format!("  show: {it}")));
-    lines.extend(it.mend.iter().map(|it| format!("  mend: {it}")));
+    lines.extend(problem.show.iter().map(|it| format!("  show: {it}")));
+    lines.extend(problem.mend.iter().map(|it| format!("  mend: {it}")));
     lines
 }
 
@@ -92,14 +93,14 @@ fn not_shown(problems: &[&Problem]) -> Vec<String> {
     std::iter::once(head.to_owned()).chain(rows).collect()
 }
 
-pub(super) fn gap(it: &Gap, names: usize) -> Vec<String> {
-    let place = if it.clusters.is_empty() {
+pub(super) fn gap(gap: &Gap, names: usize) -> Vec<String> {
+    let place = if gap.clusters.is_empty() {
         String::new()
     } else {
-        format!(" in {}", list(&it.clusters, names))
+        format!(" in {}", list(&gap.clusters, names))
     };
-    let mut lines = vec![format!("not assessable{place}: {}", list(&it.rules, names))];
-    let sentences = [&it.reason, &it.cure].into_iter().filter(|it| !it.is_empty());
+    let mut lines = vec![format!("not assessable{place}: {}", list(&gap.rules, names))];
+    let sentences = [&gap.reason, &gap.cure].into_iter().filter(|it| !it.is_empty());
     lines.extend(sentences.map(|it| format!("  {it}")));
     lines
 }
@@ -122,9 +123,9 @@ pub fn rules_text(rules: &[&Rule]) -> String {
     let row = |[id, group, severity, files, title]: [&str; 5]| {
         format!("{id:width$}   {group:8}   {severity:8}   {files:5}   {title}\n")
     };
-    let rows = rules.iter().map(|it| {
-        let files = if it.targets.contains(&Target::Manifests) { "yes" } else { "no" };
-        [it.id, it.group.name(), it.severity.name(), files, it.title]
+    let rows = rules.iter().map(|rule| {
+        let files = if rule.targets.contains(&Target::Manifests) { "yes" } else { "no" };
+        [rule.id, rule.group.name(), rule.severity.name(), files, rule.title]
     });
     std::iter::once(["RULE", "GROUP", "SEVERITY", "FILES", "TITLE"]).chain(rows).map(row).collect()
 }

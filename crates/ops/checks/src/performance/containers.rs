@@ -103,35 +103,44 @@ fn containers(cluster: &Cluster) -> impl Iterator<Item = Container<'_>> {
 
 fn at_limit(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let cpu = Resource::Cpu;
-    let finding = |it: Container| {
-        let limit = it.setting("limits", cpu)?;
-        let percent = percent_if_full(cpu.amount(it.usage)?, limit)?;
+    let finding = |container: Container| {
+        let limit = container.setting("limits", cpu)?;
+        let percent = percent_if_full(cpu.amount(container.usage)?, limit)?;
         let message =
-            format!("Container {} uses {percent}% of its CPU limit of {limit}m.", it.name());
+            format!("Container {} uses {percent}% of its CPU limit of {limit}m.", container.name());
         let advice = "The kernel pauses it at the limit. Raise the limit, or add replicas.";
         // The API server refuses a limit above that of the pod.
-        let has_pod_limit = cpu.amount(&it.pod["spec"]["resources"]["limits"]).is_some();
-        let mend =
-            if has_pod_limit { Mend::Edit } else { it.set("limits", cpu, limit.saturating_mul(2)) };
-        Some(it.finding(cpu, message).advice(advice).mend(mend))
+        let has_pod_limit = cpu.amount(&container.pod["spec"]["resources"]["limits"]).is_some();
+        let mend = if has_pod_limit {
+            Mend::Edit
+        } else {
+            container.set("limits", cpu, limit.saturating_mul(2))
+        };
+        Some(container.finding(cpu, message).advice(advice).mend(mend))
     };
     containers(cluster).filter_map(finding).collect()
 }
 
 fn above_request(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
-    let finding = |it: &Container, resource: Resource| {
-        let (used, request) = (resource.amount(it.usage)?, it.setting("requests", resource)?);
-        if used - request < request.max(LEAST_EXCESS) || it.shares_request(resource) {
+    let finding = |container: &Container, resource: Resource| {
+        let (used, request) =
+            (resource.amount(container.usage)?, container.setting("requests", resource)?);
+        if used - request < request.max(LEAST_EXCESS) || container.shares_request(resource) {
             return None;
         }
         let [shown, requested] = [used, request].map(|it| resource.quantity(it));
-        let (name, noun) = (it.name(), resource.noun());
+        let (name, noun) = (container.name(), resource.noun());
         let message = format!("Container {name} uses {shown} of {noun}, and requests {requested}.");
         let advice = match resource {
             Resource::Cpu => "On a busy node it gets only its request. Raise the request.",
             Resource::Memory => "A node that lacks memory evicts it early. Raise the request.",
         };
-        Some(it.finding(resource, message).advice(advice).mend(it.request_for(resource, used)))
+        Some(
+            container
+                .finding(resource, message)
+                .advice(advice)
+                .mend(container.request_for(resource, used)),
+        )
     };
     let of_container = |it| Resource::ALL.map(|resource| finding(&it, resource));
     containers(cluster).flat_map(of_container).flatten().collect()
@@ -139,11 +148,13 @@ fn above_request(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 
 fn without_request(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let cpu = Resource::Cpu;
-    let finding = |it: Container| {
-        let message = format!("Container {} requests no CPU.", it.name());
-        let finding = Finding { show: None, ..it.finding(cpu, message) }
+    let finding = |container: Container| {
+        let message = format!("Container {} requests no CPU.", container.name());
+        let finding = Finding { show: None, ..container.finding(cpu, message) }
             .advice("On a busy node it gets almost none. Set a request.");
-        finding.mend(cpu.amount(it.usage).map_or(Mend::Edit, |used| it.request_for(cpu, used)))
+        finding.mend(
+            cpu.amount(container.usage).map_or(Mend::Edit, |used| container.request_for(cpu, used)),
+        )
     };
     let lacks = |it: &Container| it.setting("requests", cpu).is_none() && !it.shares_request(cpu);
     containers(cluster).filter(lacks).map(finding).collect()

@@ -195,10 +195,10 @@ fn worst_risk<'a>(grants: &Grants<'a>, binding: &Binding<'a>) -> Option<(Risk, S
         let requests =
             verbs.iter().flat_map(|verb| resources.iter().map(|it| Request::new(verb, it, "", "")));
         // A RoleBinding has no effect on cluster-wide resources. `bind` is checked in its namespace.
-        let is_in_scope = |it: &Request| {
+        let is_in_scope = |request: &Request| {
             binding.namespace.is_empty()
-                || it.verb == "bind"
-                || ["roles", "serviceaccounts", "secrets"].contains(&it.resource.as_str())
+                || request.verb == "bind"
+                || ["roles", "serviceaccounts", "secrets"].contains(&request.resource.as_str())
         };
         requests.filter(is_in_scope).any(|it| allows(&it) || allows_by_name(grants, binding, &it))
     };
@@ -264,10 +264,10 @@ fn unlimited_tenants(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 
 fn wildcard(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let roles = cluster.all(kinds::CLUSTER_ROLE).iter().chain(cluster.all(kinds::ROLE));
-    let own = roles.filter(|it| {
-        let is_kogges = it.label("app.kubernetes.io/part-of") == Some("kogge");
+    let own = roles.filter(|role| {
+        let is_kogges = role.label("app.kubernetes.io/part-of") == Some("kogge");
         // The parts of an aggregated role get their own findings.
-        !is_builtin(it) && !is_kogges && it["aggregationRule"].is_null()
+        !is_builtin(role) && !is_kogges && role["aggregationRule"].is_null()
     });
     let findings = own.filter_map(|role| {
         let has_wildcard = |field: &&str| items(&role["rules"]).iter().any(|rule| items(&rule[*field]).iter().any(|it| it == "*"));

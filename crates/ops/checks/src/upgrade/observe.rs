@@ -142,11 +142,11 @@ fn state(
     let usage = input.clusters.get(name);
     let own = usage.iter().flat_map(|it| &it.uses).map(|it| (it, Some(name.as_str())));
     // An object without a binding can be a dependency on any cluster.
-    let reaches = |it: &&ApiUse| placed.get(&it.object).is_none_or(|it| it.contains(name));
+    let reaches = |used: &&ApiUse| placed.get(&used.object).is_none_or(|it| it.contains(name));
     let uses = own.chain(input.hub.uses.iter().filter(reaches).map(|it| (it, None)));
-    let removals = uses.filter_map(|(it, place)| {
-        let removed = it.api.removed.or(it.api.is_alpha().then_some(version.next()))?;
-        Some((removed, removal(snapshot, it, place)))
+    let removals = uses.filter_map(|(used, place)| {
+        let removed = used.api.removed.or(used.api.is_alpha().then_some(version.next()))?;
+        Some((removed, removal(snapshot, used, place)))
     });
     let elsewhere =
         |key: &ObjectKey| placed.get(key).is_some_and(|it| it.len() > 1 && it.contains(name));
@@ -179,21 +179,21 @@ fn kubelets(cluster: &Cluster) -> Kubelets {
     }
 }
 
-fn removal(snapshot: &Snapshot, it: &ApiUse, cluster: Option<&str>) -> Obstacle {
+fn removal(snapshot: &Snapshot, used: &ApiUse, cluster: Option<&str>) -> Obstacle {
     let tables = &versions::input(snapshot).tables;
-    let fate = tables.fate(&it.api, versions::today(snapshot));
-    let evidence = it.evidence(versions::revision(snapshot, it));
+    let fate = tables.fate(&used.api, versions::today(snapshot));
+    let evidence = used.evidence(versions::revision(snapshot, used));
     // The metric stays set until the server restarts, so no user could clear a blocker.
-    let (level, message) = match it.source {
+    let (level, message) = match used.source {
         Source::Request => (Level::Warning, format!("{fate}. {evidence}")),
-        _ if it.api.removed.is_none() => {
-            (Level::Warning, format!("{}: {fate}. {evidence}", title(&it.object)))
+        _ if used.api.removed.is_none() => {
+            (Level::Warning, format!("{}: {fate}. {evidence}", title(&used.object)))
         }
-        _ => (Level::Blocker, format!("{}: {fate}. {evidence}", title(&it.object))),
+        _ => (Level::Blocker, format!("{}: {fate}. {evidence}", title(&used.object))),
     };
-    let advice = format!("{} {}", tables.advice(&it.api), it.action());
+    let advice = format!("{} {}", tables.advice(&used.api), used.action());
     Obstacle::new(level, REMOVED, message, &advice)
-        .shown_by(cluster, &it.show(cluster.unwrap_or_default()))
+        .shown_by(cluster, &used.show(cluster.unwrap_or_default()))
 }
 
 fn unread(usage: &Usage, place: &str) -> Vec<Obstacle> {

@@ -42,8 +42,8 @@ fn cluster(out: &mut Vec<String>, plan: &ClusterPlan) {
     out.push(String::new());
 }
 
-fn obstacle(out: &mut Vec<String>, indent: &str, it: &Obstacle) {
-    out.push(format!("{indent}{}: {}", it.label(), it.message));
-    out.push(format!("{indent}  {}", it.advice));
-    out.extend(it.show.iter().map(|it| format!("{indent}  show: {it}")));
+fn obstacle(out: &mut Vec<String>, indent: &str, obstacle: &Obstacle) {
+    out.push(format!("{indent}{}: {}", obstacle.label(), obstacle.message));
+    out.push(format!("{indent}  {}", obstacle.advice));
+    out.extend(obstacle.show.iter().map(|it| format!("{indent}  show: {it}")));
 }

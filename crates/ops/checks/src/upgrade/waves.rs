@@ -30,8 +30,8 @@ pub fn waves(
         let (ring, name) = (ring.map(str::to_owned), &cluster.name);
         let own: Vec<_> = small.iter().filter(|it| it.0.contains(name)).collect();
         let completed = |wave: &Wave| {
-            let is_full = |it: &BTreeSet<String>| {
-                it.iter().all(|it| it == name || wave.clusters.contains(it))
+            let is_full = |group: &BTreeSet<String>| {
+                group.iter().all(|it| it == name || wave.clusters.contains(it))
             };
             own.iter().find(|it| is_full(it.0)).map(|it| it.1)
         };

@@ -72,8 +72,8 @@ pub fn unknown_version() -> Unread {
 }
 
 /// The revision that the Kustomization of a template has applied, or an empty text.
-pub fn revision<'a>(snapshot: &'a Snapshot, it: &ApiUse) -> &'a str {
-    let owner = it.user.as_ref().zip(snapshot.hub.as_ref());
+pub fn revision<'a>(snapshot: &'a Snapshot, used: &ApiUse) -> &'a str {
+    let owner = used.user.as_ref().zip(snapshot.hub.as_ref());
     let owner = owner.and_then(|(key, hub)| hub.typed().kustomizations.get(key));
     owner.map_or("", |it| &it.status.last_applied_revision)
 }
@@ -111,31 +111,31 @@ fn uses(snapshot: &Snapshot, cluster: &Cluster, source: Source) -> Vec<Finding> 
     let is_history =
         |it: &ApiUse| source == Source::Object && running.is_some_and(|v| it.api.is_removed_in(v));
     let current = usage.uses.iter().filter(|it| it.source == source && !is_history(it));
-    let found = current.filter_map(|it| {
-        let severity = severity(&it.api, version)?;
+    let found = current.filter_map(|used| {
+        let severity = severity(&used.api, version)?;
         // The metric stays set until the server restarts, also if the client has been updated.
         let most = if source == Source::Request { Severity::Warning } else { Severity::Error };
-        Some(finding(snapshot, cluster, it).severity(severity.min(most)))
+        Some(finding(snapshot, cluster, used).severity(severity.min(most)))
     });
     let unread = usage.unread.iter().filter(|it| it.0 == source).map(|it| not_assessable(&it.1));
     found.chain(unread).chain(table_too_old(input, version)).collect()
 }
 
-fn finding(snapshot: &Snapshot, cluster: &Cluster, it: &ApiUse) -> Finding {
+fn finding(snapshot: &Snapshot, cluster: &Cluster, used: &ApiUse) -> Finding {
     let tables = &input(snapshot).tables;
-    let fate = tables.fate(&it.api, today(snapshot));
-    let message = format!("{fate}. {}", it.evidence(revision(snapshot, it)));
-    let mut object = it.object.clone();
-    match (it.source, &it.user) {
+    let fate = tables.fate(&used.api, today(snapshot));
+    let message = format!("{fate}. {}", used.evidence(revision(snapshot, used)));
+    let mut object = used.object.clone();
+    match (used.source, &used.user) {
         // A chart often omits the namespace, which `-n` needs.
         (Source::Release, Some(secret)) => object.clone_from(secret),
-        (Source::Request, _) => object.name.clone_from(&it.api.api_version),
+        (Source::Request, _) => object.name.clone_from(&used.api.api_version),
         _ => {}
     }
     Finding::about(object, &message)
         .shared_cause(message)
-        .advice(format!("{} {}", tables.advice(&it.api), it.action()))
-        .show(it.show(&cluster.name))
+        .advice(format!("{} {}", tables.advice(&used.api), used.action()))
+        .show(used.show(&cluster.name))
         .mend(Mend::Advice)
 }
 

@@ -51,9 +51,9 @@ impl Tables {
     /// Returns a sentence for each table that is too old for `target`, or for today.
     pub fn warnings(&self, target: Option<Minor>, today: Date) -> Vec<String> {
         let newest = self.apis.newest().filter(|it| Some(*it) < target);
-        let apis = newest.map(|it| {
+        let apis = newest.map(|last| {
             format!(
-                "The table of APIs ends at {it}, so later versions may remove more than it \
+                "The table of APIs ends at {last}, so later versions may remove more than it \
                  lists. --api-table replaces it."
             )
         });

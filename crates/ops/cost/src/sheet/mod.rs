@@ -96,8 +96,8 @@ impl Sheet {
     pub(crate) fn node(&self, cluster: &str, node: &Node) -> Result<[Rate; 3], Error> {
         let spot = self.is_spot(node);
         let found = self.find(cluster, |prices| {
-            let applies = |it: &&NodeEntry| {
-                it.spot.is_none_or(|it| it == spot) && it.selector.matches(&node.labels)
+            let applies = |entry: &&NodeEntry| {
+                entry.spot.is_none_or(|it| it == spot) && entry.selector.matches(&node.labels)
             };
             let entry = prices.nodes.iter().find(applies);
             let units = prices.spot_units.filter(|_| spot).or(prices.units).map(NodePrice::Units);

@@ -61,9 +61,15 @@ async fn resources(
     let list = server.json(&format!("{root}/{version}"), RIGHT).await?;
     let all = items(&list["resources"]).iter();
     let listed = all.filter(|it| items(&it["verbs"]).iter().any(|verb| verb == "list"));
-    let resources = listed.map(|it| {
-        let plural = encode(text(&it["name"]));
-        Resource::new(group, version, text(&it["kind"]), &plural, it["namespaced"] == true)
+    let resources = listed.map(|resource| {
+        let plural = encode(text(&resource["name"]));
+        Resource::new(
+            group,
+            version,
+            text(&resource["kind"]),
+            &plural,
+            resource["namespaced"] == true,
+        )
     });
     Ok(resources.collect())
 }

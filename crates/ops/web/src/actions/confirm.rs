@@ -50,12 +50,13 @@ pub async fn submit(
 ) -> Result<Submitted> {
     let time =
         form.get("time").parse().map_err(|_| Problem::invalid("time: it is not a timestamp"))?;
-    let it = Confirmation::prepare(visit, action, key, time).await?;
-    if it.plan.writes.is_empty() || hash(&it.preview.0) != form.get("preview") {
-        let page = Page { status: StatusCode::CONFLICT, ..it.page(visit, key, Some(OUTDATED)) };
+    let confirmation = Confirmation::prepare(visit, action, key, time).await?;
+    if confirmation.plan.writes.is_empty() || hash(&confirmation.preview.0) != form.get("preview") {
+        let page =
+            Page { status: StatusCode::CONFLICT, ..confirmation.page(visit, key, Some(OUTDATED)) };
         return Ok(Submitted::Outdated(Box::new(page)));
     }
-    for write in &it.plan.writes {
+    for write in &confirmation.plan.writes {
         write.apply(visit).await?;
     }
     Ok(Submitted::Done)

@@ -43,8 +43,8 @@ pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
         _ => "The hub fetches the repository now, and applies its newest revision.",
     };
     let patch = json!({"metadata": {"annotations": {REQUESTED_AT: time}}});
-    let command = |it| {
-        command!("kubectl annotate {} --overwrite {}={}", it, REQUESTED_AT, time.to_string())
+    let command = |target| {
+        command!("kubectl annotate {} --overwrite {}={}", target, REQUESTED_AT, time.to_string())
             .to_string()
     };
     Ok(Plan {

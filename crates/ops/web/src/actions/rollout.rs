@@ -30,16 +30,16 @@ struct Revision {
 }
 
 impl Row for Revision {
-    fn of(it: &Value) -> Self {
-        let mut template = it.get("data").unwrap_or(it)["spec"]["template"].clone();
+    fn of(revision: &Value) -> Self {
+        let mut template = revision.get("data").unwrap_or(revision)["spec"]["template"].clone();
         if let Some(fields) = template.as_object_mut() {
             fields.remove("$patch");
         }
-        let annotated = || object::annotation(it, DEPLOYMENT_REVISION)?.parse().ok();
+        let annotated = || object::annotation(revision, DEPLOYMENT_REVISION)?.parse().ok();
         Self {
-            owner_uid: object::text(it, "/metadata/ownerReferences/0/uid").to_owned(),
-            number: it["revision"].as_i64().or_else(annotated).unwrap_or(0),
-            cause: object::annotation(it, CHANGE_CAUSE).map(str::to_owned),
+            owner_uid: object::text(revision, "/metadata/ownerReferences/0/uid").to_owned(),
+            number: revision["revision"].as_i64().or_else(annotated).unwrap_or(0),
+            cause: object::annotation(revision, CHANGE_CAUSE).map(str::to_owned),
             template,
         }
     }

@@ -94,9 +94,9 @@ pub(super) async fn once<R: Row>(client: &Client, query: &Query) -> Result<Rows<
 }
 
 pub(super) async fn follow<R: Row>(client: Client, query: Query, list: Sender<Listed<R>>) {
-    let row = |it: Value| {
-        let name = (object::namespace(&it).to_owned(), object::name(&it).to_owned());
-        (name, Arc::new(R::of(&it)))
+    let row = |item: Value| {
+        let name = (object::namespace(&item).to_owned(), object::name(&item).to_owned());
+        (name, Arc::new(R::of(&item)))
     };
     let mut events = pin!(watch_as(client, query.resource, query.scope, row));
     while let Some(event) = events.next().await {

@@ -113,7 +113,9 @@ fn parse(line: &[u8]) -> Option<Line> {
     // Escape sequences for the colours of a terminal end with a letter.
     let mut parts = text.trim_end().split("\x1b[");
     let mut text = parts.next()?.to_owned();
-    text.extend(parts.filter_map(|it| Some(it.split_once(|it: char| it.is_ascii_alphabetic())?.1)));
+    text.extend(
+        parts.filter_map(|part| Some(part.split_once(|it: char| it.is_ascii_alphabetic())?.1)),
+    );
     if !line.ends_with('\n') {
         text.push('…');
     }

@@ -41,9 +41,9 @@ impl Viewer {
     /// Fails with status 401 if the hub does not accept the client's credentials.
     pub async fn connect(client: Client) -> Result<Self> {
         let status = review(&client, "authentication", "SelfSubjectReview", None).await;
-        let status = status.map_err(|it| match it.status {
-            StatusCode::FORBIDDEN => Problem { status: StatusCode::UNAUTHORIZED, ..it },
-            _ => it,
+        let status = status.map_err(|problem| match problem.status {
+            StatusCode::FORBIDDEN => Problem { status: StatusCode::UNAUTHORIZED, ..problem },
+            _ => problem,
         })?;
         let name = object::text(&status, "/userInfo/username").to_owned();
         let account = name.strip_prefix("system:serviceaccount:").and_then(|it| it.split_once(':'));

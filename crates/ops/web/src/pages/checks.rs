@@ -161,38 +161,38 @@ fn tone(severity: Severity) -> Tone {
     }
 }
 
-fn finding(it: &Finding) -> Markup {
+fn finding(finding: &Finding) -> Markup {
     html! {
         article.entry {
             header {
-                span.chip.status.(tone(it.severity).class()) { (it.severity.name()) }
-                h3 { (it.rule.title) }
-                code.muted { (it.rule.id) }
+                span.chip.status.(tone(finding.severity).class()) { (finding.severity.name()) }
+                h3 { (finding.rule.title) }
+                code.muted { (finding.rule.id) }
             }
-            p { b { (it.subject) } ", " (it.reach) }
-            p { (it.message) " " span.muted { (it.advice) } }
+            p { b { (finding.subject) } ", " (finding.reach) }
+            p { (finding.message) " " span.muted { (finding.advice) } }
             dl {
-                @if 1 < it.clusters.len() {
+                @if 1 < finding.clusters.len() {
                     dt { "Clusters" }
-                    dd { (list(&it.clusters, MAX_CLUSTERS)) }
+                    dd { (list(&finding.clusters, MAX_CLUSTERS)) }
                 }
-                @for (label, command) in [("Show", &it.show), ("Mend", &it.mend)] {
+                @for (label, command) in [("Show", &finding.show), ("Mend", &finding.mend)] {
                     @if let Some(command) = command {
                         dt { (label) }
                         dd { (parts::command(command)) }
                     }
                 }
-                @if !it.effects.is_empty() {
+                @if !finding.effects.is_empty() {
                     dt { "Causes" }
                     dd {
-                        @for effect in it.effects.iter().take(MAX_EFFECTS) {
+                        @for effect in finding.effects.iter().take(MAX_EFFECTS) {
                             p { (effect.subject) ": " (effect.title) }
                         }
-                        (more(it.effects.len(), MAX_EFFECTS))
+                        (more(finding.effects.len(), MAX_EFFECTS))
                     }
                 }
             }
-            @if 1 < it.occurrences.len() { (occurrences(it)) }
+            @if 1 < finding.occurrences.len() { (occurrences(finding)) }
         }
     }
 }

@@ -73,7 +73,7 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
     })
 }
 
-fn strip(it: &Cluster) -> Markup {
+fn strip(cluster: &Cluster) -> Markup {
     let requested = |label, usage: Usage, show: fn(i64) -> String, unit| {
         figure(
             label,
@@ -86,13 +86,13 @@ fn strip(it: &Cluster) -> Markup {
         div.strip.card {
             (figure(
                 "Nodes ready",
-                it.nodes.used,
-                &format!("of {}", it.nodes.total),
-                parts::tone_bar(it.node_tones()),
+                cluster.nodes.used,
+                &format!("of {}", cluster.nodes.total),
+                parts::tone_bar(cluster.node_tones()),
             ))
-            (requested("CPU requested", it.milli_cpu, parts::cores, "cores"))
-            (requested("Memory requested", it.memory_bytes, parts::gibibytes, "GiB"))
-            (requested("Pods", it.pods, |it| it.to_string(), ""))
+            (requested("CPU requested", cluster.milli_cpu, parts::cores, "cores"))
+            (requested("Memory requested", cluster.memory_bytes, parts::gibibytes, "GiB"))
+            (requested("Pods", cluster.pods, |it| it.to_string(), ""))
         }
     }
 }

@@ -143,13 +143,13 @@ fn bar(cost: &Cost, most: u128) -> Markup {
 
 fn savings(visit: &Visit, report: &Report) -> Markup {
     let page = Paged::of(&visit.params, "savings", &report.savings, 10);
-    let item = |it: &Saving| {
+    let item = |saving: &Saving| {
         html! {
             li.entry {
-                p { strong { (it.cents.to_string()) " " (report.currency) } ": " (it.title()) }
-                p.muted { (it.evidence()) }
-                p { (it.instruction) }
-                @if let Some(command) = &it.command { (parts::command(command)) }
+                p { strong { (saving.cents.to_string()) " " (report.currency) } ": " (saving.title()) }
+                p.muted { (saving.evidence()) }
+                p { (saving.instruction) }
+                @if let Some(command) = &saving.command { (parts::command(command)) }
             }
         }
     };

@@ -59,10 +59,10 @@ pub async fn list(visit: &Visit) -> Result<Page> {
 
 async fn matching(visit: &Visit, resource: kogge_model::Resource) -> Result<Rows<GitObject>> {
     let mut all: Rows<GitObject> = visit.visible(Query::all(resource)).await?;
-    all.retain(|it| {
+    all.retain(|row| {
         contains_all(
             visit.param("q"),
-            &[&it.key.name, &it.key.namespace, &it.location, &it.status.text],
+            &[&row.key.name, &row.key.namespace, &row.location, &row.status.text],
         )
     });
     all.sort_by_key(|it| it.status.tone.rank());
@@ -115,31 +115,31 @@ async fn table(
     Ok(card(title, &page, parts::table(["Name", "Status", location, "Revision", "Actions"], rows)))
 }
 
-pub async fn buttons(visit: &Visit, it: &GitObject) -> Result<Markup> {
+pub async fn buttons(visit: &Visit, row: &GitObject) -> Result<Markup> {
     let offered: &[Action] =
-        if it.is_suspended { &[Action::Resume] } else { &[Action::Sync, Action::Suspend] };
-    actions::buttons(visit, &it.key, offered).await
+        if row.is_suspended { &[Action::Resume] } else { &[Action::Sync, Action::Suspend] };
+    actions::buttons(visit, &row.key, offered).await
 }
 
 pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     let object = visit.get(&kind::KUSTOMIZATION.key(namespace, name)).await?;
-    let it = GitObject::of(&object);
-    let source = match &it.source {
+    let row = GitObject::of(&object);
+    let source = match &row.source {
         Some(key) => visit.get(key).await.optional()?.map(|it| GitObject::of(&it)),
         None => None,
     };
-    let (held, buttons) = (holds::card(visit, &it.holds).await?, buttons(visit, &it).await?);
+    let (held, buttons) = (holds::card(visit, &row.holds).await?, buttons(visit, &row).await?);
     let mut inventory = GitObject::inventory(&object);
     inventory.sort_by_key(|it| !kinds::is_workload(it));
     let objects = Paged::of(&visit.params, "objects", &inventory, 30);
     let leaves = leaves(visit, objects.items).await?;
-    let history: Vec<_> = it.commits.iter().map(|commit| (&it.key, commit)).collect();
+    let history: Vec<_> = row.commits.iter().map(|commit| (&row.key, commit)).collect();
     let body = html! {
         (held)
-        @for failed in source.iter().chain([&it]).filter(|it| it.status.tone == Tone::Bad) {
+        @for failed in source.iter().chain([&row]).filter(|it| it.status.tone == Tone::Bad) {
             (parts::notice(Tone::Bad, &failed.message))
         }
-        (card("From Git to the hub", &objects, flow(source.as_ref(), &it, &leaves)))
+        (card("From Git to the hub", &objects, flow(source.as_ref(), &row, &leaves)))
         (card("Commits", "", commits(visit, &history)))
         (tables::conditions(visit, &object))
     };
@@ -150,13 +150,13 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
             span { "Kustomization" }
         },
         lead: html! {
-            (it.status)
+            (row.status)
             " "
-            code { (it.revisions()) }
+            code { (row.revisions()) }
         },
         buttons: html! {
             (buttons)
-            a.button href=(link::tab(&it.key, "yaml")) { "YAML" }
+            a.button href=(link::tab(&row.key, "yaml")) { "YAML" }
         },
         ..Page::new(
             name,
@@ -192,12 +192,12 @@ async fn leaves(visit: &Visit, objects: &[ObjectKey]) -> Result<Markup> {
     })
 }
 
-fn flow(source: Option<&GitObject>, it: &GitObject, leaves: &Markup) -> Markup {
-    let branch = |it: &GitObject| {
-        let detail = format!("{} {}\n{}", it.status.text, it.revisions(), it.location);
-        Branch::of(&it.key).described(it.status.tone, detail)
+fn flow(source: Option<&GitObject>, kustomization: &GitObject, leaves: &Markup) -> Markup {
+    let branch = |row: &GitObject| {
+        let detail = format!("{} {}\n{}", row.status.text, row.revisions(), row.location);
+        Branch::of(&row.key).described(row.status.tone, detail)
     };
-    let applied = Branch { link: None, ..branch(it) }.with(leaves);
+    let applied = Branch { link: None, ..branch(kustomization) }.with(leaves);
     match source {
         Some(source) => branch(source).with(applied).root(),
         None => applied.root(),

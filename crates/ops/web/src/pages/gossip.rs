@@ -78,22 +78,22 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     })
 }
 
-fn row(it: &MemberReport) -> Markup {
+fn row(member: &MemberReport) -> Markup {
     html! {
         tr {
             td {
-                @if it.hub { (it.name) } @else {
-                    a href=(link::cluster(&it.name)) { (it.name) }
+                @if member.hub { (member.name) } @else {
+                    a href=(link::cluster(&member.name)) { (member.name) }
                 }
             }
-            td { (graph::status(it)) }
-            td.message { (chips(it)) }
+            td { (graph::status(member)) }
+            td.message { (chips(member)) }
             td {
-                @if let Some(time) = it.round_trip_milliseconds { (format!("{time:.1} ms")) }
+                @if let Some(time) = member.round_trip_milliseconds { (format!("{time:.1} ms")) }
             }
             td {
-                @if it.state == "Alive" {
-                    a href=(link::query(&[("from", if it.hub { "" } else { &it.name })])) {
+                @if member.state == "Alive" {
+                    a href=(link::query(&[("from", if member.hub { "" } else { &member.name })])) {
                         "Its view"
                     }
                 }

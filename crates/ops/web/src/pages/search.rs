@@ -74,17 +74,17 @@ impl<'a> Terms<'a> {
     }
 
     /// Returns the order of an object in the results, if it matches. `place` is empty for the hub.
-    fn rank(&self, resource: &Resource, it: &Name, place: &str) -> Option<u8> {
+    fn rank(&self, resource: &Resource, found: &Name, place: &str) -> Option<u8> {
         let is_viewed = index::is_in_fleet_view(resource);
-        let cluster = it.name.rsplit_once('.').filter(|_| is_viewed).map_or(place, |it| it.1);
+        let cluster = found.name.rsplit_once('.').filter(|_| is_viewed).map_or(place, |it| it.1);
         if !matches(self.clusters, cluster)
-            || !contains_all(&self.words, &[&it.name, &it.namespace, &resource.kind])
+            || !contains_all(&self.words, &[&found.name, &found.namespace, &resource.kind])
         {
             return None;
         }
-        let closeness = if it.name == self.words {
+        let closeness = if found.name == self.words {
             0
-        } else if contains_all(&self.words, &[&it.name]) {
+        } else if contains_all(&self.words, &[&found.name]) {
             1
         } else {
             2

@@ -87,12 +87,12 @@ fn step(step: &Step) -> Markup {
     }
 }
 
-fn obstacle(it: &Obstacle) -> Markup {
+fn obstacle(obstacle: &Obstacle) -> Markup {
     html! {
-        div.obstacle.(tone(it.level).class()) {
-            p { (parts::status(tone(it.level), it.label())) " " (it.message) }
-            p.muted { (it.advice) }
-            (commands(it.show.as_slice()))
+        div.obstacle.(tone(obstacle.level).class()) {
+            p { (parts::status(tone(obstacle.level), obstacle.label())) " " (obstacle.message) }
+            p.muted { (obstacle.advice) }
+            (commands(obstacle.show.as_slice()))
         }
     }
 }

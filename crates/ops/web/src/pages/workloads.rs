@@ -99,21 +99,27 @@ fn filter(visit: &Visit, namespaces: &BTreeSet<String>) -> Markup {
 }
 
 /// With a filter for clusters, the health on those clusters counts.
-fn is_match(visit: &Visit, it: &Workload) -> bool {
+fn is_match(visit: &Visit, workload: &Workload) -> bool {
     let tone = match visit.param("cluster") {
-        "" => Some(it.status.tone),
-        pattern => {
-            it.shares().iter().filter(|it| matches(pattern, it.cluster())).map(Share::tone).max()
-        }
+        "" => Some(workload.status.tone),
+        pattern => workload
+            .shares()
+            .iter()
+            .filter(|it| matches(pattern, it.cluster()))
+            .map(Share::tone)
+            .max(),
     };
     let has_health = tone.is_some_and(|tone| match visit.param("health") {
         "bad" => tone.is_problem(),
         wanted => wanted.is_empty() || wanted == tone.class(),
     });
-    let key = it.key();
+    let key = workload.key();
     has_health
         && ["", &key.namespace].contains(&visit.param("namespace"))
-        && contains_all(visit.param("q"), &[&key.name, &key.kind, &it.template.images.join(" ")])
+        && contains_all(
+            visit.param("q"),
+            &[&key.name, &key.kind, &workload.template.images.join(" ")],
+        )
 }
 
 /// Returns the clusters of these workloads, those with a problem first.

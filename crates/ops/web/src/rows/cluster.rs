@@ -51,9 +51,9 @@ impl Usage {
 
 impl std::iter::Sum for Usage {
     fn sum<I: Iterator<Item = Self>>(parts: I) -> Self {
-        parts.fold(Self::default(), |sum, it| Self {
-            used: sum.used.saturating_add(it.used),
-            total: sum.total.saturating_add(it.total),
+        parts.fold(Self::default(), |sum, part| Self {
+            used: sum.used.saturating_add(part.used),
+            total: sum.total.saturating_add(part.total),
         })
     }
 }

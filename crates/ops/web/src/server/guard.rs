@@ -63,7 +63,7 @@ pub(super) fn header<'a>(head: &'a Parts, name: &HeaderName) -> &'a str {
 
 pub(super) fn cookie<'a>(head: &'a Parts, name: &str) -> Option<&'a str> {
     let headers = head.headers.get_all(header::COOKIE).into_iter();
-    let cookies = headers.flat_map(|it| it.as_bytes().split(|it| *it == b';'));
+    let cookies = headers.flat_map(|header| header.as_bytes().split(|it| *it == b';'));
     let mut cookies = cookies.filter_map(|it| str::from_utf8(it).ok());
     cookies.find_map(|it| it.trim().strip_prefix(name)?.strip_prefix('='))
 }

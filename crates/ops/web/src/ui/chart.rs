@@ -60,9 +60,9 @@ fn columns(samples: &[Sample], seconds: &Range<i64>) -> Vec<(i64, Sample)> {
         let until = samples.partition_point(|it| column(it) <= x);
         let last = *samples[..until].last()?;
         let within = samples[..until].iter().rev().take_while(|it| column(it) == x);
-        let widen = |all: Sample, it: &Sample| Sample {
-            up: all.up.max(it.up),
-            down: all.down.max(it.down),
+        let widen = |all: Sample, sample: &Sample| Sample {
+            up: all.up.max(sample.up),
+            down: all.down.max(sample.down),
             ..all
         };
         Some((x, within.fold(last, widen)))

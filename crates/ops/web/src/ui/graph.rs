@@ -100,8 +100,8 @@ fn lines(
 }
 
 /// The table beside the graph has the same links for the keyboard.
-fn member(it: &MemberReport, (x, y): Point, size: f64, has_label: bool) -> Markup {
-    let tone = status(it).tone;
+fn member(member: &MemberReport, (x, y): Point, size: f64, has_label: bool) -> Markup {
+    let tone = status(member).tone;
     let size = if tone.is_problem() { size.max(6.0) } else { size };
     let (anchor, label) = match x {
         20.0.. => ("start", (x + size + 6.0, y + 4.0)),
@@ -109,12 +109,12 @@ fn member(it: &MemberReport, (x, y): Point, size: f64, has_label: bool) -> Marku
         _ => ("middle", (x, if y < 0.0 { y - size - 8.0 } else { y + size + 16.0 })),
     };
     html! {
-        a.(tone.class()).hub[it.hub] href=[(!it.hub).then(|| link::cluster(&it.name))] tabindex="-1" {
-            title { (it.name) }
+        a.(tone.class()).hub[member.hub] href=[(!member.hub).then(|| link::cluster(&member.name))] tabindex="-1" {
+            title { (member.name) }
             circle cx=(x) cy=(y) r=(size) {}
             @if has_label || tone.is_problem() {
                 text x=(label.0) y=(label.1) text-anchor=(anchor) {
-                    @if it.hub { "hub" } @else { (shorten(&it.name, 15)) }
+                    @if member.hub { "hub" } @else { (shorten(&member.name, 15)) }
                 }
             }
         }

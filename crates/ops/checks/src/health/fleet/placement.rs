@@ -117,13 +117,13 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         Some(finding.mend(edit_policy(hub, binding).map_or(Mend::Advice, Mend::Run)))
     });
     let workloads = WORKLOADS.into_iter().flat_map(|it| hub.all(it));
-    let unselected = workloads.filter(|it| {
-        condition_is(it, condition::SCHEDULED, "False")
+    let unselected = workloads.filter(|workload| {
+        condition_is(workload, condition::SCHEDULED, "False")
             .is_some_and(|it| it["reason"] == reason::NO_POLICY)
-            && is_settled(it, SETTLE, snapshot.now)
+            && is_settled(workload, SETTLE, snapshot.now)
     });
-    let unselected = unselected.map(|it| {
-        explained(it.key(), "No policy selects it, so it runs nowhere.".to_owned())
+    let unselected = unselected.map(|workload| {
+        explained(workload.key(), "No policy selects it, so it runs nowhere.".to_owned())
             .severity(Severity::Warning)
             .advice("Select it with a PropagationPolicy.")
             .mend(Mend::Advice)
@@ -136,8 +136,8 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
 fn kept(binding: &ResourceBinding, key: ObjectKey) -> Option<Finding> {
     let mut lines =
         find_condition(&binding.status.conditions, condition::SCHEDULED)?.message.lines();
-    let policy = lines.find_map(|it| {
-        let (policy, rest) = it.split_once(" also selects it")?;
+    let policy = lines.find_map(|line| {
+        let (policy, rest) = line.split_once(" also selects it")?;
         rest.contains("; to move it, run: ").then_some(policy)
     })?;
     let named = match policy.split_once(' ')? {

@@ -142,10 +142,10 @@ fn pending_load_balancers(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding
             .cause("")
             .advice("Check the cluster's load balancer controller, or change the Service's type.")
     };
-    let is_pending = |it: &&Object| {
-        it["spec"]["type"] == "LoadBalancer"
-            && items(&it["status"]["loadBalancer"]["ingress"]).is_empty()
-            && is_settled(it, START, snapshot.now)
+    let is_pending = |service: &&Object| {
+        service["spec"]["type"] == "LoadBalancer"
+            && items(&service["status"]["loadBalancer"]["ingress"]).is_empty()
+            && is_settled(service, START, snapshot.now)
     };
     cluster.all(SERVICE).iter().filter(is_pending).map(finding).collect()
 }

@@ -29,9 +29,9 @@ pub fn backups(visit: &Visit, all: Vec<Backup>) -> Markup {
     let rows = html! { @for it in page.items { (backup(it, visit.now)) } };
     let headings = BackupSummary::COLUMNS.into_iter().chain(["Verified", "Drilled"]);
     let tested = page.items.iter().find(|it| it.is_good());
-    let commands = tested.iter().flat_map(|it| {
+    let commands = tested.iter().flat_map(|backup| {
         let verbs = [&["backup", "verify"][..], &["backup", "drill"], &["restore", "--dry-run"]];
-        verbs.map(|verb| String::from(command!("kogge {} {}", Command::of(verb), it.name())))
+        verbs.map(|verb| String::from(command!("kogge {} {}", Command::of(verb), backup.name())))
     });
     table_card("Backups", &page, headings, &rows, &commands.collect::<Vec<_>>())
 }

@@ -25,30 +25,30 @@ pub fn schedules(visit: &Visit, all: &[Schedule]) -> Markup {
     table_card("Schedules", &page, headings, &rows, &[command])
 }
 
-fn schedule(it: &Schedule, now: Timestamp) -> Markup {
-    let (tone, state) = match it.status.phase {
+fn schedule(schedule: &Schedule, now: Timestamp) -> Markup {
+    let (tone, state) = match schedule.status.phase {
         SchedulePhase::FailedValidation => (Tone::Bad, "FailedValidation"),
-        _ if it.spec.paused => (Tone::Idle, "Paused"),
+        _ if schedule.spec.paused => (Tone::Idle, "Paused"),
         SchedulePhase::Enabled => (Tone::Good, "Enabled"),
         SchedulePhase::New => (Tone::Busy, "New"),
     };
-    let source = match it.annotation(names::CLUSTERS) {
+    let source = match schedule.annotation(names::CLUSTERS) {
         Some("*") => "hub and all clusters".to_owned(),
         Some(clusters) => format!("hub and {clusters}"),
-        None => it.source().name().to_owned(),
+        None => schedule.source().name().to_owned(),
     };
-    let ttl = GoDuration(it.spec.template.ttl()).to_string();
+    let ttl = GoDuration(schedule.spec.template.ttl()).to_string();
     html! {
         tr {
-            td { (link(it)) }
+            td { (link(schedule)) }
             td.wrap { (source) }
             td {
                 (parts::status(tone, state))
-                small.message { (shorten(&it.status.validation_errors.join("; "), 200)) }
+                small.message { (shorten(&schedule.status.validation_errors.join("; "), 200)) }
             }
-            td { code { (it.spec.schedule) } }
-            td { (it.annotation(names::KEEP).unwrap_or(&ttl)) }
-            @for time in [it.status.last_backup, it.status.next_backup] {
+            td { code { (schedule.spec.schedule) } }
+            td { (schedule.annotation(names::KEEP).unwrap_or(&ttl)) }
+            @for time in [schedule.status.last_backup, schedule.status.next_backup] {
                 td { (time.map_or("-".to_owned(), |it| ago(now, it))) }
             }
         }
@@ -62,8 +62,8 @@ pub fn locations(visit: &Visit, all: &[Location]) -> Markup {
     table_card("Locations", &page, headings, &rows, &["kogge backup location list".to_owned()])
 }
 
-fn location(it: &Location) -> Markup {
-    let (tone, phase) = match it.status.phase {
+fn location(location: &Location) -> Markup {
+    let (tone, phase) = match location.status.phase {
         Some(LocationPhase::Available) => (Tone::Good, "Available"),
         Some(LocationPhase::Unavailable) => (Tone::Bad, "Unavailable"),
         None => (Tone::Busy, "Unknown"),
@@ -71,16 +71,16 @@ fn location(it: &Location) -> Markup {
     html! {
         tr {
             td {
-                (link(it))
-                @if it.spec.default { small { "the default" } }
+                (link(location))
+                @if location.spec.default { small { "the default" } }
             }
-            td.message { code { (it.spec.url()) } }
+            td.message { code { (location.spec.url()) } }
             td {
                 (parts::status(tone, phase))
-                small.message { (shorten(&it.status.message, 200)) }
+                small.message { (shorten(&location.status.message, 200)) }
             }
-            td { @if it.spec.is_read_only() { "ReadOnly" } @else { "ReadWrite" } }
-            td { @if it.spec.is_encrypted() { "yes" } @else { "no" } }
+            td { @if location.spec.is_read_only() { "ReadOnly" } @else { "ReadWrite" } }
+            td { @if location.spec.is_encrypted() { "yes" } @else { "no" } }
         }
     }
 }

@@ -143,13 +143,13 @@ async fn git_failures(visit: &Visit) -> Result<Markup> {
     all.extend(visit.visible(Query::all(kind::OCI_REPOSITORY.resource())).await?);
     all.extend(visit.visible(Query::all(kind::KUSTOMIZATION.resource())).await?);
     all.retain(|it| it.status.tone == Tone::Bad);
-    let failure = |it: &GitObject| {
+    let failure = |failed: &GitObject| {
         html! {
-            (it.key.kind)
+            (failed.key.kind)
             " "
-            (parts::object_link(&it.key))
+            (parts::object_link(&failed.key))
             " fails: "
-            (shorten(&it.message, 300))
+            (shorten(&failed.message, 300))
             @if 1 < all.len() {
                 " "
                 a href=(Section::GIT.path) { (all.len() - 1) " more" }

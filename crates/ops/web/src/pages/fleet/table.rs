@@ -33,10 +33,17 @@ pub(super) fn table(visit: &Visit, cells: &[Cell<'_>]) -> Result<Markup> {
     let column = COLUMNS.iter().find(|it| it.0.eq_ignore_ascii_case(sort));
     let (sorted_by, order) =
         column.ok_or_else(|| Problem::invalid(format!("sort: there is no column {sort:?}")))?;
-    let is_match = |Cell { cluster: it, status, .. }: &&Cell<'_>| {
+    let is_match = |Cell { cluster, status, .. }: &&Cell<'_>| {
         contains_all(
             visit.param("q"),
-            &[&it.name, &it.region, &it.provider, &it.version, &it.status.text, &status.text],
+            &[
+                &cluster.name,
+                &cluster.region,
+                &cluster.provider,
+                &cluster.version,
+                &cluster.status.text,
+                &status.text,
+            ],
         )
     };
     let mut cells: Vec<&Cell<'_>> = cells.iter().filter(is_match).collect();

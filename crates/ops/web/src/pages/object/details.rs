@@ -19,9 +19,9 @@ use crate::{
 
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
-pub(super) async fn card(visit: &Visit, it: &Subject) -> Markup {
+pub(super) async fn card(visit: &Visit, subject: &Subject) -> Markup {
     // Without the table, the card still has the labels.
-    let table = table(visit, &it.key).await.unwrap_or_default();
+    let table = table(visit, &subject.key).await.unwrap_or_default();
     let names = items(&table, "/columnDefinitions").iter().map(|it| text(it, "/name"));
     let cells = items(&table, "/rows/0/cells").iter().map(|cell| match cell {
         Value::Null => String::new(),
@@ -30,9 +30,9 @@ pub(super) async fn card(visit: &Visit, it: &Subject) -> Markup {
         other => other.to_string(),
     });
     let mut facts: Vec<_> = names.zip(cells).skip(1).collect();
-    facts.push(("Labels", parts::labels(&it.object)));
+    facts.push(("Labels", parts::labels(&subject.object)));
     let mut links = Vec::new();
-    for key in related(it).filter(|_| visit.param("on").is_empty()).collect::<Vec<_>>() {
+    for key in related(subject).filter(|_| visit.param("on").is_empty()).collect::<Vec<_>>() {
         links.extend(visit.link_to(&key).await.map(|link| (key, link)));
     }
     let links = html! {
@@ -57,8 +57,9 @@ async fn table(visit: &Visit, key: &ObjectKey) -> Result<Value> {
         .into_body())
 }
 
-fn related(it: &Subject) -> impl Iterator<Item = ObjectKey> {
-    let owner = |owner| ObjectKey { namespace: it.key.namespace.clone(), ..reference(owner) };
-    let node = it.object["spec"]["nodeName"].as_str().map(|it| ObjectKey::new("", "Node", "", it));
-    items(&it.object, "/metadata/ownerReferences").iter().take(3).map(owner).chain(node)
+fn related(subject: &Subject) -> impl Iterator<Item = ObjectKey> {
+    let owner = |owner| ObjectKey { namespace: subject.key.namespace.clone(), ..reference(owner) };
+    let node =
+        subject.object["spec"]["nodeName"].as_str().map(|it| ObjectKey::new("", "Node", "", it));
+    items(&subject.object, "/metadata/ownerReferences").iter().take(3).map(owner).chain(node)
 }

@@ -28,11 +28,11 @@ struct Works {
     items: Vec<Work>,
 }
 
-pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)> {
-    let mut shares = it.shares(visit);
+pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Markup)> {
+    let mut shares = subject.shares(visit);
     shares.sort_by_key(|it| it.report.applied);
     let page = Paged::of(&visit.params, "clusters", &shares, 6);
-    let results = join_all(page.items.iter().map(|share| compare(visit, it, share))).await;
+    let results = join_all(page.items.iter().map(|share| compare(visit, subject, share))).await;
     let body = html! {
         @for (share, result) in page.items.iter().zip(results) { (cluster(share, result)) }
         @if shares.is_empty() { (parts::empty("It runs on none of these clusters.", "")) }
@@ -43,7 +43,7 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
         span.verb.good { "+ desired" }
         (page)
     };
-    let get = command!("get {} -o yaml", it.key);
+    let get = command!("get {} -o yaml", subject.key);
     let first = page.items.first().map_or("CLUSTER", |it| it.cluster());
     let command = command!("diff <(kubectl --context={0} {1}) <(kubectl {1})", first, get).into();
     Ok((command, parts::card("Desired and live state", legend, body)))
@@ -66,16 +66,18 @@ fn cluster(share: &Share, difference: Result<Option<Markup>>) -> Markup {
     }
 }
 
-async fn compare(visit: &Visit, it: &Subject, share: &Share) -> Result<Option<Markup>> {
+async fn compare(visit: &Visit, subject: &Subject, share: &Share) -> Result<Option<Markup>> {
     if share.is_unknown {
         return Err(Problem::unavailable("the hub has no current report from this cluster"));
     }
-    let both =
-        try_join(work(visit, &it.key, share.cluster()), live(visit, &it.key, share.cluster()));
+    let both = try_join(
+        work(visit, &subject.key, share.cluster()),
+        live(visit, &subject.key, share.cluster()),
+    );
     let silent = |_| Problem::unavailable("the cluster does not answer");
     let (work, live) = timeout(WAIT, Box::pin(both)).await.map_err(silent)??;
     let is_template = work.is_none();
-    let mut desired = work.unwrap_or_else(|| strip(it.object.clone()));
+    let mut desired = work.unwrap_or_else(|| strip(subject.object.clone()));
     // A healthy share also covers replicas that belong to an autoscaler on the cluster.
     let replicas = share.desired.filter(|_| is_template || share.tone() == Tone::Good);
     if let (Some(field), Some(replicas)) = (desired.pointer_mut("/spec/replicas"), replicas) {

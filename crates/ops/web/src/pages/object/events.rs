@@ -14,31 +14,34 @@ use crate::{
     ui::tables,
 };
 
-pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)> {
+pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Markup)> {
     // Events of cluster-scoped objects are in the namespace `default`.
-    let namespace = if it.key.namespace.is_empty() { "default" } else { &it.key.namespace };
+    let namespace =
+        if subject.key.namespace.is_empty() { "default" } else { &subject.key.namespace };
     let mut events =
         visit.list::<Event>(Query::all(Resource::events()).namespace(namespace)).await?;
-    let pods = if it.is_workload() { it.pods(visit).await.optional()? } else { None };
+    let pods = if subject.is_workload() { subject.pods(visit).await.optional()? } else { None };
     let owners: HashSet<&str> = pods.iter().flatten().map(|it| it.owner.1.as_str()).collect();
     let names: HashSet<&str> = pods.iter().flatten().map(|it| it.name()).collect();
     let is_related = |event: &Event| {
         let name = event.subject_name();
         let parent = name.rsplit_once('-').map_or("", |it| it.0);
-        match (event.subject.kind.as_str(), it.key.kind.as_str()) {
+        match (event.subject.kind.as_str(), subject.key.kind.as_str()) {
             (kind, own) if kind == own => {
-                [name, &event.subject.name].contains(&it.key.name.as_str())
+                [name, &event.subject.name].contains(&subject.key.name.as_str())
             }
             // A ReplicaSet reports why it has no pod.
-            ("ReplicaSet", "Deployment") | ("Job", "CronJob") => parent == it.key.name,
+            ("ReplicaSet", "Deployment") | ("Job", "CronJob") => parent == subject.key.name,
             ("Pod", _) => owners.contains(parent) || names.contains(name),
             _ => false,
         }
     };
-    let clusters = if it.cluster.is_empty() { visit.param("cluster") } else { &it.cluster };
+    let clusters =
+        if subject.cluster.is_empty() { visit.param("cluster") } else { &subject.cluster };
     events.retain(|it| is_related(it) && matches(clusters, &it.cluster));
     Event::sort(&mut events);
     let command =
-        command!("kubectl events {} | grep -Fe {}", text::scope(namespace), it.key.name).into();
+        command!("kubectl events {} | grep -Fe {}", text::scope(namespace), subject.key.name)
+            .into();
     Ok((command, tables::events(visit, &events)))
 }

@@ -34,12 +34,15 @@ const MAX_BYTES: usize = 50_000;
 const RUNS: [(&str, &str); 2] = [("", "Current run"), ("previous", "Before the last restart")];
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
-pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)> {
-    let pods =
-        if it.is_workload() { it.pods(visit).await? } else { vec![Arc::new(Pod::of(&it.object))] };
+pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Markup)> {
+    let pods = if subject.is_workload() {
+        subject.pods(visit).await?
+    } else {
+        vec![Arc::new(Pod::of(&subject.object))]
+    };
     let pods = round_robin(&pods);
     let page = Paged::of(&visit.params, "pods", &pods, MAX_PODS);
-    let template = object::pod_template(&it.object);
+    let template = object::pod_template(&subject.object);
     let first = text(template, "/spec/containers/0/name");
     let chosen = Some(visit.param("container")).filter(|it| !it.is_empty());
     let container = chosen.or(annotation(template, DEFAULT_CONTAINER)).unwrap_or(first);
@@ -70,10 +73,10 @@ pub(super) async fn tab(visit: &Visit, it: &Subject) -> Result<(String, Markup)>
     } else {
         lines(visit, page.items, &logs)
     };
-    Ok((command(it, container, previous), parts::card("Logs", aside, body)))
+    Ok((command(subject, container, previous), parts::card("Logs", aside, body)))
 }
 
-fn command(it: &Subject, container: &str, previous: bool) -> String {
+fn command(subject: &Subject, container: &str, previous: bool) -> String {
     let previous = if previous { command!(" --previous") } else { command!("") };
     let logs = command!(
         "kubectl logs -c {} --prefix --timestamps{} --tail={}",
@@ -81,10 +84,10 @@ fn command(it: &Subject, container: &str, previous: bool) -> String {
         previous,
         MAX_LINES.to_string()
     );
-    let scope = text::scope(&it.key.namespace);
-    match workload::pod_selector(&it.object).as_str() {
-        _ if !it.is_workload() => command!("{} {}", logs, it.key).into(),
-        "" => command!("{} | xargs -rn1 {} {}", it.get_pods("name"), logs, scope).into(),
+    let scope = text::scope(&subject.key.namespace);
+    match workload::pod_selector(&subject.object).as_str() {
+        _ if !subject.is_workload() => command!("{} {}", logs, subject.key).into(),
+        "" => command!("{} | xargs -rn1 {} {}", subject.get_pods("name"), logs, scope).into(),
         selector => command!("{} {} -l {}", logs, scope, selector).into(),
     }
 }
@@ -108,8 +111,8 @@ fn lines(visit: &Visit, pods: &[&Pod], logs: &[Log]) -> Markup {
     let mut lines: Vec<_> =
         all.filter(|it| contains_all(visit.param("q"), &[&it.1.text])).collect();
     lines.sort_by_key(|it| it.1.time);
-    let fitting = lines.iter().rev().take(MAX_LINES).scan(MAX_BYTES, |room, it| {
-        *room = room.checked_sub(it.1.text.len())?;
+    let fitting = lines.iter().rev().take(MAX_LINES).scan(MAX_BYTES, |room, line| {
+        *room = room.checked_sub(line.1.text.len())?;
         Some(())
     });
     let shown = &lines[lines.len() - fitting.count()..];

@@ -25,29 +25,34 @@ use crate::{
 };
 
 pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
-    let it = Subject::read(visit, key).await?;
-    let tabs = it.tabs(visit, &*visit.rights(&it.key.namespace).await?);
+    let subject = Subject::read(visit, key).await?;
+    let tabs = subject.tabs(visit, &*visit.rights(&subject.key.namespace).await?);
     let wanted = visit.param("tab");
     let tab = tabs.iter().find(|it| wanted.is_empty() || it.eq_ignore_ascii_case(wanted));
     let tab = *tab
         .ok_or_else(|| Problem::not_found(format!("tab: it must be one of {}", tabs.join(", "))))?;
-    let explanation = Box::pin(why::explain(visit, &it)).await?;
+    let explanation = Box::pin(why::explain(visit, &subject)).await?;
     let (command, content) = match tab {
-        "Pods" => (it.get_pods("wide").into(), tables::pods(visit, it.pods(visit).await?)),
-        "Difference" => drift::tab(visit, &it).await?,
-        "Events" => events::tab(visit, &it).await?,
-        "Logs" => logs::tab(visit, &it).await?,
-        "YAML" => (it.kubectl(visit, "get -o yaml"), manifest(visit, &it.object)),
-        _ => (it.kubectl(visit, "describe"), overview(visit, &it, explanation.as_ref()).await?),
+        "Pods" => {
+            (subject.get_pods("wide").into(), tables::pods(visit, subject.pods(visit).await?))
+        }
+        "Difference" => drift::tab(visit, &subject).await?,
+        "Events" => events::tab(visit, &subject).await?,
+        "Logs" => logs::tab(visit, &subject).await?,
+        "YAML" => (subject.kubectl(visit, "get -o yaml"), manifest(visit, &subject.object)),
+        _ => (
+            subject.kubectl(visit, "describe"),
+            overview(visit, &subject, explanation.as_ref()).await?,
+        ),
     };
     let body = html! {
-        (tab_bar(visit, &it, &tabs, tab))
+        (tab_bar(visit, &subject, &tabs, tab))
         (content)
     };
     Ok(Page {
-        section: it.section(),
+        section: subject.section(),
         breadcrumbs: html! {
-            @for part in [&it.cluster, &it.key.namespace, &it.key.kind] {
+            @for part in [&subject.cluster, &subject.key.namespace, &subject.key.kind] {
                 span { (part) }
             }
         },
@@ -55,16 +60,16 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
             @if let Some(status) = {
                 explanation
                     .as_ref()
-                    .map(|why| why::status(&it, why))
-                    .or_else(|| it.status())
+                    .map(|why| why::status(&subject, why))
+                    .or_else(|| subject.status())
             } { (status) }
         },
-        buttons: it.buttons(visit).await?,
-        ..Page::new(&it.key.name, command, body)
+        buttons: subject.buttons(visit).await?,
+        ..Page::new(&subject.key.name, command, body)
     })
 }
 
-fn tab_bar(visit: &Visit, it: &Subject, tabs: &[&str], current: &str) -> Markup {
+fn tab_bar(visit: &Visit, subject: &Subject, tabs: &[&str], current: &str) -> Markup {
     let [on, cluster] = ["on", "cluster"].map(|it| (it, visit.param(it)));
     html! {
         div.tabs {
@@ -75,7 +80,7 @@ fn tab_bar(visit: &Visit, it: &Subject, tabs: &[&str], current: &str) -> Markup 
                     { (tab) }
                 }
             }
-            @if it.is_workload() && current != "YAML" {
+            @if subject.is_workload() && current != "YAML" {
                 (form::filter(
                     visit,
                     &["tab", "q", "container", "run"],
@@ -88,21 +93,21 @@ fn tab_bar(visit: &Visit, it: &Subject, tabs: &[&str], current: &str) -> Markup 
 
 async fn overview(
     visit: &Visit,
-    it: &Subject,
+    subject: &Subject,
     explanation: Option<&kogge_why::Explanation>,
 ) -> Result<Markup> {
     let links_clusters = visit.rights("").await?.allow("get", &kind::CLUSTER.resource(), "");
-    let pods = if it.is_workload() { it.pods(visit).await.optional()? } else { None };
+    let pods = if subject.is_workload() { subject.pods(visit).await.optional()? } else { None };
     let picture = match explanation {
-        Some(explanation) => why::picture(visit, it, explanation, links_clusters).await,
+        Some(explanation) => why::picture(visit, subject, explanation, links_clusters).await,
         None => Markup::default(),
     };
-    let details = details::card(visit, it).await;
+    let details = details::card(visit, subject).await;
     Ok(html! {
         (picture)
-        @if let Some(pods) = pods { (tree::card(visit, it, &pods, links_clusters)) }
+        @if let Some(pods) = pods { (tree::card(visit, subject, &pods, links_clusters)) }
         (details)
-        (tables::conditions(visit, &it.object))
+        (tables::conditions(visit, &subject.object))
     })
 }
 

@@ -22,14 +22,19 @@ const MAX_CLUSTERS: usize = 6;
 const MAX_OWNERS: usize = 4;
 const MAX_PODS: usize = 12;
 
-pub(super) fn card(visit: &Visit, it: &Subject, pods: &[Arc<Pod>], links_clusters: bool) -> Markup {
+pub(super) fn card(
+    visit: &Visit,
+    subject: &Subject,
+    pods: &[Arc<Pod>],
+    links_clusters: bool,
+) -> Markup {
     // A cluster may have no pod yet, or still have pods after a move.
     let mut clusters: BTreeMap<&str, Vec<&Pod>> =
-        it.shares(visit).iter().map(|it| (it.cluster(), Vec::new())).collect();
+        subject.shares(visit).iter().map(|it| (it.cluster(), Vec::new())).collect();
     for pod in pods {
         clusters.entry(&pod.cluster).or_default().push(pod);
     }
-    let share = |name: &str| it.binding.as_ref()?.on(name);
+    let share = |name: &str| subject.binding.as_ref()?.on(name);
     let tone =
         |name: &str, pods: &[&Pod]| worst(pods).max(share(name).map_or(Tone::Good, Share::tone));
     let mut clusters: Vec<_> =
@@ -46,14 +51,15 @@ pub(super) fn card(visit: &Visit, it: &Subject, pods: &[Arc<Pod>], links_cluster
                 .map_or_else(|| count(pods.len(), "pod"), Share::counts);
             @let cluster = Branch::new("Cluster", name)
                 .described(*tone, detail)
-                .with(owners(&it.key, pods));
+                .with(owners(&subject.key, pods));
             (Branch {
                 link: links_clusters.then(|| link::cluster(name)),
                 ..cluster
             })
         }
     };
-    let root = Branch::new(&it.key.kind, &it.key.name).described(overall, count(pods.len(), "pod"));
+    let root = Branch::new(&subject.key.kind, &subject.key.name)
+        .described(overall, count(pods.len(), "pod"));
     parts::card("Resources", &page, root.with(branches).root())
 }
 

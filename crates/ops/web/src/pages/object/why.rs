@@ -29,35 +29,35 @@ use crate::{
 const MAX_BOXES: usize = 5;
 
 /// `None` for objects that are not placed, and for users who may not read bindings.
-pub(super) async fn explain(visit: &Visit, it: &Subject) -> Result<Option<Explanation>> {
-    if it.binding.is_none() && !(it.is_workload() && it.sees_bindings) {
+pub(super) async fn explain(visit: &Visit, subject: &Subject) -> Result<Option<Explanation>> {
+    if subject.binding.is_none() && !(subject.is_workload() && subject.sees_bindings) {
         return Ok(None);
     }
     let mut volume_claims = Vec::new();
-    for name in kogge_why::volume_claims(&it.object) {
-        let key = ObjectKey::new("", "PersistentVolumeClaim", &it.key.namespace, &name);
+    for name in kogge_why::volume_claims(&subject.object) {
+        let key = ObjectKey::new("", "PersistentVolumeClaim", &subject.key.namespace, &name);
         let binding = Binding::find(visit, &key).await?.map(|it| it.key.clone());
         volume_claims.push(VolumeClaim { name, binding: or_null(visit, binding).await? });
     }
     let (binding, source, clusters, events) = tokio::try_join!(
-        or_null(visit, it.binding.as_ref().map(|it| it.key.clone())),
-        or_null(visit, workload::source(&it.object)),
+        or_null(visit, subject.binding.as_ref().map(|it| it.key.clone())),
+        or_null(visit, workload::source(&subject.object)),
         visit.visible::<Cluster>(Query::all(kind::CLUSTER.resource())),
-        Event::newest(visit, |all| all.namespace(&it.key.namespace).labels(kinds::ON_HUB)),
+        Event::newest(visit, |all| all.namespace(&subject.key.namespace).labels(kinds::ON_HUB)),
     )?;
-    let runs_on = |name: &str| it.binding.as_ref().is_some_and(|it| it.on(name).is_some());
+    let runs_on = |name: &str| subject.binding.as_ref().is_some_and(|it| it.on(name).is_some());
     let relays = clusters.iter().filter_map(|it| it.relay.as_ref().filter(|_| runs_on(&it.name)));
     let relayed = |connected: &Condition| {
         let status = ClusterStatus { conditions: vec![connected.clone()], ..Default::default() };
         json!(fleet::Cluster { status, ..Default::default() })
     };
-    let events = events.iter().filter(|event| event.subject == it.key).map(
+    let events = events.iter().filter(|event| event.subject == subject.key).map(
         |it| json!({"lastTimestamp": it.time, "reason": it.reason.text, "message": it.message}),
     );
     let observed = Observed {
-        key: it.key.clone(),
+        key: subject.key.clone(),
         may_run: true,
-        object: it.object.clone(),
+        object: subject.object.clone(),
         source,
         binding,
         needed_by: Vec::new(),
@@ -74,9 +74,9 @@ async fn or_null(visit: &Visit, key: Option<ObjectKey>) -> Result<Value> {
 }
 
 /// The summary of `kogge why`, after the status in lists if that adds to it.
-pub(super) fn status(it: &Subject, why: &Explanation) -> Status {
+pub(super) fn status(subject: &Subject, why: &Explanation) -> Status {
     let summary = why.summary.trim_start_matches("is ");
-    match it.binding.as_ref().map(|it| it.status()) {
+    match subject.binding.as_ref().map(|it| it.status()) {
         Some(Status { tone, text })
             if !matches!(tone, Tone::Good | Tone::Busy) && !summary.contains(&text) =>
         {
@@ -88,20 +88,21 @@ pub(super) fn status(it: &Subject, why: &Explanation) -> Status {
 
 pub(super) async fn picture(
     visit: &Visit,
-    it: &Subject,
+    subject: &Subject,
     why: &Explanation,
     links_clusters: bool,
 ) -> Markup {
     let (decision, reasons) = why.placed.split_once('\n').unwrap_or((&why.placed, ""));
     let clusters = html! {
-        (chosen(it, links_clusters))
+        (chosen(subject, links_clusters))
         (omitted(reasons))
     };
-    let status = status(it, why);
-    let template = Branch::new(&it.key.kind, &it.key.name).described(status.tone, status.text);
+    let status = status(subject, why);
     let template =
-        template.with(policy(visit, it.binding.as_deref(), decision).await.with(clusters));
-    let root = match workload::source(&it.object).filter(|_| why.from.is_some()) {
+        Branch::new(&subject.key.kind, &subject.key.name).described(status.tone, status.text);
+    let template =
+        template.with(policy(visit, subject.binding.as_deref(), decision).await.with(clusters));
+    let root = match workload::source(&subject.object).filter(|_| why.from.is_some()) {
         Some(source) => {
             Branch { detail: "applies it from Git".into(), ..Branch::of(&source) }.with(template)
         }
@@ -119,7 +120,7 @@ pub(super) async fn picture(
         details {
             summary {
                 "As text: "
-                code { (command!("kogge why {}", it.key)) }
+                code { (command!("kogge why {}", subject.key)) }
             }
             pre.code tabindex="0" { (shorten(&kogge_why::text(why, visit.now), 20_000)) }
         }
@@ -142,8 +143,8 @@ async fn policy(visit: &Visit, binding: Option<&Binding>, decision: &str) -> Bra
     }
 }
 
-fn chosen(it: &Subject, links_clusters: bool) -> Markup {
-    let shares = it.binding.as_ref().map(|it| it.ranked()).unwrap_or_default();
+fn chosen(subject: &Subject, links_clusters: bool) -> Markup {
+    let shares = subject.binding.as_ref().map(|it| it.ranked()).unwrap_or_default();
     let mut groups: Vec<Vec<&Share>> = Vec::new();
     for share in &shares {
         let is_alike = |other: &Share| {

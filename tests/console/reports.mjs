@@ -8,7 +8,7 @@ import { launch, open, shows } from "./support/browser.mjs";
 import { Fleet, deployment, run, until } from "./support/fleet.mjs";
 
 const BROKEN = fileURLToPath(import.meta.resolve("../../crates/kogge/tests/e2e/audit/broken.yaml"));
-/** The start of a line in a terminal, such as `mend: ` or `1. `. */
+/** The start of a line in a terminal, such as `fix: ` or `1. `. */
 const LABEL = /^([a-z]+|not assessable)( \(.*?\))?: +|^\d+\. /;
 const LOST = "ConfigMap broken/lost";
 

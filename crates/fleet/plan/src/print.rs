@@ -26,10 +26,10 @@ pub fn markdown(plan: &Plan) -> String {
     let sections: Vec<_> = problems(plan).into_iter().rev().chain(changes(plan)).collect();
     let mut left_out = 0;
     for (at, Section { title, lines }) in sections.iter().enumerate() {
-        // A long section leaves room for the next ones.
-        let room = COMMENT_BYTES.saturating_sub(text.len()) / (sections.len() - at).min(2);
+        // A long section leaves space for the next ones.
+        let space = COMMENT_BYTES.saturating_sub(text.len()) / (sections.len() - at).min(2);
         let counts: Vec<_> = (1..=lines.len()).collect();
-        let shown = counts.partition_point(|it| block(title, &lines[..*it]).len() <= room);
+        let shown = counts.partition_point(|it| block(title, &lines[..*it]).len() <= space);
         left_out += lines.len() - shown;
         if 0 < shown {
             text += &block(title, &lines[..shown]);

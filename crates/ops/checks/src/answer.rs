@@ -101,15 +101,15 @@ impl Answer {
         let gaps = self
             .gaps
             .iter()
-            .map(|(it, places)| format!("{}: {} {}", self.places(places), it.reason, it.cure));
+            .map(|(it, places)| format!("{}: {} {}", self.places(places), it.reason, it.fix));
         gaps.chain(self.limits.iter().map(|it| (*it).to_owned())).collect()
     }
 
     pub fn json(&self) -> Value {
-        let gaps = self
-            .gaps
-            .iter()
-            .map(|(it, places)| json!({"clusters": places, "reason": it.reason, "cure": it.cure}));
+        // Programs that were written for 0.2 read the key `cure`.
+        let gaps = self.gaps.iter().map(|(Unread { reason, fix }, places)| {
+            json!({"clusters": places, "reason": reason, "fix": fix, "cure": fix})
+        });
         let mut json = json!({"notAssessable": gaps.collect::<Value>(), "limits": self.limits});
         for table in &self.tables {
             let row = |(cells, places): (&[String], &Places)| {

@@ -42,8 +42,8 @@ pub struct Finding {
     pub show: Option<Command>,
     /// Sentences with the action that helps.
     pub advice: String,
-    pub mend: Mend,
-    /// The rule could not decide. The message is the reason, and the advice is the cure.
+    pub fix: Fix,
+    /// The rule could not decide. The message is the reason, and the advice is the fix.
     pub not_assessable: bool,
     /// It is not assessable with any rights, since the API does not show the fact.
     pub manual: bool,
@@ -60,10 +60,10 @@ pub enum Cause {
     Shared(String),
 }
 
-/// The way to mend a fault. The report sends all but `Run` to the hub or to Git if kogge manages
+/// The way to fix a fault. The report sends all but `Run` to the hub or to Git if kogge manages
 /// the object. It sends the change of a pod to its workload.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Mend {
+pub enum Fix {
     /// `kubectl edit`.
     Edit,
     /// `kubectl patch` with a strategic merge patch of the object.
@@ -132,20 +132,20 @@ impl Finding {
             caused_by: None,
             show: None,
             advice: String::new(),
-            mend: Mend::Edit,
+            fix: Fix::Edit,
             not_assessable: false,
             manual: false,
         }
     }
 
     /// Returns the statement that a rule cannot decide in this cluster.
-    pub fn not_assessable(reason: impl Into<String>, cure: impl Into<String>) -> Self {
-        Self { not_assessable: true, ..Self::about(ObjectKey::default(), reason).advice(cure) }
+    pub fn not_assessable(reason: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { not_assessable: true, ..Self::about(ObjectKey::default(), reason).advice(fix) }
     }
 
     /// Returns the statement that the API does not show a fact, with the way to check it by hand.
-    pub fn manual(reason: impl Into<String>, cure: impl Into<String>) -> Self {
-        Self { manual: true, ..Self::not_assessable(reason, cure) }
+    pub fn manual(reason: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self { manual: true, ..Self::not_assessable(reason, fix) }
     }
 
     #[must_use]
@@ -181,7 +181,7 @@ impl Finding {
     }
 
     #[must_use]
-    pub fn mend(self, mend: Mend) -> Self {
-        Self { mend, ..self }
+    pub fn fix(self, fix: Fix) -> Self {
+        Self { fix, ..self }
     }
 }

@@ -27,7 +27,7 @@ pub mod upgrade;
 pub mod versions;
 
 pub use exceptions::{Exception, Exceptions, ExceptionsError};
-pub use finding::{Cause, Command, Finding, Mend, Severity};
+pub use finding::{Cause, Command, Finding, Fix, Severity};
 pub use object::{Location, Object, title};
 pub use packed::Packed;
 pub use report::{Effect, ExceptionState, ExceptionUse, Gap, Occurrence, Problem, Report, report};

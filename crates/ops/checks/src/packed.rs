@@ -21,15 +21,17 @@ impl Packed {
     /// Packs trimmed objects that were parsed from JSON.
     pub fn of(objects: &[Value]) -> Self {
         let json = serde_json::to_vec(objects).expect("a Value has only strings as keys");
-        let mut room = vec![0; zlib_rs::compress_bound(json.len())];
-        let (bytes, code) = zlib_rs::compress_slice(&mut room, &json, DeflateConfig::best_speed());
-        assert_eq!(code, ReturnCode::Ok, "compress_bound leaves enough room");
+        let mut buffer = vec![0; zlib_rs::compress_bound(json.len())];
+        let (bytes, code) =
+            zlib_rs::compress_slice(&mut buffer, &json, DeflateConfig::best_speed());
+        assert_eq!(code, ReturnCode::Ok, "compress_bound leaves enough space");
         Self { bytes: Arc::from(&*bytes), json_bytes: json.len() }
     }
 
     fn unpack(&self) -> Vec<Value> {
-        let mut room = vec![0; self.json_bytes];
-        let (json, _) = zlib_rs::decompress_slice(&mut room, &self.bytes, InflateConfig::default());
+        let mut buffer = vec![0; self.json_bytes];
+        let (json, _) =
+            zlib_rs::decompress_slice(&mut buffer, &self.bytes, InflateConfig::default());
         serde_json::from_slice(json).expect("`of` has written this JSON")
     }
 }

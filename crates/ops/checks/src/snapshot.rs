@@ -64,7 +64,7 @@ pub struct Unread {
     /// A sentence without the cluster's name, so that equal reasons fold.
     pub reason: String,
     /// A sentence with the action that helps.
-    pub cure: String,
+    pub fix: String,
 }
 
 impl Cluster {
@@ -113,8 +113,8 @@ impl Cluster {
     /// Returns the reason why [`Self::typed`] lacks some objects of a kind that was listed.
     pub(crate) fn unreadable(&self, kind: Kind) -> Option<Unread> {
         let reason = self.typed().failure(kind)?;
-        let cure = "Use the same version of kogge as the hub, or correct the object.".to_owned();
-        Some(Unread { reason, cure })
+        let fix = "Use the same version of kogge as the hub, or correct the object.".to_owned();
+        Some(Unread { reason, fix })
     }
 
     /// Returns the objects of a kind in one namespace.

@@ -110,8 +110,8 @@ fn fleet_of(snapshot: Snapshot) -> Fleet {
 
 fn cluster_of(read: &kogge_checks::Cluster) -> Result<Cluster, String> {
     let reason = |kind: &Kind| {
-        let Unread { reason, cure } = read.unread.get(kind)?;
-        Some(format!("{reason} {cure}"))
+        let Unread { reason, fix } = read.unread.get(kind)?;
+        Some(format!("{reason} {fix}"))
     };
     if let Some(reason) = REQUIRED.iter().find_map(reason) {
         return Err(reason);
@@ -159,7 +159,7 @@ mod tests {
 
     fn without(unread: &[Kind]) -> Snapshot {
         let mut cluster = kogge_checks::Cluster::new("eu", Target::Cluster);
-        let why = Unread { reason: "Denied.".into(), cure: "Ask.".into() };
+        let why = Unread { reason: "Denied.".into(), fix: "Ask.".into() };
         cluster.unread.extend(unread.iter().map(|it| (*it, why.clone())));
         Snapshot { clusters: vec![cluster], ..Snapshot::default() }
     }

@@ -62,7 +62,7 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// Returns the reason and the cure for a report.
+    /// Returns the reason and the fix for a report.
     pub fn unread(&self, kind: Kind) -> Unread {
         self.unread_all(&[kind])
     }
@@ -71,7 +71,7 @@ impl Failure {
     pub(crate) fn unread_all(&self, kinds: &[Kind]) -> Unread {
         let resources = text::list(kinds.iter().map(Kind::qualified_plural), 4);
         let ask = "Ask for that right.";
-        let (reason, cure) = match self {
+        let (reason, fix) = match self {
             Self::DeniedByHub => (format!("You may not list {resources} on the hub."), ask),
             Self::DeniedByCluster => (format!("You may not list {resources} on the cluster."), ask),
             Self::NoProxy => (
@@ -89,7 +89,7 @@ impl Failure {
                 (format!("Reading failed: {why}."), "Try again, or run: kogge doctor")
             }
         };
-        Unread { reason, cure: cure.to_owned() }
+        Unread { reason, fix: fix.to_owned() }
     }
 }
 

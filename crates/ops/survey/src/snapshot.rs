@@ -18,7 +18,7 @@ use crate::view;
 const PARALLEL_CLUSTERS: usize = 8;
 const PARALLEL_KINDS: usize = 4;
 
-/// The cure for a cluster that denies every kind.
+/// The fix for a cluster that denies every kind.
 const ADMIT: &str = "A new cluster gives the hub's users no rights. To admit the hub's \
     administrators, run this with the cluster's own kubeconfig: kubectl create clusterrolebinding \
     fleet-admins --clusterrole=cluster-admin --group=kogge:cluster-admins";
@@ -32,7 +32,7 @@ pub struct Request {
     /// Names of clusters, in which `*` stands for any text. Without names, all are read.
     pub clusters: Vec<String>,
     pub namespace: Option<String>,
-    /// Whether a cure may suggest `-n`.
+    /// Whether a fix may suggest `-n`.
     pub offers_namespace: bool,
     /// The time limit for each response.
     pub timeout: Duration,
@@ -115,7 +115,7 @@ fn only_placed_clusters() -> Unread {
         reason: "You may not list Clusters, so only those with objects that you can see \
                  were read."
             .to_owned(),
-        cure: "Name the clusters with --cluster, or ask for that right.".to_owned(),
+        fix: "Name the clusters with --cluster, or ask for that right.".to_owned(),
     }
 }
 
@@ -227,9 +227,9 @@ impl Reader<'_> {
             return unread;
         }
         if *failure == Failure::DeniedByCluster && denies_all {
-            ADMIT.clone_into(&mut unread.cure);
+            ADMIT.clone_into(&mut unread.fix);
         } else if request.offers_namespace && kinds.iter().any(|it| it.namespaced) {
-            unread.cure += " With -n, it is needed in that namespace only.";
+            unread.fix += " With -n, it is needed in that namespace only.";
         }
         unread
     }
@@ -262,8 +262,8 @@ impl Reader<'_> {
 
     /// Returns a cluster that is not ready, with the reason why none of its kinds is read.
     fn given_up(&self, name: &str, reason: &str) -> Cluster {
-        let cure = "To see the state of the clusters, run: kubectl get clusters".to_owned();
-        let unread = Unread { reason: reason.to_owned(), cure };
+        let fix = "To see the state of the clusters, run: kubectl get clusters".to_owned();
+        let unread = Unread { reason: reason.to_owned(), fix };
         let mut cluster = Cluster::new(name, Target::Cluster);
         cluster.ready = false;
         cluster.unread.extend(self.request.kinds.iter().map(|it| (*it, unread.clone())));

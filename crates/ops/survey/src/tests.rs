@@ -156,7 +156,7 @@ async fn a_cluster_that_denies_all_kinds_has_one_reason_and_the_command() {
     let unread = &snapshot.clusters[0].unread;
     assert_eq!(unread[&SECRET], unread[&SERVICE]);
     assert_eq!(unread[&SECRET].reason, "You may not list secrets, services on the cluster.");
-    assert!(unread[&SECRET].cure.ends_with("--group=kogge:cluster-admins"));
+    assert!(unread[&SECRET].fix.ends_with("--group=kogge:cluster-admins"));
 }
 
 #[tokio::test]

@@ -135,7 +135,7 @@ fn a_fleet_is_folded_and_read_with_the_callers_rights() {
         (problem["clusters"].as_array()?.len() == 3).then_some(problem)
     });
     assert_eq!(problem["subject"], "Deployment shop/web");
-    assert!(!problem["mend"].to_string().contains("--context"), "{problem}");
+    assert!(!problem["fix"].to_string().contains("--context"), "{problem}");
     run("data/kubeconfig --cluster member2 --fail-on-unassessed").has(0, "in member2");
     run("data/kubeconfig --context member3").has(0, "in member3");
     let complete = "security --kubeconfig data/kubeconfig --fail-on never --fail-on-unassessed";
@@ -184,13 +184,13 @@ fn a_new_cluster_and_a_lost_one_do_not_pass() {
         let flags = "--fail-on never --fail-on-unassessed --timeout 10s";
         check(dir, &format!("security {flags} --kubeconfig hub-data/kubeconfig"))
     };
-    let cure = wait_until(SOON, "both clusters deny all requests", || {
+    let fix = wait_until(SOON, "both clusters deny all requests", || {
         let text = run().stdout;
         let gap = text.split_once("not assessable in eu, us: ")?.1;
         Some(gap.split_once("own kubeconfig: kubectl ")?.1.lines().next()?.to_owned())
     });
     for member in [&eu, &us] {
-        member.kubectl.ok(&cure.split(' ').collect::<Vec<_>>());
+        member.kubectl.ok(&fix.split(' ').collect::<Vec<_>>());
     }
     wait_until(SOON, "the report is complete", || (run().code == 0).then_some(()));
 

@@ -31,15 +31,15 @@ fn healthy_fleet_passes_and_faults_fold_over_clusters() {
     });
     let patch = r#"{"spec":{"ports":[{"port":80,"targetPort":"http"}]}}"#;
     assert!(!has_passed);
-    for mend in [
+    for fix in [
         &format!("kubectl patch service/web -n broken -p '{patch}'"),
         "kubectl edit propagationpolicy.policy.karmada.io/nowhere -n broken",
     ] {
-        assert!(report.contains(&format!("mend: {mend}\n")), "{report}");
+        assert!(report.contains(&format!("fix: {fix}\n")), "{report}");
     }
 
     kubectl.ok(&["patch", "service/web", "-n", "broken", "-p", patch]);
-    wait_until(SOON, "the patch mends all clusters", || {
+    wait_until(SOON, "the patch fixes all clusters", || {
         check(&kubectl).1.contains("\n1 error, 0 warnings").then_some(())
     });
 }

@@ -20,7 +20,7 @@ fn printed_patch_gives_a_container_its_request() {
     kubectl.ok(&["apply", "-f", UNSIZED]);
     let patch = wait_until(SOON, "the check proposes a request", || {
         let report = Some(check()).filter(|it| it.contains("the same in 3 clusters"))?;
-        let (_, rest) = report.split_once("mend: kubectl patch deployment.apps/index -n search")?;
+        let (_, rest) = report.split_once("fix: kubectl patch deployment.apps/index -n search")?;
         Some(rest.split('\'').nth(1)?.to_owned())
     });
     kubectl.ok(&["patch", "deployment.apps/index", "-n", "search", "-p", &patch]);

@@ -74,7 +74,7 @@ fn manifests_fail_on_a_plain_secret_and_below_the_level() {
 }
 
 #[test]
-fn the_printed_command_mends_a_workload_in_all_clusters() {
+fn the_printed_command_fixes_a_workload_in_all_clusters() {
     let dir = tempfile::tempdir().expect("temp dir");
     let data = dir.path().join("data");
     let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
@@ -93,10 +93,9 @@ fn the_printed_command_mends_a_workload_in_all_clusters() {
         problem(&report(), "secret-unused", "Secret default/db").cloned()
     });
 
-    let mend =
-        found["mend"].as_str().and_then(|it| it.strip_prefix("kubectl ")).expect("a command");
+    let fix = found["fix"].as_str().and_then(|it| it.strip_prefix("kubectl ")).expect("a command");
     let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("\"$0\" {mend}")]).arg(&hub.binary);
+    shell.args(["-c", &format!("\"$0\" {fix}")]).arg(&hub.binary);
     let output = shell.env("KUBECONFIG", &hub.kubeconfig).output().expect("sh runs");
     assert!(output.status.success(), "{output:?}");
     wait_until(SOON, "the workload meets the level", || breach().is_none().then_some(()));

@@ -12,7 +12,7 @@ use super::status::{
     is_settled,
 };
 use super::traffic::backends::Backends;
-use crate::{Cluster, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Finding, Fix, Object, Rule, Severity, Snapshot};
 use crate::{
     kinds::{
         API_SERVICE, DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, MUTATING_WEBHOOKS, NAMESPACE, NODE,
@@ -76,9 +76,9 @@ fn unavailable_webhooks(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> 
             "Start the webhook's server. If it was uninstalled, delete this configuration.";
         let finding = described(configuration, message).severity(severity).advice(advice);
         Some(if cluster.find(&key).is_some() {
-            finding.caused_by(key).mend(Mend::Advice)
+            finding.caused_by(key).fix(Fix::Advice)
         } else {
-            finding.mend(Mend::Delete)
+            finding.fix(Fix::Delete)
         })
     };
     let worst = |configuration: &Object| {
@@ -100,7 +100,7 @@ fn unavailable_apis(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let finding = described(api, format!("The API does not answer: {}", explanation(failure)))
             .cause(text(&failure["reason"]))
             .advice("Start its server. If that was uninstalled, delete the APIService.")
-            .mend(if failure["reason"] == "ServiceNotFound" { Mend::Delete } else { Mend::Advice });
+            .fix(if failure["reason"] == "ServiceNotFound" { Fix::Delete } else { Fix::Advice });
         Some(Finding { caused_by: service_key(&api["spec"]["service"]), ..finding })
     };
     cluster.all(API_SERVICE).iter().filter_map(finding).collect()
@@ -127,7 +127,7 @@ fn stuck_namespaces(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             can leave cloud resources behind.";
         Finding {
             caused_by,
-            ..described(namespace, message).cause("").advice(advice).mend(Mend::Advice)
+            ..described(namespace, message).cause("").advice(advice).fix(Fix::Advice)
         }
     };
     let is_stuck = |it: &&Object| has_passed(&it["metadata"]["deletionTimestamp"], START, now);

@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 use kogge_api::Kind;
 use serde_json::{Value, json};
 
-use crate::{Command, Finding, Mend, Object, Rule, Snapshot, Target, fixture, kinds, title};
+use crate::{Command, Finding, Fix, Object, Rule, Snapshot, Target, fixture, kinds, title};
 
 pub fn ago(minutes: i64) -> String {
     (fixture::now() - SignedDuration::from_mins(minutes)).to_string()
@@ -137,11 +137,11 @@ pub fn findings(rule: &Rule, objects: &[Value]) -> Vec<Finding> {
     fixture::findings(rule, &snapshot(rule.targets[0], objects))
 }
 
-/// Returns the command that mends the first finding, or else its patch or the kind of its mend.
-pub fn mend(rule: &Rule, objects: &[Value]) -> String {
-    match findings(rule, objects).remove(0).mend {
-        Mend::Run(Command::Kubectl(it) | Command::Line(it)) => it.into(),
-        Mend::Patch(it) | Mend::PodSpec(it) => it.to_string(),
+/// Returns the command or the patch of the first finding, or else the variant of its fix.
+pub fn fix(rule: &Rule, objects: &[Value]) -> String {
+    match findings(rule, objects).remove(0).fix {
+        Fix::Run(Command::Kubectl(it) | Command::Line(it)) => it.into(),
+        Fix::Patch(it) | Fix::PodSpec(it) => it.to_string(),
         other => format!("{other:?}"),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::status::{BASE, condition_is, explanation, is_deleted, time};
 use crate::kinds::{CRON_JOB, JOB};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const JOB_FAILED: Rule = Rule {
     id: "job-failed",
@@ -30,7 +30,7 @@ fn failed_jobs(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let finding = Finding::new(job, format!("The Job has failed: {}", explanation(failure)))
             .advice("Read its log and correct the cause. Then delete the Job and create it again.")
             .show(Command::on("logs", &job.key(), &["--all-containers"]));
-        Some(finding.mend(Mend::Delete))
+        Some(finding.fix(Fix::Delete))
     };
     let is_alone = |job: &&Object| job.controller().is_none_or(|it| it.kind != CRON_JOB.name);
     cluster

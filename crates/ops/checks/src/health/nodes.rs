@@ -3,7 +3,7 @@
 use super::pods::fault::node_failure;
 use super::status::{BASE, PROVISION, condition_is, described, explanation, is_settled};
 use crate::kinds::NODE;
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const NOT_READY: Rule = Rule {
     id: "node-not-ready",
@@ -51,11 +51,11 @@ fn failed_nodes(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
                     "Start the machine or its kubelet. Delete the node only if the machine is \
                     gone.",
                 )
-                .mend(Mend::Advice)
+                .fix(Fix::Advice)
         } else {
             described(node, format!("The kubelet is not ready: {}", explanation(ready)))
                 .advice("Move the pods away, and read the log of the kubelet.")
-                .mend(Mend::Run(Command::kubectl(["drain", node.name(), "--ignore-daemonsets"])))
+                .fix(Fix::Run(Command::kubectl(["drain", node.name(), "--ignore-daemonsets"])))
         };
         Some(finding.cause(""))
     };
@@ -67,7 +67,7 @@ fn pressures(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let finding = |node: &Object| {
         let [_, message, advice] =
             PRESSURES.iter().find(|it| condition_is(node, it[0], "True").is_some())?;
-        Some(described(node, *message).advice(*advice).mend(Mend::Advice))
+        Some(described(node, *message).advice(*advice).fix(Fix::Advice))
     };
     let nodes = cluster.all(NODE).iter();
     nodes

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::status::{BASE, PROVISION, START, condition_is, described, explanation, has_lasted};
 use crate::kinds::{API_SERVICE, DISRUPTION_BUDGET, HPA};
-use crate::{Cluster, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const HPA_INACTIVE: Rule = Rule {
     id: "hpa-inactive",
@@ -61,7 +61,7 @@ fn inactive(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
                 .shared_cause("metrics-server")
                 .caused_by(API_SERVICE.key("", "v1beta1.metrics.k8s.io"))
                 .advice("Install metrics-server, or repair it.")
-                .mend(Mend::Advice)
+                .fix(Fix::Advice)
         } else {
             // Pods that do not run have no metrics.
             let caused_by = message.contains("no metrics returned")
@@ -92,7 +92,7 @@ fn at_maximum(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         .then(|| {
             described(hpa, format!("The load needs more than the maximum of {most} replicas."))
                 .advice("Raise maxReplicas, or the requests of the pods.")
-                .mend(Mend::Patch(json!({"spec": {"maxReplicas": most.saturating_mul(2)}})))
+                .fix(Fix::Patch(json!({"spec": {"maxReplicas": most.saturating_mul(2)}})))
         })
     };
     cluster.all(HPA).iter().filter_map(finding).collect()
@@ -107,7 +107,7 @@ fn blocking_budgets(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         (0 < expected && expected <= required && budget.controller().is_none()).then(|| {
             described(budget, "It requires all its pods, so their nodes cannot be drained.")
                 .advice("Add a replica, or allow one unavailable pod.")
-                .mend(Mend::Patch(json!({"spec": {"minAvailable": null, "maxUnavailable": 1}})))
+                .fix(Fix::Patch(json!({"spec": {"minAvailable": null, "maxUnavailable": 1}})))
         })
     };
     cluster.all(DISRUPTION_BUDGET).iter().filter_map(finding).collect()

@@ -5,7 +5,7 @@ use kogge_model::{json::text, object::condition, well_known::MANAGED_LABEL};
 pub use kogge_sync::fault::{PROVISION, SETTLE, START, excerpt};
 use serde_json::Value;
 
-use crate::{Command, Finding, Group, Mend, Object, Rule, Severity, Target};
+use crate::{Command, Finding, Fix, Group, Object, Rule, Severity, Target};
 
 /// A fault that has passed is reported for this long.
 pub const RECENT: SignedDuration = SignedDuration::from_hours(1);
@@ -72,10 +72,10 @@ pub fn described(object: &Object, message: impl Into<String>) -> Finding {
 }
 
 /// Returns the kubectl command that creates an object for `user`. It runs on the hub if kogge
-/// manages `user`, so that it mends all clusters.
-pub fn create_for(user: Option<&Object>, arguments: &[&str]) -> Mend {
+/// manages `user`, so that it fixes all clusters.
+pub fn create_for(user: Option<&Object>, arguments: &[&str]) -> Fix {
     let words = ["kubectl", "create"].iter().chain(arguments);
-    Mend::Run(if user.is_some_and(|it| it.label(MANAGED_LABEL) == Some("true")) {
+    Fix::Run(if user.is_some_and(|it| it.label(MANAGED_LABEL) == Some("true")) {
         Command::line(words)
     } else {
         Command::kubectl(words.skip(1))

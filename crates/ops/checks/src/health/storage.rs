@@ -7,7 +7,7 @@ use kogge_sync::fault::references::required;
 use super::events::Warnings;
 use super::status::{BASE, PROVISION, described, explanation, is_settled};
 use crate::kinds::{EVENT, POD, STORAGE_CLASS, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Snapshot};
 
 pub const UNBOUND: Rule = Rule {
     id: "volume-claim-unbound",
@@ -26,11 +26,11 @@ fn unbound_claims<'a>(snapshot: &Snapshot, cluster: &'a Cluster) -> Vec<Finding>
                 .advice(
                     "Create the PersistentVolume again with the same name, or restore the data.",
                 )
-                .mend(Mend::Advice),
+                .fix(Fix::Advice),
         ),
         "Pending" => match claim["spec"]["storageClassName"].as_str() {
             Some(class) => {
-                Some(pending(cluster, claim, class, &warnings, snapshot.now)?.mend(Mend::Advice))
+                Some(pending(cluster, claim, class, &warnings, snapshot.now)?.fix(Fix::Advice))
             }
             None => Some(without_class(cluster, claim)),
         },
@@ -51,14 +51,14 @@ fn list_classes() -> Command {
 
 fn without_class(cluster: &Cluster, claim: &Object) -> Finding {
     const DEFAULT: &str = "storageclass.kubernetes.io/is-default-class=true";
-    let mend = match cluster.all(STORAGE_CLASS) {
-        [only] => Mend::Run(Command::on("annotate", &only.key(), &[DEFAULT, "--overwrite"])),
-        _ => Mend::Advice,
+    let fix = match cluster.all(STORAGE_CLASS) {
+        [only] => Fix::Run(Command::on("annotate", &only.key(), &[DEFAULT, "--overwrite"])),
+        _ => Fix::Advice,
     };
     Finding::new(claim, "It has no StorageClass, and no volume matches it.")
         .advice("Mark a StorageClass as the default.")
         .show(list_classes())
-        .mend(mend)
+        .fix(fix)
 }
 
 fn pending<'a>(
@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn only_class_becomes_the_default() {
-        let mend = mend(&UNBOUND, &[claim("Pending", None), class("Immediate")]);
-        assert!(mend.starts_with("annotate storageclass.storage.k8s.io/ssd "), "{mend}");
+        let fix = fix(&UNBOUND, &[claim("Pending", None), class("Immediate")]);
+        assert!(fix.starts_with("annotate storageclass.storage.k8s.io/ssd "), "{fix}");
     }
 }

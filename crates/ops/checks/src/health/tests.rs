@@ -88,7 +88,7 @@ fn missing_config_map_is_one_problem() {
       causes: Service shop/web: A Service has no ready endpoint
       causes: Deployment shop/web: A workload lacks ready pods
       show: kubectl --context eu-1 describe pod/web-7d4-a -n shop
-      mend: kubectl --context eu-1 create configmap settings -n shop --from-file=settings/
+      fix: kubectl --context eu-1 create configmap settings -n shop --from-file=settings/
 
     1 error, 0 warnings, 0 info in 1 cluster. 43 of 48 rules passed.
     ");
@@ -97,7 +97,7 @@ fn missing_config_map_is_one_problem() {
 #[test]
 fn unreadable_config_map_is_not_missing() {
     let mut snapshot = shop_without_config_map();
-    let unread = Unread { reason: "Denied.".to_owned(), cure: "Ask.".to_owned() };
+    let unread = Unread { reason: "Denied.".to_owned(), fix: "Ask.".to_owned() };
     snapshot.clusters[0].unread.insert(CONFIG_MAP, unread);
     let text = text(&snapshot);
     assert!(text.contains("cannot start: configmap") && !text.contains("does not exist"), "{text}");

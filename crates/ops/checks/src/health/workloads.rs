@@ -18,7 +18,7 @@ use crate::kinds::{
     DAEMON_SET, DEPLOYMENT, EVENT, JOB, MUTATING_WEBHOOKS, NODE, POD, RESOURCE_QUOTA, STATEFUL_SET,
     VALIDATING_WEBHOOKS,
 };
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const UNAVAILABLE: Rule = Rule {
     id: "workload-unavailable",
@@ -118,7 +118,7 @@ fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let finding = described(workload, format!("Ready pods: {ready} of {desired}."))
             .severity(if ready == 0 { Severity::Error } else { Severity::Warning })
             .advice("Read the Events of the workload and its pods.");
-        Some(Finding { caused_by, ..finding.cause("").mend(Mend::Advice) })
+        Some(Finding { caused_by, ..finding.cause("").fix(Fix::Advice) })
     };
     long_running(cluster).filter_map(finding).collect()
 }
@@ -139,7 +139,7 @@ fn without_pods(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             0 => return None,
             _ => "Its controller has created no pods.",
         };
-        let finding = described(workload, message).mend(Mend::Advice).advice(
+        let finding = described(workload, message).fix(Fix::Advice).advice(
             "Read the log of kube-controller-manager. If it cannot adopt a ControllerRevision, \
              delete that revision.",
         );
@@ -221,7 +221,7 @@ fn exceeded_quotas(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let show = Command::on("describe", &quota, &[]);
         Finding::about(
             quota,
-            format!("The quota has no room for a pod ({}).", amounts.trim_end_matches('.')),
+            format!("The quota has no capacity for a pod ({}).", amounts.trim_end_matches('.')),
         )
         .cause("")
         .advice("Raise the quota, or lower the requests or replicas in the namespace.")
@@ -273,7 +273,7 @@ mod tests {
         let want = "The API server refuses its pods: exceeded quota: team, used: pods=3. <- \
             ResourceQuota shop/team";
         check(&PODS_REFUSED, &refused, want);
-        check(&QUOTA_EXCEEDED, &refused, "The quota has no room for a pod (used: pods=3).");
+        check(&QUOTA_EXCEEDED, &refused, "The quota has no capacity for a pod (used: pods=3).");
         check(&QUOTA_EXCEEDED, &[conditioned(deployment(0), FULL, 1)], "");
     }
 

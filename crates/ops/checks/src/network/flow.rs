@@ -89,7 +89,7 @@ impl<'a> Network<'a> {
         for object in cluster.all(kinds::NETWORK_POLICY) {
             let policy = Policy::read(object).map_err(|error| Unread {
                 reason: format!("{} is invalid: {error}.", title(&object.key())),
-                cure: "Correct the policy.".to_owned(),
+                fix: "Correct the policy.".to_owned(),
             })?;
             policies.entry(policy.namespace).or_default().push(policy);
         }

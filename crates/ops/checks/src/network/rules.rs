@@ -10,7 +10,7 @@ use super::{
     ports::{Port, Ports, Protocol},
     workloads::Pods,
 };
-use crate::{Cluster, Command, Finding, Group, Mend, Rule, Severity, Snapshot, Target, kinds};
+use crate::{Cluster, Command, Finding, Fix, Group, Rule, Severity, Snapshot, Target, kinds};
 
 /// The number of workloads that a message names.
 const NAMED: usize = 3;
@@ -53,7 +53,7 @@ pub const ENFORCEMENT: Rule = Rule {
 fn with_network(cluster: &Cluster, check: fn(&Network<'_>) -> Vec<Finding>) -> Vec<Finding> {
     match Network::read(cluster) {
         Ok(network) => check(&network),
-        Err(unread) => vec![Finding::not_assessable(unread.reason, unread.cure)],
+        Err(unread) => vec![Finding::not_assessable(unread.reason, unread.fix)],
     }
 }
 
@@ -80,7 +80,7 @@ fn unprotected(network: &Network<'_>) -> Vec<Finding> {
             .cause("ingress")
             .show(Command::kubectl(["get", "networkpolicies", "-n", namespace]))
             .advice("Allow the connections that these workloads need, then add a policy that denies all other ingress.")
-            .mend(Mend::Advice)
+            .fix(Fix::Advice)
     };
     namespaces.into_iter().map(finding).collect()
 }
@@ -134,7 +134,7 @@ fn dns_blocked(network: &Network<'_>) -> Vec<Finding> {
         Finding::about(workload, message)
             .show(show)
             .advice("Allow egress on UDP and TCP port 53 to the pods with k8s-app=kube-dns in kube-system.")
-            .mend(Mend::Advice)
+            .fix(Fix::Advice)
     };
     blocked.into_iter().map(finding).collect()
 }

@@ -10,7 +10,7 @@ use crate::report::{ExceptionUse, Gap, Problem, Report};
 use crate::rule::Rule;
 use crate::snapshot::Target;
 
-/// The number of names in one list, and of one rule's problems while other rules wait for room.
+/// The number of names in one list, and of one rule's problems while other rules wait for space.
 const FEW: usize = 3;
 
 /// The number of problems up to which a short text prints those with the severity info.
@@ -45,12 +45,12 @@ fn select(problems: &[Problem], limit: usize) -> (Vec<&Problem>, Vec<&Problem>) 
     let is_wanted = |it: &Problem| has_info || it.severity > Severity::Info;
     wanted.retain(|it| is_wanted(it));
     let share = if wanted.len() <= limit { limit } else { FEW.max(limit / rules(&wanted)) };
-    let (mut room, mut counts) = (limit, BTreeMap::new());
+    let (mut space, mut counts) = (limit, BTreeMap::new());
     problems.iter().partition(|problem| {
         let shown = counts.entry(problem.rule.id).or_insert(0);
-        let fits = is_wanted(problem) && room > 0 && *shown < share;
+        let fits = is_wanted(problem) && space > 0 && *shown < share;
         *shown += usize::from(fits);
-        room -= usize::from(fits);
+        space -= usize::from(fits);
         fits
     })
 }
@@ -74,7 +74,7 @@ pub(super) fn problem(problem: &Problem, names: usize) -> Vec<String> {
         lines.push(format!("  causes: {} more", problem.effects.len() - names));
     }
     lines.extend(problem.show.iter().map(|it| format!("  show: {it}")));
-    lines.extend(problem.mend.iter().map(|it| format!("  mend: {it}")));
+    lines.extend(problem.fix.iter().map(|it| format!("  fix: {it}")));
     lines
 }
 
@@ -100,7 +100,7 @@ pub(super) fn gap(gap: &Gap, names: usize) -> Vec<String> {
         format!(" in {}", list(&gap.clusters, names))
     };
     let mut lines = vec![format!("not assessable{place}: {}", list(&gap.rules, names))];
-    let sentences = [&gap.reason, &gap.cure].into_iter().filter(|it| !it.is_empty());
+    let sentences = [&gap.reason, &gap.fix].into_iter().filter(|it| !it.is_empty());
     lines.extend(sentences.map(|it| format!("  {it}")));
     lines
 }

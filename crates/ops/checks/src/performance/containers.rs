@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{BASE, Resource, percent_if_full};
 use crate::kinds::{POD, POD_METRICS};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const AT_LIMIT: Rule = Rule {
     id: "cpu-throttled",
@@ -71,13 +71,13 @@ impl Container<'_> {
             .show(Command::kubectl(["top", "pod", self.pod.name()].iter().chain(&scope)))
     }
 
-    fn set(&self, field: &str, resource: Resource, amount: i64) -> Mend {
+    fn set(&self, field: &str, resource: Resource, amount: i64) -> Fix {
         let resources = json!({field: {resource.field(): resource.quantity(amount)}});
-        Mend::PodSpec(json!({self.list: [{"name": self.name(), "resources": resources}]}))
+        Fix::PodSpec(json!({self.list: [{"name": self.name(), "resources": resources}]}))
     }
 
     /// The API server refuses a request above the limit.
-    fn request_for(&self, resource: Resource, used: i64) -> Mend {
+    fn request_for(&self, resource: Resource, used: i64) -> Fix {
         let wanted = (used.saturating_mul(100 + MARGIN_PERCENT) / 100).max(LEAST_REQUEST);
         let limit = self.setting("limits", resource).unwrap_or(i64::MAX);
         self.set("requests", resource, wanted.min(limit))
@@ -111,12 +111,12 @@ fn at_limit(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let advice = "The kernel pauses it at the limit. Raise the limit, or add replicas.";
         // The API server refuses a limit above that of the pod.
         let has_pod_limit = cpu.amount(&container.pod["spec"]["resources"]["limits"]).is_some();
-        let mend = if has_pod_limit {
-            Mend::Edit
+        let fix = if has_pod_limit {
+            Fix::Edit
         } else {
             container.set("limits", cpu, limit.saturating_mul(2))
         };
-        Some(container.finding(cpu, message).advice(advice).mend(mend))
+        Some(container.finding(cpu, message).advice(advice).fix(fix))
     };
     containers(cluster).filter_map(finding).collect()
 }
@@ -139,7 +139,7 @@ fn above_request(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             container
                 .finding(resource, message)
                 .advice(advice)
-                .mend(container.request_for(resource, used)),
+                .fix(container.request_for(resource, used)),
         )
     };
     let of_container = |it| Resource::ALL.map(|resource| finding(&it, resource));
@@ -152,8 +152,8 @@ fn without_request(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let message = format!("Container {} requests no CPU.", container.name());
         let finding = Finding { show: None, ..container.finding(cpu, message) }
             .advice("On a busy node it gets almost none. Set a request.");
-        finding.mend(
-            cpu.amount(container.usage).map_or(Mend::Edit, |used| container.request_for(cpu, used)),
+        finding.fix(
+            cpu.amount(container.usage).map_or(Fix::Edit, |used| container.request_for(cpu, used)),
         )
     };
     let lacks = |it: &Container| it.setting("requests", cpu).is_none() && !it.shares_request(cpu);

@@ -2,7 +2,7 @@
 
 use super::{BASE, Resource, percent_if_full};
 use crate::kinds::{NODE, NODE_METRICS};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Snapshot};
 
 pub const SATURATED: Rule = Rule {
     id: "node-saturated",
@@ -22,7 +22,7 @@ fn saturated(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
                 .shared_cause(resource.field())
                 .show(Command::kubectl(["top", "node", node.name()]))
                 .advice("Raise the requests of its busiest pods so that they spread, or add nodes.")
-                .mend(Mend::Advice),
+                .fix(Fix::Advice),
         )
     };
     let of_node = |node| Resource::ALL.map(|resource| finding(node, resource));

@@ -1,7 +1,7 @@
 //! Each rule at its threshold.
 
 use super::{RULES, containers::*, nodes::SATURATED};
-use crate::{Mend, Rule, fixture};
+use crate::{Fix, Rule, fixture};
 
 fn pod(spec: &str, usage: &str) -> String {
     let metadata = "metadata: {name: web, namespace: shop}";
@@ -21,8 +21,8 @@ fn app(resources: &str, usage: &str) -> String {
 #[track_caller]
 fn check(rule: &Rule, yaml: &str, want: &str) {
     let found = fixture::findings(rule, &fixture::cluster(yaml));
-    let lines = found.iter().map(|it| match &it.mend {
-        Mend::PodSpec(spec) => format!("{} {}", it.message, spec["containers"][0]["resources"]),
+    let lines = found.iter().map(|it| match &it.fix {
+        Fix::PodSpec(spec) => format!("{} {}", it.message, spec["containers"][0]["resources"]),
         _ => it.message.clone(),
     });
     assert_eq!(lines.collect::<Vec<_>>().join("\n"), want);

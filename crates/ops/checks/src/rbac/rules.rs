@@ -11,7 +11,7 @@ use super::{
     indirect::{APPROVAL, MUTATING_WEBHOOKS, enter_pods, run_pods, takes_any_object},
     rule::{Request, Rule as PolicyRule},
 };
-use crate::{Cluster, Command, Finding, Group, Mend, Rule, Severity, Snapshot, Target, kinds};
+use crate::{Cluster, Command, Finding, Fix, Group, Rule, Severity, Snapshot, Target, kinds};
 
 /// Namespaces with ServiceAccounts or Secrets that control the whole cluster.
 const PRIVILEGED_NAMESPACES: [&str; 2] = [KUBE_SYSTEM, SYSTEM_NAMESPACE];
@@ -168,10 +168,10 @@ fn risky(cluster: &Cluster, wanted: Risk) -> Vec<Finding> {
         }
     }
     if lacks_role && cluster.target == Target::Manifests {
-        let cure = "Add the role's manifest, or check a cluster that has it.";
+        let fix = "Add the role's manifest, or check a cluster that has it.";
         findings.push(Finding::not_assessable(
             "A binding refers to a role that is not among the manifests.",
-            cure,
+            fix,
         ));
     }
     findings
@@ -291,7 +291,7 @@ fn missing_role(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let finding = |binding: &Binding<'_>| {
         Finding::new(binding.object, format!("{} does not exist.", binding.role_title()))
             .advice("Create the role, or delete the binding. A later role of this name takes effect at once.")
-            .mend(Mend::Delete)
+            .fix(Fix::Delete)
     };
     dangling.map(finding).collect()
 }

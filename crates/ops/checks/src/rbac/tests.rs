@@ -217,13 +217,14 @@ fn bind_counts_only_for_a_role_with_the_right() {
 #[test]
 fn unreadable_cluster_is_a_gap_and_has_no_rows() {
     let mut snapshot = fixture::cluster(&yaml(&[role("r", &[])]));
-    let unread = Unread { reason: "It is offline.".into(), cure: "Start it.".into() };
+    let unread = Unread { reason: "It is offline.".into(), fix: "Start it.".into() };
     snapshot.clusters[0].unread.insert(kinds::ROLE, unread);
     let json = who_can(&snapshot, &read_db()).json();
     assert_eq!(json["allowed"][0]["clusters"], json!(["_hub"]));
     assert_eq!(
         json["notAssessable"],
-        json!([{"clusters": ["eu-1"], "reason": "It is offline.", "cure": "Start it."}])
+        json!([{"clusters": ["eu-1"], "reason": "It is offline.", "fix": "Start it.",
+            "cure": "Start it."}])
     );
 }
 
@@ -231,7 +232,7 @@ fn unreadable_cluster_is_a_gap_and_has_no_rows() {
 fn clusters_that_the_caller_cannot_list_are_a_gap() {
     let objects = yaml(&[role("r", &[])]);
     let mut snapshot = fixture::fleet(&[("eu-1", &objects), ("us-1", &objects)]);
-    snapshot.unlisted = Some(Unread { reason: "They are hidden.".into(), cure: "Ask.".into() });
+    snapshot.unlisted = Some(Unread { reason: "They are hidden.".into(), fix: "Ask.".into() });
     let text = who_can(&snapshot, &read_db()).text();
     assert!(text.contains("hub, eu-1, us-1"), "{text}");
     assert!(text.contains("other clusters: They are hidden. Ask."), "{text}");

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::origin::Origin;
 use crate::snapshot::{Cluster, Target};
 use crate::{
-    finding::{Command, Finding, Mend},
+    finding::{Command, Finding, Fix},
     title,
 };
 
@@ -31,12 +31,12 @@ impl Site<'_> {
     }
 
     /// Returns the advice, and the command if there is one.
-    pub fn mend(&self) -> (String, Option<String>) {
-        let (note, command) = match &self.finding.mend {
-            Mend::Advice => (String::new(), None),
-            Mend::Run(command) => (String::new(), self.here(command)),
+    pub fn fix(&self) -> (String, Option<String>) {
+        let (note, command) = match &self.finding.fix {
+            Fix::Advice => (String::new(), None),
+            Fix::Run(command) => (String::new(), self.here(command)),
             // Its workload creates it again, and must not be deleted in its place.
-            Mend::Delete if self.finding.object != *self.workload => {
+            Fix::Delete if self.finding.object != *self.workload => {
                 (String::new(), self.here(&Command::on("delete", &self.finding.object, &[])))
             }
             _ => self.change(),
@@ -50,8 +50,8 @@ impl Site<'_> {
 
     fn change(&self) -> (String, Option<String>) {
         let patch = self.patch().map(|it| it.to_string());
-        let command = match (&self.finding.mend, &patch) {
-            (Mend::Delete, _) => Command::on("delete", self.workload, &[]),
+        let command = match (&self.finding.fix, &patch) {
+            (Fix::Delete, _) => Command::on("delete", self.workload, &[]),
             (_, Some(patch)) => Command::on("patch", self.workload, &["-p", patch]),
             (_, None) => Command::on("edit", self.workload, &[]),
         };
@@ -67,7 +67,7 @@ impl Site<'_> {
                 )
             }
             Origin::Hub if self.cluster.target == Target::Cluster => {
-                let note = if self.finding.mend == Mend::Delete {
+                let note = if self.finding.fix == Fix::Delete {
                     "kogge restores it on a cluster. Deleting it on the hub deletes it from all clusters."
                 } else {
                     "Change it on the hub, since kogge reverts changes on a cluster."
@@ -79,17 +79,16 @@ impl Site<'_> {
     }
 
     fn is_immutable(&self) -> bool {
-        matches!(self.finding.mend, Mend::PodSpec(_))
-            && matches!(&*self.workload.kind, "Pod" | "Job")
+        matches!(self.finding.fix, Fix::PodSpec(_)) && matches!(&*self.workload.kind, "Pod" | "Job")
     }
 
     /// Returns the patch for the workload.
     fn patch(&self) -> Option<Value> {
         let object = &self.finding.object;
-        let template = match &self.finding.mend {
-            Mend::Patch(patch) if object == self.workload => return Some(patch.clone()),
-            Mend::Patch(patch) if object.kind == "Pod" => patch.clone(),
-            Mend::PodSpec(spec) => json!({"spec": spec}),
+        let template = match &self.finding.fix {
+            Fix::Patch(patch) if object == self.workload => return Some(patch.clone()),
+            Fix::Patch(patch) if object.kind == "Pod" => patch.clone(),
+            Fix::PodSpec(spec) => json!({"spec": spec}),
             _ => return None,
         };
         let path = pod_template_path(&self.workload.group, &self.workload.kind)?;

@@ -180,7 +180,7 @@ fn problem(snapshot: &Snapshot, item: &Item<'_>) -> Problem {
         origin: &item.origin,
         owner: origin::owner(snapshot, &item.origin),
     };
-    let (advice, mend) = site.mend();
+    let (advice, fix) = site.fix();
     Problem {
         rule: item.rule,
         severity: item.severity(),
@@ -189,7 +189,7 @@ fn problem(snapshot: &Snapshot, item: &Item<'_>) -> Problem {
         message: item.finding.message.clone(),
         advice,
         show: site.show(),
-        mend,
+        fix,
         clusters: Vec::new(),
         revision: None,
         occurrences: Vec::new(),

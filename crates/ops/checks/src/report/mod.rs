@@ -104,7 +104,7 @@ impl<'a> Run<'a> {
                 } else if item.finding.not_assessable {
                     let Finding { message, advice, manual, .. } = item.finding;
                     let name = (cluster.target != Target::Manifests).then_some(name);
-                    self.add_gap(rule, name, Unread { reason: message, cure: advice }, manual);
+                    self.add_gap(rule, name, Unread { reason: message, fix: advice }, manual);
                 } else {
                     items.push(item);
                 }
@@ -115,14 +115,14 @@ impl<'a> Run<'a> {
 
     fn findings(&mut self, rule: &Rule, name: &'a str, cluster: &Cluster) -> Vec<Finding> {
         if let Some(it) = rule.needs.iter().find_map(|it| cluster.unread.get(it)) {
-            return vec![Finding::not_assessable(&it.reason, &it.cure)];
+            return vec![Finding::not_assessable(&it.reason, &it.fix)];
         }
         self.ran.entry(rule.id).or_default().push(name);
         let mut findings = (rule.check)(self.snapshot, cluster);
         if cluster.target == Target::Hub {
             let kinds = rule.needs.iter().chain(rule.uses);
             let unreadable = kinds.filter_map(|it| cluster.unreadable(*it));
-            findings.extend(unreadable.map(|it| Finding::not_assessable(it.reason, it.cure)));
+            findings.extend(unreadable.map(|it| Finding::not_assessable(it.reason, it.fix)));
         }
         findings
     }
@@ -165,7 +165,7 @@ fn is_selected(finding: &Finding, snapshot: &Snapshot) -> bool {
 /// Folds the clusters that have the same reason for the same rules.
 fn gaps(all: Gaps<'_>) -> Vec<Gap> {
     let mut gaps = Vec::new();
-    for ((manual, Unread { reason, cure }), clusters) in all {
+    for ((manual, Unread { reason, fix }), clusters) in all {
         let mut by_rules: BTreeMap<Vec<&str>, Vec<String>> = BTreeMap::new();
         for (cluster, rules) in clusters {
             by_rules
@@ -177,7 +177,7 @@ fn gaps(all: Gaps<'_>) -> Vec<Gap> {
             rules,
             clusters,
             reason: reason.clone(),
-            cure: cure.clone(),
+            fix: fix.clone(),
             manual,
         };
         gaps.extend(by_rules.into_iter().map(gap));

@@ -38,7 +38,8 @@ pub struct Problem {
     pub message: String,
     pub advice: String,
     pub show: Option<String>,
-    pub mend: Option<String>,
+    #[serde(flatten, serialize_with = "fix_and_mend")]
+    pub fix: Option<String>,
     /// The clusters with an occurrence, without the hub.
     pub clusters: Vec<String>,
     /// The Git revision that the hub has applied, if all occurrences come from it.
@@ -73,7 +74,8 @@ pub struct Gap {
     /// It is empty for manifests, and if the clusters are unknown.
     pub clusters: Vec<String>,
     pub reason: String,
-    pub cure: String,
+    #[serde(flatten, serialize_with = "fix_and_cure")]
+    pub fix: String,
     /// The API does not show the fact, so no right and no retry helps.
     pub manual: bool,
 }
@@ -96,6 +98,16 @@ pub enum ExceptionState {
 
 fn rule_id<S: Serializer>(rule: &Rule, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(rule.id)
+}
+
+/// Programs that were written for 0.2 read the key `mend`.
+fn fix_and_mend<S: Serializer>(fix: &impl Serialize, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map([("fix", fix), ("mend", fix)])
+}
+
+/// Programs that were written for 0.2 read the key `cure`.
+fn fix_and_cure<S: Serializer>(fix: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map([("fix", fix), ("cure", fix)])
 }
 
 impl Report {

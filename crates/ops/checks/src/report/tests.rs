@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::kinds::{DEPLOYMENT, NODE, POD};
-use crate::{Group, Mend, Severity, fixture, output};
+use crate::{Fix, Group, Severity, fixture, output};
 
 /// It reports the annotation `fault` of a pod.
 static CRASH: Rule = Rule {
@@ -17,12 +17,12 @@ static CRASH: Rule = Rule {
     uses: &[],
     check: |_, cluster| {
         let faulty = cluster.all(POD).iter().filter_map(|pod| {
-            let mend = match pod.annotation("fault")? {
-                "stuck" => Mend::Delete,
-                _ => Mend::PodSpec(json!({"hostPID": false})),
+            let fix = match pod.annotation("fault")? {
+                "stuck" => Fix::Delete,
+                _ => Fix::PodSpec(json!({"hostPID": false})),
             };
             let node = NODE.key("", text(&pod["spec"]["nodeName"]));
-            Some(Finding::new(pod, pod.annotation("fault")?).mend(mend).caused_by(node))
+            Some(Finding::new(pod, pod.annotation("fault")?).fix(fix).caused_by(node))
         });
         faulty.collect()
     },
@@ -36,7 +36,7 @@ static NODE_DOWN: Rule = Rule {
     check: |_, cluster| {
         let finding = |it: &crate::Object| {
             let cause = NODE.key("", it.annotation("cause").unwrap_or_default());
-            Finding::new(it, "It is down.").mend(Mend::Advice).caused_by(cause)
+            Finding::new(it, "It is down.").fix(Fix::Advice).caused_by(cause)
         };
         cluster.all(NODE).iter().map(finding).collect()
     },
@@ -147,19 +147,19 @@ fn since_needs_proof_that_the_commit_began_the_fault() {
 
 #[test]
 fn a_change_goes_where_nothing_reverts_it() {
-    let mend = |clusters: &[(&str, &str)]| only_problem(clusters, &CRASH).mend.unwrap();
+    let fix = |clusters: &[(&str, &str)]| only_problem(clusters, &CRASH).fix.unwrap();
     let patch = r#"patch deployment.apps/web -n shop -p '{"spec":{"template":{"spec":{"hostPID":false}}}}'"#;
-    assert_eq!(mend(&[("eu-1", &web("", "x"))]), format!("kubectl --context eu-1 {patch}"));
-    assert_eq!(mend(&[("eu-1", &web(MANAGED, "x"))]), format!("kubectl {patch}"));
+    assert_eq!(fix(&[("eu-1", &web("", "x"))]), format!("kubectl --context eu-1 {patch}"));
+    assert_eq!(fix(&[("eu-1", &web(MANAGED, "x"))]), format!("kubectl {patch}"));
     let only_pods = [("eu-1", &*pod("web-abc-1", "x")), ("hub", &*deployment("", "x"))];
-    assert_eq!(mend(&only_pods), format!("kubectl {patch}"));
+    assert_eq!(fix(&only_pods), format!("kubectl {patch}"));
 }
 
 #[test]
 fn deleting_a_pod_does_not_delete_its_workload() {
     let objects = deployment(MANAGED, "x") + &pod("web-abc-1", "stuck");
-    let mend = only_problem(&[("fleet", &objects)], &CRASH).mend.unwrap();
-    assert_eq!(mend, "kubectl --context fleet.cluster delete pod/web-abc-1 -n shop");
+    let fix = only_problem(&[("fleet", &objects)], &CRASH).fix.unwrap();
+    assert_eq!(fix, "kubectl --context fleet.cluster delete pod/web-abc-1 -n shop");
 }
 
 #[test]
@@ -197,7 +197,7 @@ proptest::proptest! {
 }
 
 fn denied() -> Unread {
-    Unread { reason: "You may not list pods.".into(), cure: "Ask for the right.".into() }
+    Unread { reason: "You may not list pods.".into(), fix: "Ask for the right.".into() }
 }
 
 #[test]
@@ -373,6 +373,16 @@ fn json_has_every_occurrence() {
     assert_eq!(json["problems"][0]["rule"], "crash");
     assert_eq!(json["problems"][0]["occurrences"][1]["object"]["name"], "web-abc-2");
     assert_eq!((&json["summary"]["error"], &json["passed"]), (&json!(1), &json!(["node-down"])));
+}
+
+#[test]
+fn json_has_each_fix_also_under_its_old_key() {
+    let mut fleet = fixture::fleet(&[("eu-1", &web("", "x")), ("us-1", "")]);
+    fleet.clusters[1].unread.insert(POD, denied());
+    let json: Value = serde_json::from_str(&output::json(&run(&fleet, &[&CRASH]))).unwrap();
+    let (problem, gap) = (&json["problems"][0], &json["notAssessable"][0]);
+    assert!(problem["fix"].is_string() && problem["fix"] == problem["mend"], "{problem}");
+    assert!(gap["fix"].is_string() && gap["fix"] == gap["cure"], "{gap}");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use kogge_model::{
 use serde_json::Value;
 
 use super::template::Template;
-use crate::finding::{Command, Finding, Mend};
+use crate::finding::{Command, Finding, Fix};
 use crate::kinds;
 use crate::object::Object;
 use crate::snapshot::{Cluster, Target};
@@ -25,7 +25,7 @@ pub const KINDS: [Kind; 8] = [
     kinds::POD,
 ];
 
-/// Whether Kubernetes or its distribution fills the namespace, so that users cannot mend its objects.
+/// Whether Kubernetes or its distribution fills the namespace, so that users cannot fix its objects.
 pub fn is_system(namespace: &str) -> bool {
     [KUBE_SYSTEM, KUBE_PUBLIC, KUBE_NODE_LEASE].contains(&namespace)
         || ["openshift-", "gke-"].iter().any(|it| namespace.starts_with(it))
@@ -85,15 +85,15 @@ fn has_ended(object: &Object) -> bool {
 }
 
 impl Workload<'_> {
-    /// A finding that the patches of the template mend. Without patches, the user edits the object.
+    /// A finding that the patches of the template fix. Without patches, the user edits the object.
     pub fn finding(self, message: String, advice: &str, patches: Vec<Value>) -> Finding {
         let finding = Finding::new(self.object, message);
         if let Some(obstacle) = self.obstacle() {
-            return finding.advice(format!("{advice} {obstacle}")).mend(Mend::Advice);
+            return finding.advice(format!("{advice} {obstacle}")).fix(Fix::Advice);
         }
-        let mend =
-            if patches.is_empty() { Mend::Edit } else { Mend::Patch(self.template.patch(patches)) };
-        finding.advice(advice).mend(mend)
+        let fix =
+            if patches.is_empty() { Fix::Edit } else { Fix::Patch(self.template.patch(patches)) };
+        finding.advice(advice).fix(fix)
     }
 
     /// The command that prints one field of each container.

@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn unread_backups_matter_only_without_a_recent_one() {
-        let unread = Unread { reason: "Denied.".to_owned(), cure: String::new() };
+        let unread = Unread { reason: "Denied.".to_owned(), fix: String::new() };
         for (status, expected) in [(RECENT, None), (OLD, Some("Backups: Denied."))] {
             let mut fleet = fleet(&of_kogge(SYSTEM_NAMESPACE, "eu-1", status), "");
             fleet.clusters[0].unread.insert(BACKUP, unread.clone());

@@ -27,7 +27,7 @@ pub fn obstacles(cluster: &Cluster, runs_elsewhere: &dyn Fn(&ObjectKey) -> bool)
 pub type Check = (&'static str, &'static str);
 
 const BUDGETS: Check = ("disruption-budget", "Disruption budgets");
-const HEADROOM: Check = ("drain-headroom", "Room for drained pods");
+const HEADROOM: Check = ("drain-headroom", "Capacity for drained pods");
 const UNMANAGED: Check = ("unmanaged-pod", "Pods without a controller");
 const REPLICAS: Check = ("single-replica", "Single replicas");
 
@@ -132,7 +132,7 @@ fn loads(cluster: &Cluster) -> BTreeMap<String, Load> {
 }
 
 /// Compares each node's pods with the free resources of all other nodes together. It ignores
-/// selectors and fragmentation, so it can miss a lack of room.
+/// selectors and fragmentation, so it can miss a lack of capacity.
 fn headroom(cluster: &Cluster) -> Vec<Obstacle> {
     let loads = loads(cluster);
     let nodes = cluster.all(kinds::NODE).iter().filter_map(|it| Node::from_value(it).ok());

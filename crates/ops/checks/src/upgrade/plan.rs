@@ -127,12 +127,12 @@ impl Step {
     }
 
     /// Returns the first `limit` obstacles of each check, and a sentence on the others. Obstacles
-    /// that are not assessable appear once for each cure.
+    /// that are not assessable appear once for each fix.
     pub fn first_obstacles(&self, limit: usize) -> (Vec<&Obstacle>, Option<String>) {
         let checks = self.obstacles.chunk_by(|a, b| (a.level, a.check) == (b.level, b.check));
         let mut shown: Vec<_> = checks.flat_map(|it| it.iter().take(limit)).collect();
-        let mut cures = BTreeSet::new();
-        shown.retain(|it| it.level != Level::NotAssessable || cures.insert(it.advice.clone()));
+        let mut fixes = BTreeSet::new();
+        shown.retain(|it| it.level != Level::NotAssessable || fixes.insert(it.advice.clone()));
         let hidden = self.obstacles.len() - shown.len();
         (shown, (hidden > 0).then(|| format!("And {hidden} more. -o json lists all.")))
     }
@@ -168,7 +168,7 @@ impl Obstacle {
     /// `subject` starts the message, such as `Disruption budgets`.
     pub(super) fn unread(check: &'static str, subject: &str, unread: &Unread) -> Self {
         let message = format!("{subject}: {}", unread.reason);
-        Self::new(Level::NotAssessable, check, message, &unread.cure)
+        Self::new(Level::NotAssessable, check, message, &unread.fix)
     }
 
     /// `context` is the name of a cluster, or `None` for the hub.

@@ -260,7 +260,7 @@ fn accepted_check_only_warns_and_the_gate_repeats_the_flags() {
 #[test]
 fn unread_kind_does_not_pass() {
     let mut snapshot = fixture::cluster(&node("a", "v1.37.0"));
-    let unread = Unread { reason: "You may not.".to_owned(), cure: String::new() };
+    let unread = Unread { reason: "You may not.".to_owned(), fix: String::new() };
     snapshot.clusters[0].unread.insert(kinds::DISRUPTION_BUDGET, unread.clone());
     assert_eq!(obstacles(&snapshot), "not assessable: Disruption budgets: You may not.");
     snapshot.clusters[0].unread.insert(kinds::DEPLOYMENT, unread);

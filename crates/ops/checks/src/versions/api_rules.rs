@@ -6,7 +6,7 @@ use jiff::civil::Date;
 use kogge_model::json::text;
 
 use super::{Api, ApiUse, Input, Minor, Source};
-use crate::{Cluster, Finding, Group, Mend, Rule, Severity, Snapshot, Target, Unread};
+use crate::{Cluster, Finding, Fix, Group, Rule, Severity, Snapshot, Target, Unread};
 
 pub const OBJECTS: Rule = Rule {
     id: "old-api-in-object",
@@ -67,7 +67,7 @@ pub fn minor_of(cluster: &Cluster) -> Option<Minor> {
 pub fn unknown_version() -> Unread {
     Unread {
         reason: "The version of Kubernetes is unknown.".to_owned(),
-        cure: "A cluster reports it when it has connected: kogge doctor".to_owned(),
+        fix: "A cluster reports it when it has connected: kogge doctor".to_owned(),
     }
 }
 
@@ -79,7 +79,7 @@ pub fn revision<'a>(snapshot: &'a Snapshot, used: &ApiUse) -> &'a str {
 }
 
 pub(super) fn not_assessable(unread: &Unread) -> Finding {
-    Finding::not_assessable(&unread.reason, &unread.cure)
+    Finding::not_assessable(&unread.reason, &unread.fix)
 }
 
 fn severity(api: &Api, version: Minor) -> Option<Severity> {
@@ -136,7 +136,7 @@ fn finding(snapshot: &Snapshot, cluster: &Cluster, used: &ApiUse) -> Finding {
         .shared_cause(message)
         .advice(format!("{} {}", tables.advice(&used.api), used.action()))
         .show(used.show(&cluster.name))
-        .mend(Mend::Advice)
+        .fix(Fix::Advice)
 }
 
 fn manifests(snapshot: &Snapshot, manifests: &Cluster) -> Vec<Finding> {
@@ -148,9 +148,7 @@ fn manifests(snapshot: &Snapshot, manifests: &Cluster) -> Vec<Finding> {
     let found = manifests.objects().filter_map(|object| {
         let api = tables.apis.find_retired(text(&object["apiVersion"]), object.kind())?;
         let finding = Finding::new(object, format!("{}.", tables.fate(api, today)));
-        Some(
-            finding.severity(severity(api, version)?).advice(tables.advice(api)).mend(Mend::Advice),
-        )
+        Some(finding.severity(severity(api, version)?).advice(tables.advice(api)).fix(Fix::Advice))
     });
     found.chain(table_too_old(input, version)).collect()
 }

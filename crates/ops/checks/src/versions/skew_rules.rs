@@ -8,7 +8,7 @@ use super::{
     api_rules::{input, minor_of, not_assessable, today, unknown_version},
 };
 use crate::{
-    Cluster, Command, Finding, Group, Mend, Object, Rule, Severity, Snapshot, Target, kinds,
+    Cluster, Command, Finding, Fix, Group, Object, Rule, Severity, Snapshot, Target, kinds,
 };
 
 /// kubectl supports one version older and one newer than its own.
@@ -53,7 +53,7 @@ pub fn fleet_versions(snapshot: &Snapshot) -> impl Iterator<Item = Minor> {
 
 fn with_plan(cluster: &Cluster, object: ObjectKey, message: String) -> Finding {
     let plan = Command::line(["kogge", "upgrade", "plan", "--cluster", &cluster.name]);
-    Finding::about(object, &message).shared_cause(message).mend(Mend::Run(plan))
+    Finding::about(object, &message).shared_cause(message).fix(Fix::Run(plan))
 }
 
 fn on_cluster(cluster: &Cluster, message: String) -> Finding {
@@ -93,8 +93,8 @@ fn kubelets(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let Some(server) = minor_of(cluster) else { return vec![not_assessable(&unknown_version())] };
     let check = |node: &Object| {
         let Some(kubelet) = kubelet_of(node) else {
-            let cure = "A kubelet reports it when it starts.";
-            return Some(Finding::not_assessable("A node reports no version.", cure));
+            let fix = "A kubelet reports it when it starts.";
+            return Some(Finding::not_assessable("A node reports no version.", fix));
         };
         let newest = kubelet.newest_server();
         let (severity, fault, advice) = if kubelet > server {

@@ -116,7 +116,7 @@ fn severity_depends_on_the_target_and_the_source() {
     let secret = kinds::SECRET.key("shop", "sh.helm.release.v1.web.v3");
     let mut uses = in_object(apis, &written);
     uses.extend(in_release(apis, &secret, &old));
-    let unread = Unread { reason: "You may not read /metrics.".into(), cure: String::new() };
+    let unread = Unread { reason: "You may not read /metrics.".into(), fix: String::new() };
     let usage = Usage { uses, unread: vec![(Source::Request, unread)] };
     let mut report = |version: &str, to| {
         let mut snapshot = fleet(&[version], "");

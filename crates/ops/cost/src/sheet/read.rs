@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use super::{NodeEntry, NodePrice, Prices, Sheet};
 use crate::money::{MONTH, Rate};
 
-/// The highest price for an hour. It leaves room for currencies with small units.
+/// The highest price for an hour. The limit allows for currencies with small units.
 const MAX_PRICE: f64 = 1e9;
 
 /// OpenCost's keys and their names here.

@@ -52,7 +52,7 @@ fn undecodable(secret: &Object) -> Unread {
             "{} is not a release of Helm, or has more than 64 MiB.",
             title(&secret.key())
         ),
-        cure: "Save the output of helm get manifest, and pass it to kogge check versions -f."
+        fix: "Save the output of helm get manifest, and pass it to kogge check versions -f."
             .to_owned(),
     }
 }

@@ -83,7 +83,7 @@ async fn of_cluster(hub: Server<'_>, cluster: &Cluster, apis: &Apis) -> (String,
         helm::read(server, apis, &mut usage).await;
     } else {
         let reason = "The cluster is not ready.".to_owned();
-        let unread = Unread { reason, cure: "Run: kogge doctor".to_owned() };
+        let unread = Unread { reason, fix: "Run: kogge doctor".to_owned() };
         let sources = [Source::Object, Source::Release, Source::Request];
         usage.unread.extend(sources.map(|it| (it, unread.clone())));
     }

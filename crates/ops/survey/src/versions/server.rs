@@ -1,4 +1,4 @@
-//! Requests to the hub, or to a cluster through it. A failure becomes a reason with a cure.
+//! Requests to the hub, or to a cluster through it. A failure becomes a reason with a fix.
 
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ impl Server<'_> {
             Ok(Err(_)) => {
                 let place = if self.cluster.is_some() { "cluster" } else { "hub" };
                 let reason = format!("You may not {right} on the {place}.");
-                Err(Unread { reason, cure: ASK.to_owned() })
+                Err(Unread { reason, fix: ASK.to_owned() })
             }
         }
     }

@@ -176,7 +176,7 @@ fn finding(finding: &Finding) -> Markup {
                     dt { "Clusters" }
                     dd { (list(&finding.clusters, MAX_CLUSTERS)) }
                 }
-                @for (label, command) in [("Show", &finding.show), ("Mend", &finding.mend)] {
+                @for (label, command) in [("Show", &finding.show), ("Fix", &finding.fix)] {
                     @if let Some(command) = command {
                         dt { (label) }
                         dd { (parts::command(command)) }
@@ -220,7 +220,7 @@ fn gaps(visit: &Visit, title: &str, unit: &str, gaps: &[&Gap]) -> Markup {
     let rows = html! {
         @for gap in page.items {
             article.entry {
-                p { (gap.reason) " " span.muted { (gap.cure) } }
+                p { (gap.reason) " " span.muted { (gap.fix) } }
                 dl {
                     @if !gap.clusters.is_empty() && !gap.manual {
                         dt { "Clusters" }

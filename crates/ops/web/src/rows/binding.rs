@@ -145,7 +145,7 @@ fn shares(ResourceBinding { spec, status, .. }: &ResourceBinding) -> Vec<Share> 
         let share = new(OnCluster::of(&spec.resource.kind, item), item.state == "Unknown");
         shares.insert(natural(&item.cluster_name), share);
     }
-    // The replicas of a Job or a Pod only reserve room.
+    // The replicas of a Job or a Pod only reserve capacity.
     let has_replicas = !matches!(spec.resource.kind.as_str(), "Job" | "CronJob" | "Pod");
     for target in &spec.clusters {
         let unreported = || new(OnCluster::unreported(&target.name), false);

@@ -11,7 +11,7 @@ use kogge_model::{ObjectKey, well_known::APPROVE_DELETIONS};
 
 use super::{explanation, has_passed, having};
 use crate::health::status::{BASE, SETTLE, START};
-use crate::{Cluster, Command, Finding, Mend, Rule, Snapshot, Target};
+use crate::{Cluster, Command, Finding, Fix, Rule, Snapshot, Target};
 
 const SOURCES: [Kind; 3] = [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY];
 
@@ -96,11 +96,11 @@ fn failed_kustomizations(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         Some(match (ready.reason.as_str(), status.approval()) {
             (condition::PRUNE_HELD, Some(approval)) => {
                 let annotation = format!("{APPROVE_DELETIONS}={approval}");
-                finding.mend(Mend::Run(Command::on("annotate", key, &[&annotation, "--overwrite"])))
+                finding.fix(Fix::Run(Command::on("annotate", key, &[&annotation, "--overwrite"])))
             }
             (reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY, _) => finding,
             // The files of a Kustomization are in its source, so no edit on the hub helps.
-            _ => finding.mend(Mend::Advice),
+            _ => finding.fix(Fix::Advice),
         })
     });
     findings.collect()
@@ -126,27 +126,27 @@ fn failed_consumer(
     source: Option<&SourceRef>,
     dependency: Option<ObjectKey>,
 ) -> Finding {
-    let (caused_by, advice, mend) = match ready.reason.as_str() {
+    let (caused_by, advice, fix) = match ready.reason.as_str() {
         reason::DEPENDENCY_NOT_READY => {
-            (dependency, "Repair the object in dependsOn.", Mend::Advice)
+            (dependency, "Repair the object in dependsOn.", Fix::Advice)
         }
         reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => {
             let source = source.and_then(|it| source_key(key, it));
-            (source, "Check its source, and the path or chart in it.", Mend::Edit)
+            (source, "Check its source, and the path or chart in it.", Fix::Edit)
         }
         condition::PRUNE_HELD => {
-            (None, "Review the deletions, then approve them or revert the commit.", Mend::Edit)
+            (None, "Review the deletions, then approve them or revert the commit.", Fix::Edit)
         }
         reason::HEALTH_CHECK_FAILED => {
-            (None, "Repair the workloads that the message names.", Mend::Advice)
+            (None, "Repair the workloads that the message names.", Fix::Advice)
         }
         _ => {
             let advice =
                 "Correct the files or values that the message names, or revert the last change.";
-            (None, advice, Mend::Edit)
+            (None, advice, Fix::Edit)
         }
     };
-    Finding { caused_by, ..failed(key, ready).advice(advice).mend(mend) }
+    Finding { caused_by, ..failed(key, ready).advice(advice).fix(fix) }
 }
 
 fn dependencies(consumer: &ObjectKey, all: &[Dependency]) -> impl Iterator<Item = ObjectKey> {
@@ -204,6 +204,6 @@ mod tests {
     fn approval_is_for_the_held_deletions_only() {
         let history = json!({"status": {"history": [{"metadata": {"approval": "only-1a"}}]}});
         let held = with(failing(KUSTOMIZATION, "app", "PruneHeld", 0), history);
-        assert!(mend(&KUSTOMIZATION_FAILED, &[held]).contains("approve-deletions=only-1a"));
+        assert!(fix(&KUSTOMIZATION_FAILED, &[held]).contains("approve-deletions=only-1a"));
     }
 }

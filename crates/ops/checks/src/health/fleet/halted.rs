@@ -9,7 +9,7 @@ use kogge_model::ObjectKey;
 
 use super::{explanation, having};
 use crate::health::status::BASE;
-use crate::{Cluster, Command, Finding, Mend, Rule, Severity, Target};
+use crate::{Cluster, Command, Finding, Fix, Rule, Severity, Target};
 
 pub const HUB_RECOVERING: Rule = Rule {
     id: "hub-recovering",
@@ -42,7 +42,7 @@ fn recovery(hub: &Cluster) -> Option<Finding> {
     let finding = Finding::about(key.clone(), format!("No cluster gets changes, since {cause}."));
     let preview = Command::line(["kogge", "identity", "recovered", "--dry-run"]);
     let advice = "Apply the objects that the hub lacks. Then run: kogge identity recovered";
-    Some(finding.show(preview).advice(advice).mend(Mend::Advice))
+    Some(finding.show(preview).advice(advice).fix(Fix::Advice))
 }
 
 fn halted(key: &ObjectKey, rollout: &StagedRollout) -> Option<Finding> {
@@ -59,5 +59,5 @@ fn halted(key: &ObjectKey, rollout: &StagedRollout) -> Option<Finding> {
     };
     let status = ["kogge", "rollout", "status", &key.name].into_iter().chain(scope);
     let finding = Finding::about(key.clone(), format!("The clusters differ from the hub: {why}"));
-    Some(finding.severity(severity).show(Command::line(status)).advice(advice).mend(Mend::Advice))
+    Some(finding.severity(severity).show(Command::line(status)).advice(advice).fix(Fix::Advice))
 }

@@ -6,7 +6,7 @@ use kogge_model::{ObjectKey, command};
 
 use super::having;
 use crate::health::status::BASE;
-use crate::{Cluster, Command, Finding, Mend, Rule, Severity, Target};
+use crate::{Cluster, Command, Finding, Fix, Rule, Severity, Target};
 
 /// The words before the command in a line of a condition.
 const REMOVAL: &str = "; to remove it, run: ";
@@ -50,12 +50,12 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
             let (show, delete) = (kubectl("get"), kubectl("delete"));
             // The text quotes users and agents, so no command is taken from it.
             let removal = format!("{REMOVAL}{}", delete.in_context(None));
-            let (state, mend) = match state.strip_suffix(&removal) {
-                Some(state) if condition == condition::DATA_LEFT => (state, Mend::Run(delete)),
-                _ => (state, Mend::Advice),
+            let (state, fix) = match state.strip_suffix(&removal) {
+                Some(state) if condition == condition::DATA_LEFT => (state, Fix::Run(delete)),
+                _ => (state, Fix::Advice),
             };
             let finding = Finding::about(key, format!("On {name}: {state}."));
-            findings.push(finding.severity(Severity::Warning).show(show).advice(advice).mend(mend));
+            findings.push(finding.severity(Severity::Warning).show(show).advice(advice).fix(fix));
         }
     }
     findings
@@ -74,7 +74,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::health::fixture::mend;
+    use crate::health::fixture::fix;
 
     #[test]
     fn text_of_a_condition_becomes_no_command() {
@@ -86,7 +86,7 @@ mod tests {
         };
         let (forged, own) =
             (format!("a{REMOVAL}echo PASTED #"), "kubectl --context eu delete secret/a -n shop");
-        assert_eq!(mend(&FIELD_CONTESTED, &cluster("FieldsContested", &forged)), "Advice");
-        assert_eq!(mend(&DATA_LEFT, &cluster("DataLeft", &format!("{forged}{REMOVAL}{own}"))), own);
+        assert_eq!(fix(&FIELD_CONTESTED, &cluster("FieldsContested", &forged)), "Advice");
+        assert_eq!(fix(&DATA_LEFT, &cluster("DataLeft", &format!("{forged}{REMOVAL}{own}"))), own);
     }
 }

@@ -17,7 +17,7 @@ use kogge_model::{
 use super::{explanation, has_passed, having};
 use crate::health::status::{BASE, SETTLE, condition_is, excerpt, is_settled};
 use crate::kinds::{DAEMON_SET, DEPLOYMENT, JOB, STATEFUL_SET};
-use crate::{Cluster, Command, Finding, Mend, Rule, Severity, Snapshot, Target};
+use crate::{Cluster, Command, Finding, Fix, Rule, Severity, Snapshot, Target};
 
 /// The kinds whose status on the hub shows that no policy selects them.
 const WORKLOADS: [Kind; 4] = [DEPLOYMENT, STATEFUL_SET, DAEMON_SET, JOB];
@@ -91,10 +91,10 @@ fn failed_clusters(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
             let join = Command::line(["kogge", "join", &key.name, "--cluster-kubeconfig", &file]);
             finding
                 .advice("Join it again with its kubeconfig, which creates a new token.")
-                .mend(Mend::Run(join))
+                .fix(Fix::Run(join))
         } else {
             let advice = "Check its API server and its agent. `kogge doctor` tests the connection.";
-            finding.advice(advice).mend(Mend::Advice)
+            finding.advice(advice).fix(Fix::Advice)
         })
     };
     hub.typed().clusters.iter().filter_map(finding).collect()
@@ -114,7 +114,7 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         let finding = explained(key, format!("The hub cannot place it: {}", excerpt(&reasons)))
             .severity(if runs { Severity::Warning } else { Severity::Error })
             .advice("Change its policy, or add a cluster that fits.");
-        Some(finding.mend(edit_policy(hub, binding).map_or(Mend::Advice, Mend::Run)))
+        Some(finding.fix(edit_policy(hub, binding).map_or(Fix::Advice, Fix::Run)))
     });
     let workloads = WORKLOADS.into_iter().flat_map(|it| hub.all(it));
     let unselected = workloads.filter(|workload| {
@@ -126,7 +126,7 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         explained(workload.key(), "No policy selects it, so it runs nowhere.".to_owned())
             .severity(Severity::Warning)
             .advice("Select it with a PropagationPolicy.")
-            .mend(Mend::Advice)
+            .fix(Fix::Advice)
     });
     unfit.chain(unselected).collect()
 }
@@ -155,7 +155,7 @@ fn kept(binding: &ResourceBinding, key: ObjectKey) -> Option<Finding> {
     let advice = "Let that policy take over its objects. They then leave the clusters that it does not allow.";
     let finding =
         explained(key, message).severity(Severity::Warning).shared_cause(policy).advice(advice);
-    Some(finding.mend(Mend::Run(Command::Line(command))))
+    Some(finding.fix(Fix::Run(Command::Line(command))))
 }
 
 /// Returns no command for a policy from Git or a chart, since the hub would revert the change.
@@ -178,7 +178,7 @@ fn unapplied(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         if let Some(&cluster) = failed.get(name) {
             let finding = explained(key.clone(), format!("Changes do not reach cluster {name}."));
             return Some(
-                finding.caused_by(cluster.clone()).advice("Repair the cluster.").mend(Mend::Advice),
+                finding.caused_by(cluster.clone()).advice("Repair the cluster.").fix(Fix::Advice),
             );
         }
         // An applied object that fails has a finding on its cluster.
@@ -193,7 +193,7 @@ fn unapplied(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
                         "Rename one of the two objects, or overwrite the cluster's. For that, \
                         its Namespace needs the annotation kogge.dev/allow-overwrite=true.",
                     )
-                    .mend(Mend::Run(Command::on("annotate", key, &overwrite)));
+                    .fix(Fix::Run(Command::on("annotate", key, &overwrite)));
             }
             finding.advice("Correct the object or its overrides. The hub retries by itself.")
         })
@@ -273,7 +273,7 @@ mod tests {
         let unfit = conditioned(with(binding(true, ""), named), "Scheduled=False NoClusterFit", 0);
         let with_labels = |labels: Value| {
             let policy = object(POLICY, "eu", json!({"metadata": {"labels": labels}}));
-            mend(&NOT_PLACED, &[unfit.clone(), policy])
+            fix(&NOT_PLACED, &[unfit.clone(), policy])
         };
         assert_eq!(with_labels(json!({})), "edit propagationpolicy.policy.karmada.io/eu -n shop");
         assert_eq!(with_labels(json!({"kustomize.toolkit.fluxcd.io/name": "app"})), "Advice");

@@ -11,7 +11,7 @@ use super::{probes, references};
 use crate::health::events::Warnings;
 use crate::health::status::{BASE, RECENT, described, explanation, is_deleted, is_within};
 use crate::kinds::{CONFIG_MAP, EVENT, NODE, POD, SECRET};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const CRASH_LOOP: Rule = Rule {
     id: "pod-crash-loop",
@@ -97,7 +97,7 @@ fn memory_kill(pod: &Object, container: Container) -> Finding {
     let limits = json!({"memory": amount.times(2).to_string()});
     described(pod, format!("Container {name} was killed with a memory limit of {limit}."))
         .advice("Raise the limit. If the use grows without end, the program has a leak.")
-        .mend(Mend::PodSpec(
+        .fix(Fix::PodSpec(
             json!({container.list: [{"name": name, "resources": {"limits": limits}}]}),
         ))
 }
@@ -156,12 +156,12 @@ mod tests {
     }
 
     #[test]
-    fn memory_kill_is_mended_with_twice_the_limit() {
+    fn memory_kill_is_fixed_with_twice_the_limit() {
         let want =
             json!({"containers": [{"name": "app", "resources": {"limits": {"memory": "512Mi"}}}]});
         assert_eq!(
-            findings(&OUT_OF_MEMORY, &[crashing("OOMKilled", 137)])[0].mend,
-            Mend::PodSpec(want)
+            findings(&OUT_OF_MEMORY, &[crashing("OOMKilled", 137)])[0].fix,
+            Fix::PodSpec(want)
         );
     }
 

@@ -7,7 +7,7 @@ use super::fault::{self, Container, Fault};
 use crate::health::events::Warnings;
 use crate::health::status::{BASE, described};
 use crate::kinds::{EVENT, NODE, POD};
-use crate::{Cluster, Finding, Mend, Object, Rule, Snapshot};
+use crate::{Cluster, Finding, Fix, Object, Rule, Snapshot};
 
 pub const PULL: Rule = Rule {
     id: "pod-image-pull",
@@ -35,7 +35,7 @@ fn failed_pull<'a>(pod: &'a Object, container: Container, warnings: &Warnings<'a
     match image::cause(container, event.map_or("", |it| text(&it["message"]))) {
         Some(cause) if cause.is_shared => {
             let message = format!("Registry {} {}.", registry(image), cause.text);
-            described(pod, &message).shared_cause(message).advice(cause.advice).mend(Mend::Advice)
+            described(pod, &message).shared_cause(message).advice(cause.advice).fix(Fix::Advice)
         }
         Some(cause) => {
             described(pod, format!("Image {image} {}.", cause.text)).advice(cause.advice)

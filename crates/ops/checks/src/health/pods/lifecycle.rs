@@ -12,7 +12,7 @@ use super::references;
 use crate::health::events::Warnings;
 use crate::health::status::{BASE, RECENT, described, explanation, is_deleted, is_within};
 use crate::kinds::{CONFIG_MAP, EVENT, NODE, POD, SECRET, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const STUCK_STARTING: Rule = Rule {
     id: "pod-stuck-starting",
@@ -55,26 +55,26 @@ fn stuck_starting<'a>(snapshot: &Snapshot, cluster: &'a Cluster) -> Vec<Finding>
     let finding = |(pod, _): (&'a Object, Fault)| {
         let event = warnings.newest(pod, is_step).filter(|it| it["reason"] != "Pulled");
         let reason = event.map_or("", |it| text(&it["reason"]));
-        let (advice, mend) = match reason {
+        let (advice, fix) = match reason {
             "FailedMount" | "FailedAttachVolume" => {
-                ("Check that the volume exists, and that no other node uses it.", Mend::Advice)
+                ("Check that the volume exists, and that no other node uses it.", Fix::Advice)
             }
             "FailedCreatePodSandBox" | "NetworkNotReady" => {
-                ("Check the node's network plugin and its free addresses.", Mend::Advice)
+                ("Check the node's network plugin and its free addresses.", Fix::Advice)
             }
             "Pulling" => {
-                ("The pull is slow. Use a smaller image or a nearer registry.", Mend::Advice)
+                ("The pull is slow. Use a smaller image or a nearer registry.", Fix::Advice)
             }
             _ if pod["spec"]["nodeName"].is_null() => {
-                ("Start the scheduler in schedulerName, or correct that field.", Mend::Edit)
+                ("Start the scheduler in schedulerName, or correct that field.", Fix::Edit)
             }
-            _ => ("Read the pod's Events, and the log of the node's kubelet.", Mend::Advice),
+            _ => ("Read the pod's Events, and the log of the node's kubelet.", Fix::Advice),
         };
         let message = match event {
             Some(event) => format!("The pod does not start: {}", explanation(event)),
             None => "The pod has not started within 10 minutes.".to_owned(),
         };
-        let finding = described(pod, message).cause(reason).advice(advice).mend(mend);
+        let finding = described(pod, message).cause(reason).advice(advice).fix(fix);
         let missing = references::first_missing(cluster, pod);
         Finding {
             caused_by: missing.or_else(|| references::unbound_claim(cluster, pod)),
@@ -104,7 +104,7 @@ fn stuck_terminating(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             )
             .advice("Repair its controller. Remove the finalizer only if that controller is gone.")
             .show(Command::on("get", &pod.key(), &["-o", "yaml"]))
-            .mend(Mend::Run(Command::on(
+            .fix(Fix::Run(Command::on(
                 "patch",
                 &pod.key(),
                 &["-p", &patch.to_string()],
@@ -114,7 +114,7 @@ fn stuck_terminating(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             .advice(
                 "Read the kubelet's log. Force the deletion only if the containers have stopped.",
             )
-            .mend(Mend::Run(Command::on("delete", &pod.key(), &["--force"])))
+            .fix(Fix::Run(Command::on("delete", &pod.key(), &["--force"])))
     };
     let faults = fault::all(cluster, snapshot.now);
     faults.filter(|it| matches!(it.1, Fault::StuckTerminating)).map(finding).collect()
@@ -126,7 +126,7 @@ fn on_failed_nodes(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             return None;
         };
         let finding = described(pod, format!("Its node {} is not ready.", node.name()));
-        Some(finding.caused_by(node.key()).advice("Repair or remove the node.").mend(Mend::Advice))
+        Some(finding.caused_by(node.key()).advice("Repair or remove the node.").fix(Fix::Advice))
     };
     fault::all(cluster, snapshot.now).filter_map(finding).collect()
 }
@@ -145,7 +145,7 @@ fn failed(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let finding = Finding::new(pod, format!("Container {name} has failed with code {code}."))
             .advice("No controller replaces this pod. Read its log, then delete it.")
             .show(Command::on("logs", &pod.key(), &["-c", name]));
-        Some(finding.mend(Mend::Delete))
+        Some(finding.fix(Fix::Delete))
     };
     let pods =
         cluster.all(POD).iter().filter(|it| it["status"]["phase"] == "Failed" && !is_deleted(it));

@@ -7,7 +7,7 @@ use super::fault::{self, Container, Fault};
 use crate::health::events::Warnings;
 use crate::health::status::{BASE, between, described};
 use crate::kinds::{EVENT, NODE, POD};
-use crate::{Cluster, Finding, Mend, Object, Rule, Snapshot};
+use crate::{Cluster, Finding, Fix, Object, Rule, Snapshot};
 
 pub const KILLED: Rule = Rule {
     id: "pod-killed-by-probe",
@@ -82,7 +82,7 @@ fn failed_probe(pod: &Object, container: Container, event: &Value) -> Finding {
         let patch = json!({"name": name, field: {"timeoutSeconds": seconds}});
         finding("times out")
             .advice("Raise the probe's timeoutSeconds, or give the container more CPU.")
-            .mend(Mend::PodSpec(json!({container.list: [patch]})))
+            .fix(Fix::PodSpec(json!({container.list: [patch]})))
     } else {
         finding("fails").advice("Read the probe's output in the pod's Events.")
     }
@@ -178,7 +178,7 @@ mod tests {
         let killed = [crashing("Error", 2), failed, kill];
         check(&KILLED, &killed, "The liveness probe of container app times out.");
         let want = json!({"containers": [{"name": "app", "livenessProbe": {"timeoutSeconds": 5}}]});
-        assert_eq!(mend(&KILLED, &killed), want.to_string());
+        assert_eq!(fix(&KILLED, &killed), want.to_string());
     }
 
     #[test]

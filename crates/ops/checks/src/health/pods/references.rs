@@ -9,7 +9,7 @@ use kogge_sync::fault::references::required;
 use super::fault;
 use crate::health::status::{BASE, SETTLE, create_for, is_settled};
 use crate::kinds::{CONFIG_MAP, POD, SECRET, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const CONFIG_MAP_MISSING: Rule = Rule {
     id: "configmap-missing",
@@ -58,11 +58,11 @@ pub fn unbound_claim(cluster: &Cluster, pod: &Object) -> Option<ObjectKey> {
     claims.find(|key| cluster.find(key).is_none_or(|it| it["status"]["phase"] != "Bound"))
 }
 
-fn creation(cluster: &Cluster, pod: &Object, key: &ObjectKey, kind: Kind) -> (&'static str, Mend) {
+fn creation(cluster: &Cluster, pod: &Object, key: &ObjectKey, kind: Kind) -> (&'static str, Fix) {
     let verb: &[&str] = match kind {
         CONFIG_MAP => &["configmap"],
         SECRET => &["secret", "generic"],
-        _ => return ("Create it, or correct its name.", Mend::Advice),
+        _ => return ("Create it, or correct its name.", Fix::Advice),
     };
     let user = fault::workload(pod).map_or(Some(pod), |it| cluster.find(&it));
     let source = format!("--from-file={}/", key.name);
@@ -90,13 +90,13 @@ fn missing_objects(snapshot: &Snapshot, cluster: &Cluster, kind: Kind) -> Vec<Fi
         } else {
             (Severity::Error, "It does not exist, and pods cannot start without it.")
         };
-        let (advice, mend) = creation(cluster, pod, &key, kind);
+        let (advice, fix) = creation(cluster, pod, &key, kind);
         Finding::about(key, message)
             .severity(severity)
             .cause("")
             .advice(format!("{advice} If the hub has it, set propagateDeps in the policy."))
             .show(Command::on("describe", &pod.key(), &[]))
-            .mend(mend)
+            .fix(fix)
     };
     users.into_iter().map(finding).collect()
 }
@@ -149,9 +149,9 @@ mod tests {
     fn object_is_created_where_its_workload_is_managed() {
         let pod = with(pod(), json!({"spec": {"volumes": [{"secret": {"secretName": "a"}}]}}));
         let want = "create secret generic a -n shop --from-file=a/";
-        assert_eq!(mend(&SECRET_MISSING, &[pod.clone(), deployment(1)]), want);
+        assert_eq!(fix(&SECRET_MISSING, &[pod.clone(), deployment(1)]), want);
         let managed =
             with(deployment(1), json!({"metadata": {"labels": {"kogge.dev/managed": "true"}}}));
-        assert_eq!(mend(&SECRET_MISSING, &[pod, managed]), format!("kubectl {want}"));
+        assert_eq!(fix(&SECRET_MISSING, &[pod, managed]), format!("kubectl {want}"));
     }
 }

@@ -7,7 +7,7 @@ use super::fault::{self, Fault};
 use super::references;
 use crate::health::status::{BASE, between, described, excerpt};
 use crate::kinds::{NODE, POD, VOLUME_CLAIM};
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Snapshot};
 
 pub const UNSCHEDULABLE: Rule = Rule {
     id: "pod-unschedulable",
@@ -81,15 +81,12 @@ fn unschedulable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         } else {
             failed_node.filter(would_fit).map(Object::key)
         };
-        let mend = match cordoned.filter(|_| sign == CORDONED) {
-            Some(node) => Mend::Run(Command::kubectl(["uncordon", node.name()])),
-            None if is_editable => Mend::Edit,
-            None => Mend::Advice,
+        let fix = match cordoned.filter(|_| sign == CORDONED) {
+            Some(node) => Fix::Run(Command::kubectl(["uncordon", node.name()])),
+            None if is_editable => Fix::Edit,
+            None => Fix::Advice,
         };
-        Some(Finding {
-            caused_by,
-            ..described(pod, sentences).cause(sign).advice(advice).mend(mend)
-        })
+        Some(Finding { caused_by, ..described(pod, sentences).cause(sign).advice(advice).fix(fix) })
     };
     fault::all(cluster, snapshot.now).filter_map(finding).collect()
 }
@@ -182,6 +179,6 @@ mod tests {
     fn cordoned_node_is_uncordoned() {
         let cordoned = with(node("Ready=True", 9), json!({"spec": {"unschedulable": true}}));
         let pod = pending("Unschedulable", "1 node(s) were unschedulable.", 9);
-        assert_eq!(mend(&UNSCHEDULABLE, &[pod, cordoned]), "uncordon node-1");
+        assert_eq!(fix(&UNSCHEDULABLE, &[pod, cordoned]), "uncordon node-1");
     }
 }

@@ -10,7 +10,7 @@ use crate::kinds::{
     DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, INGRESS, INGRESS_CLASS, POD, SECRET, SERVICE,
     STATEFUL_SET,
 };
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot};
 
 pub const BACKEND: Rule = Rule {
     id: "ingress-backend",
@@ -59,7 +59,7 @@ fn broken_backends<'a>(snapshot: &'a Snapshot, cluster: &'a Cluster) -> Vec<Find
         let outage = backends.outage(service)?;
         (!matches!(outage, Outage::Idle)).then(|| {
             let finding = described(ingress, format!("Service {name} has no ready pod."));
-            finding.caused_by(service.key()).advice("Repair the Service's pods.").mend(Mend::Advice)
+            finding.caused_by(service.key()).advice("Repair the Service's pods.").fix(Fix::Advice)
         })
     };
     let first_broken = |ingress: &'a Object| routes(ingress).find_map(|it| finding(ingress, it));
@@ -113,7 +113,7 @@ fn missing_certificates(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> 
         Some(
             finding
                 .advice("Create the Secret, or repair the issuer that creates it.")
-                .mend(create_for(Some(ingress), &create)),
+                .fix(create_for(Some(ingress), &create)),
         )
     };
     cluster

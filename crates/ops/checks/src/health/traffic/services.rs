@@ -12,7 +12,7 @@ use crate::kinds::{
     CRON_JOB, DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, EVENT, INGRESS, JOB, NODE, POD, SERVICE,
     STATEFUL_SET,
 };
-use crate::{Cluster, Command, Finding, Mend, Object, Rule, Severity, Snapshot, Target};
+use crate::{Cluster, Command, Finding, Fix, Object, Rule, Severity, Snapshot, Target};
 
 pub const NO_ENDPOINTS: Rule = Rule {
     id: "service-no-endpoints",
@@ -54,7 +54,7 @@ fn outages<'a>(snapshot: &'a Snapshot, cluster: &'a Cluster) -> Vec<Finding> {
     let finding = |service| match backends.outage(service)? {
         Outage::Faulty(cause) => {
             let finding = described(service, "The Service has no ready pod.").caused_by(cause);
-            Some(finding.advice("Find out why its pods are not ready.").mend(Mend::Advice))
+            Some(finding.advice("Find out why its pods are not ready.").fix(Fix::Advice))
         }
         Outage::NothingSelected if routed.contains(&(service.namespace(), service.name())) => {
             Some(nothing_selected(service))
@@ -107,8 +107,8 @@ fn mismatch(service: &Object, pods: &[&Object]) -> Option<Finding> {
     if targets.iter().all(|it| it.is_string()) {
         let message =
             format!("No container of its pods has a port named {}.", text(targets.first()?));
-        let mend = retarget(service, declared());
-        return Some(described(service, message).advice(advice).mend(mend));
+        let fix = retarget(service, declared());
+        return Some(described(service, message).advice(advice).fix(fix));
     }
     // A program may listen on a port that it does not declare.
     containers().all(|it| !items(&it["ports"]).is_empty()).then_some(())?;
@@ -118,13 +118,13 @@ fn mismatch(service: &Object, pods: &[&Object]) -> Option<Finding> {
 }
 
 /// Returns a patch if the Service and its pods have one port each, so that nothing is guessed.
-fn retarget<'a>(service: &Object, mut declared: impl Iterator<Item = &'a Value>) -> Mend {
+fn retarget<'a>(service: &Object, mut declared: impl Iterator<Item = &'a Value>) -> Fix {
     match (items(&service["spec"]["ports"]), declared.next()) {
         ([port], Some(first)) if declared.all(|it| it == first) => {
             let target = first.get("name").unwrap_or(&first["containerPort"]);
-            Mend::Patch(json!({"spec": {"ports": [{"port": port["port"], "targetPort": target}]}}))
+            Fix::Patch(json!({"spec": {"ports": [{"port": port["port"], "targetPort": target}]}}))
         }
-        _ => Mend::Edit,
+        _ => Fix::Edit,
     }
 }
 
@@ -245,12 +245,9 @@ mod tests {
         let port = json!({"port": 80, "targetPort": "htp"});
         let want = json!({"spec": {"ports": [{"port": 80, "targetPort": "http"}]}});
         assert_eq!(
-            mend(&PORT_MISMATCH, &[changed(&json!({"ports": [port]})), pod()]),
+            fix(&PORT_MISMATCH, &[changed(&json!({"ports": [port]})), pod()]),
             want.to_string()
         );
-        assert_eq!(
-            mend(&PORT_MISMATCH, &[changed(&json!({"ports": [port, port]})), pod()]),
-            "Edit"
-        );
+        assert_eq!(fix(&PORT_MISMATCH, &[changed(&json!({"ports": [port, port]})), pod()]), "Edit");
     }
 }

@@ -18,7 +18,7 @@ pub use controls::{Control, evaluate};
 use super::policy::{LABEL, Level, Policy, Settings, Version};
 use super::template::Template;
 use super::workloads::{self, Workload, is_system};
-use crate::finding::{Command, Finding, Mend, Severity};
+use crate::finding::{Command, Finding, Fix, Severity};
 use crate::kinds::NAMESPACE;
 use crate::snapshot::{Cluster, Snapshot, Target};
 
@@ -141,14 +141,14 @@ pub(super) fn unenforced(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             .show(Command::on("get", &namespace.key(), &["--show-labels"]))
             .cause(level.to_string());
         if level == Level::Privileged {
-            let advice = "Some pods do not meet the baseline level. Mend them first, or set the label to privileged if they need their rights.";
+            let advice = "Some pods do not meet the baseline level. Fix them first, or set the label to privileged if they need their rights.";
             return Some(finding.advice(advice));
         }
         let patch = json!({"metadata": {"labels": {format!("{LABEL}enforce"): level.to_string()}}});
         Some(
             finding
                 .advice(format!("All its pods meet the {level} level. Enforce it."))
-                .mend(Mend::Patch(patch)),
+                .fix(Fix::Patch(patch)),
         )
     };
     levels.into_iter().filter_map(report).collect()

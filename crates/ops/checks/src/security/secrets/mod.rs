@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::template::Part;
 use super::workloads::{self, Workload, sentences};
-use crate::finding::{Command, Finding, Mend, Severity};
+use crate::finding::{Command, Finding, Fix, Severity};
 use crate::kinds::{CONFIG_MAP, SECRET};
 use crate::object::Object;
 use crate::snapshot::{Cluster, Snapshot};
@@ -22,9 +22,7 @@ use crate::snapshot::{Cluster, Snapshot};
 const DAY: i64 = 24 * 60 * 60;
 
 fn about_secret(secret: &Object, message: String) -> Finding {
-    Finding::new(secret, message)
-        .show(Command::on("describe", &secret.key(), &[]))
-        .mend(Mend::Advice)
+    Finding::new(secret, message).show(Command::on("describe", &secret.key(), &[])).fix(Fix::Advice)
 }
 
 fn credentials(object: &Object) -> Option<String> {
@@ -108,7 +106,7 @@ pub fn long_lived_token(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         about_secret(secret, message)
             .cause(account)
             .advice("Give its users tokens that expire, from a projected volume or kubectl create token. Then delete the Secret.")
-            .mend(Mend::Delete)
+            .fix(Fix::Delete)
     };
     let tokens = cluster.all(SECRET).iter().filter(|it| it["type"] == ACCOUNT_TOKEN_TYPE);
     // Kubernetes refuses a token with this label.

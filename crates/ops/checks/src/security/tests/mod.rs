@@ -7,7 +7,7 @@ mod secrets;
 use serde_json::Value;
 
 use super::RULES;
-use crate::{Finding, Mend, Rule, Snapshot, fixture};
+use crate::{Finding, Fix, Rule, Snapshot, fixture};
 
 fn rule(id: &str) -> &'static Rule {
     RULES.iter().find(|it| it.id == id).unwrap()
@@ -28,7 +28,7 @@ fn names(id: &str, snapshot: &Snapshot) -> Vec<String> {
 
 #[track_caller]
 fn patch(finding: &Finding) -> &Value {
-    let Mend::Patch(patch) = &finding.mend else { panic!("no patch: {finding:?}") };
+    let Fix::Patch(patch) = &finding.fix else { panic!("no patch: {finding:?}") };
     patch
 }
 

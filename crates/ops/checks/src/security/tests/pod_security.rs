@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{deployment, findings, messages, names, object, owned, patch, template};
 use crate::security::pod_security::evaluate;
 use crate::security::{Level, Policy, Settings, Template, Version};
-use crate::{Mend, Severity, Unread, fixture, kinds};
+use crate::{Fix, Severity, Unread, fixture, kinds};
 
 const PLAIN: &str = "containers: [{name: app}]";
 const PRIVILEGED: &str = "containers: [{name: app, securityContext: {privileged: true}}]";
@@ -167,9 +167,9 @@ fn no_patch_is_proposed_where_it_would_fail_or_be_reverted() {
             &owned("db", "example.com/v1", "Database", "db"),
             &template(PRIVILEGED),
         );
-    let mends: Vec<_> =
-        findings("pod-security", &fixture::cluster(&yaml)).into_iter().map(|it| it.mend).collect();
-    assert_eq!(mends, [Mend::Advice, Mend::Advice]);
+    let fixes: Vec<_> =
+        findings("pod-security", &fixture::cluster(&yaml)).into_iter().map(|it| it.fix).collect();
+    assert_eq!(fixes, [Fix::Advice, Fix::Advice]);
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn a_patch_keeps_the_order_of_init_containers() {
 #[test]
 fn unreadable_labels_are_not_assessable() {
     let mut snapshot = fixture::cluster(&deployment("web", PLAIN));
-    let unread = Unread { reason: String::new(), cure: String::new() };
+    let unread = Unread { reason: String::new(), fix: String::new() };
     snapshot.clusters[0].unread.insert(kinds::NAMESPACE, unread);
     assert!(findings("pod-security", &snapshot)[0].not_assessable);
 }
@@ -194,15 +194,15 @@ fn unreadable_labels_are_not_assessable() {
 fn an_unlabelled_namespace_is_offered_the_level_that_all_its_pods_meet() {
     let offer = |specs: &[&str]| {
         let yaml = specs.iter().fold(namespace(&[]), |yaml, it| yaml + &deployment("web", it));
-        findings("pod-security-unenforced", &fixture::cluster(&yaml)).pop().map(|it| it.mend)
+        findings("pod-security-unenforced", &fixture::cluster(&yaml)).pop().map(|it| it.fix)
     };
     let label = |level| {
-        Mend::Patch(json!({"metadata": {"labels": {"pod-security.kubernetes.io/enforce": level}}}))
+        Fix::Patch(json!({"metadata": {"labels": {"pod-security.kubernetes.io/enforce": level}}}))
     };
     assert_eq!(offer(&[]), None);
     assert_eq!(offer(&[HARDENED]), Some(label("restricted")));
     assert_eq!(offer(&[PLAIN, HARDENED]), Some(label("baseline")));
-    assert_eq!(offer(&[PRIVILEGED, HARDENED]), Some(Mend::Edit));
+    assert_eq!(offer(&[PRIVILEGED, HARDENED]), Some(Fix::Edit));
 }
 
 #[test]

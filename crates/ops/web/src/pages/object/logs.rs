@@ -111,8 +111,8 @@ fn lines(visit: &Visit, pods: &[&Pod], logs: &[Log]) -> Markup {
     let mut lines: Vec<_> =
         all.filter(|it| contains_all(visit.param("q"), &[&it.1.text])).collect();
     lines.sort_by_key(|it| it.1.time);
-    let fitting = lines.iter().rev().take(MAX_LINES).scan(MAX_BYTES, |room, line| {
-        *room = room.checked_sub(line.1.text.len())?;
+    let fitting = lines.iter().rev().take(MAX_LINES).scan(MAX_BYTES, |space, line| {
+        *space = space.checked_sub(line.1.text.len())?;
         Some(())
     });
     let shown = &lines[lines.len() - fitting.count()..];

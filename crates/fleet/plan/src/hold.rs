@@ -42,7 +42,7 @@ impl Hold {
         items(object, "/status/conditions").iter().filter_map(hold).collect()
     }
 
-    /// The approval of this hold. For a stage or a prune, its value fits no later hold.
+    /// The approval of this hold. For a stage or a prune, the approval fits no later hold.
     pub fn approval(&self, object: &Value) -> Result<Approval, Unreadable> {
         let value = if self.subject == "stage" {
             RolloutRequest::Approve.value(&read::<StagedRollout>(object)?.status)

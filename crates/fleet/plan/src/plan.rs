@@ -17,7 +17,7 @@ pub struct Plan {
     pub clusters: Vec<Clusters>,
     pub moves: Vec<Move>,
     pub warnings: Vec<Remark>,
-    /// Parts of the change that would fail. The plan shows the effect of the others.
+    /// Parts of the change that would fail. The plan shows the effect of the other parts.
     pub errors: Vec<Remark>,
     /// Whether changes are left out, since the caller may not read them.
     pub incomplete: bool,

@@ -5,7 +5,7 @@ use crate::{
     sections::{Section, changes, problems, summary},
 };
 
-/// GitHub accepts comments of 65,536 characters. The rest is for text that a pipeline adds.
+/// GitHub accepts comments of 65,536 characters. This limit leaves space for a pipeline's text.
 const COMMENT_BYTES: usize = 60_000;
 /// Longer sections are collapsed.
 const OPEN_LINES: usize = 30;

@@ -7,7 +7,7 @@ use serde_json::Value;
 /// The hub's route. It takes a [`Request`] by POST.
 pub const PATH: &str = "/kogge/v1/plan";
 
-/// `O` is the type of an object. The hub keeps them as text until it needs one.
+/// `O` is the type of an object. The hub keeps each object as text until it needs the object.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Request<O = Value> {

@@ -133,7 +133,7 @@ fn state(kind: &str, item: &AggregatedStatusItem) -> State {
     let has_pods = ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"].contains(&kind);
     let phase = item.status.as_ref().map_or("", |it| text(it, "phase"));
     match (item.state.as_str(), item.health.as_str()) {
-        // No rule can judge its status.
+        // No health rule can judge the status of this kind.
         ("Current", "Unknown") => State::Applied,
         ("Current", _) | ("", "Healthy") => match kind {
             "Job" => State::Complete,

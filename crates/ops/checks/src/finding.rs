@@ -32,11 +32,11 @@ pub struct Finding {
     pub location: Option<Location>,
     /// Sentences that name neither the object nor the cluster.
     pub message: String,
-    /// It replaces the rule's severity.
+    /// A severity that replaces the rule's.
     pub severity: Option<Severity>,
     pub cause: Cause,
     /// Another object of the same cluster. If that object or its pods have a finding of the same
-    /// group and at least this severity, this one folds under it.
+    /// group and at least this severity, this finding folds under that one.
     pub caused_by: Option<ObjectKey>,
     /// The command that shows the fault. The default is `kubectl get OBJECT -o yaml`.
     pub show: Option<Command>,
@@ -45,7 +45,7 @@ pub struct Finding {
     pub fix: Fix,
     /// The rule could not decide. The message is the reason, and the advice is the fix.
     pub not_assessable: bool,
-    /// It is not assessable with any rights, since the API does not show the fact.
+    /// The rule is not assessable with any rights, since the API does not show the fact.
     pub manual: bool,
 }
 
@@ -68,7 +68,7 @@ pub enum Fix {
     Edit,
     /// `kubectl patch` with a strategic merge patch of the object.
     Patch(Value),
-    /// The same with a patch of the pod's `spec`. The report puts it into the pod template.
+    /// `kubectl patch` with a patch of a pod's `spec`, which the report puts into the pod template.
     PodSpec(Value),
     /// `kubectl delete`.
     Delete,

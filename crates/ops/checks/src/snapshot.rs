@@ -22,7 +22,7 @@ pub struct Snapshot {
     pub clusters: Vec<Cluster>,
     /// The hub's own objects: templates, bindings, Kustomizations. Manifests have no hub.
     pub hub: Option<Cluster>,
-    /// If it is set, kinds with namespaces were read in this namespace only.
+    /// The only namespace in which kinds with namespaces were read. `None` stands for all.
     pub namespace: Option<String>,
     /// The reason why `clusters` may be incomplete.
     pub unlisted: Option<Unread>,

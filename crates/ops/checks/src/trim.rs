@@ -1,4 +1,4 @@
-//! Reduces an object before it enters a snapshot, so that no value of a Secret does.
+//! Reduces an object before it enters a snapshot, so that a snapshot has no value of a Secret.
 
 use kogge_model::{json::text, well_known::LAST_APPLIED};
 use serde_json::{Value, json};

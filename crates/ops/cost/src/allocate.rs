@@ -1,4 +1,4 @@
-//! Divides the cost of one cluster among its workloads. The rest is idle.
+//! Divides the cost of one cluster among its workloads. The remaining cost is idle.
 
 use std::collections::BTreeMap;
 

@@ -57,7 +57,7 @@ impl Bill {
         })
     }
 
-    /// Returns the names of its clusters, also of those that could not be read.
+    /// Returns the names of the bill's clusters, also of those that could not be read.
     pub fn clusters(&self) -> impl Iterator<Item = &str> {
         self.clusters.keys().map(String::as_str)
     }

@@ -67,11 +67,11 @@ pub(crate) struct Pod {
     pub node: String,
     /// The amounts that the scheduler reserves, with init containers and overhead.
     pub requests: Amounts,
-    /// The amounts that it would reserve if its containers requested nothing.
+    /// The amounts that the pod would reserve if its containers requested nothing.
     pub init_requests: Amounts,
     pub containers: Vec<Container>,
     pub claims: BTreeSet<String>,
-    /// The pod is ready, and its containers' requests determine its own.
+    /// The pod is ready, and its containers' requests determine the pod's request.
     pub is_measurable: bool,
 }
 
@@ -177,7 +177,7 @@ fn pod(object: &Value) -> Pod {
 
 /// Returns the scheduler's reservation for a pod, with and without its containers.
 fn reservations(spec: &Value) -> [Amounts; 2] {
-    // `PodSpec` refuses an affinity or a toleration that it does not know, so it gets neither.
+    // `PodSpec` refuses unknown affinities and tolerations, so its input has neither field.
     let reduced =
         |it: &Value| json!({"resources": it["resources"], "restartPolicy": it["restartPolicy"]});
     let [containers, init] = ["containers", "initContainers"]

@@ -1,4 +1,4 @@
-//! Amounts of money as integers, and their division without a rest.
+//! Amounts of money as integers, and their division without a remainder.
 
 use std::fmt;
 

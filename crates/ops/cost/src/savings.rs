@@ -82,27 +82,19 @@ pub(crate) fn advise(clusters: &[(&str, &Cluster, &Allocation)], is_partial: boo
                         samples,
                         rates,
                     };
-                    groups
-                        .entry((&pod.workload, &container.name, scope))
-                        .or_default()
-                        .push(it);
+                    groups.entry((&pod.workload, &container.name, scope)).or_default().push(it);
                 }
             }
         }
     }
-    groups
-        .values()
-        .filter_map(|it| advice(it, is_partial))
-        .collect()
+    groups.values().filter_map(|it| advice(it, is_partial)).collect()
 }
 
 fn advice(instances: &[Instance], is_partial: bool) -> Option<Advice> {
     let first = instances.first()?;
     let (mut changes, mut rates) = (Vec::new(), BTreeMap::new());
     for (resource, name) in NAMES.into_iter().enumerate() {
-        let Some([request, peak, suggested]) = lower(instances, resource) else {
-            continue;
-        };
+        let Some([request, peak, suggested]) = lower(instances, resource) else { continue };
         for it in instances {
             let (cost, amount) = it.rates[resource];
             let freed = (request - suggested)
@@ -110,18 +102,9 @@ fn advice(instances: &[Instance], is_partial: bool) -> Option<Advice> {
             let saved = fraction(cost, freed.into(), amount).0;
             *rates.entry(it.cluster.to_owned()).or_default() += saved;
         }
-        let peak = if resource == 0 {
-            peak
-        } else {
-            peak.next_multiple_of(MIB)
-        };
+        let peak = if resource == 0 { peak } else { peak.next_multiple_of(MIB) };
         let [request, peak, suggested] = [request, peak, suggested].map(|it| shown(resource, it));
-        changes.push(Change {
-            resource: name,
-            request,
-            peak,
-            suggested,
-        });
+        changes.push(Change { resource: name, request, peak, suggested });
     }
     if changes.is_empty() {
         return None;
@@ -154,9 +137,8 @@ fn lower(instances: &[Instance], resource: usize) -> Option<[u64; 3]> {
         peak = it.samples?.peak[resource].max(peak);
         frees_capacity |= it.pod.requests[resource] > it.pod.init_requests[resource];
     }
-    let suggested = (peak + peak.div_ceil(2))
-        .max(FLOORS[resource])
-        .next_multiple_of(STEPS[resource]);
+    let suggested =
+        (peak + peak.div_ceil(2)).max(FLOORS[resource]).next_multiple_of(STEPS[resource]);
     (frees_capacity && peak <= request / 2 && suggested < request)
         .then_some([request, peak, suggested])
 }
@@ -164,14 +146,10 @@ fn lower(instances: &[Instance], resource: usize) -> Option<[u64; 3]> {
 /// Returns the peak of the pods that ended during the measurement. Only their names are left, so a
 /// pod of a workload with a longer name may count too. That can only raise a suggestion.
 fn peak_of_departed_pods(instances: &[Instance], resource: usize) -> u64 {
-    let clusters = instances
-        .chunk_by(|a, b| a.cluster == b.cluster)
-        .map(|it| &it[0]);
+    let clusters = instances.chunk_by(|a, b| a.cluster == b.cluster).map(|it| &it[0]);
     let samples = clusters.flat_map(|instance| {
-        let all = instance
-            .inventory
-            .usage
-            .named_after(&instance.pod.workload, &instance.container.name);
+        let all =
+            instance.inventory.usage.named_after(&instance.pod.workload, &instance.container.name);
         all.filter(|(pod, _)| !instance.inventory.pods.contains_key(pod))
     });
     samples.map(|it| it.1.peak[resource]).max().unwrap_or(0)
@@ -195,24 +173,16 @@ fn instruction(
     if is_partial && instance.controller.is_managed {
         return (UNMEASURED.to_owned(), None);
     }
-    let requests: Vec<_> = changes
-        .iter()
-        .map(|it| format!("{}={}", it.resource, it.suggested))
-        .collect();
+    let requests: Vec<_> =
+        changes.iter().map(|it| format!("{}={}", it.resource, it.suggested)).collect();
     let requests = requests.join(",");
     if let Some(source) = &instance.controller.source {
         return (format!("Set the requests {requests} in {source}."), None);
     }
     let (sentence, context) = if instance.controller.is_managed {
-        (
-            "Change it at the hub, for all its clusters:",
-            Command::default(),
-        )
+        ("Change it at the hub, for all its clusters:", Command::default())
     } else {
-        (
-            "Change it on the cluster:",
-            command!(" --context {}", context_of(instance.cluster)),
-        )
+        ("Change it on the cluster:", command!(" --context {}", context_of(instance.cluster)))
     };
     let workload = &instance.pod.workload;
     let command = command!(

@@ -59,11 +59,11 @@ fn owner(object: &Value) -> Option<&Value> {
 /// A Deployment, a StatefulSet or a DaemonSet.
 #[derive(Clone, Debug)]
 pub(crate) struct Controller {
-    /// The hub places it, so a change reaches all its clusters.
+    /// Whether the hub places the workload, so that a change reaches all its clusters.
     pub is_managed: bool,
-    /// The place of its definition, if something would revert a change by kubectl.
+    /// The place of the workload's definition, if something would revert a change by kubectl.
     pub source: Option<String>,
-    /// The requests of its template, by container. A webhook may add containers to the pods.
+    /// The requests of the pod template, by container. A webhook may add containers to the pods.
     pub requests: BTreeMap<String, Amounts>,
 }
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::view;
 
-/// All pages of a list may take this many timeouts. It ends a list without a last page.
+/// All pages of a list may take this many timeouts. The limit ends an endless list.
 const TOTAL_TIMEOUTS: u32 = 20;
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -201,7 +201,7 @@ impl Listing<'_> {
         let mut warnings = warnings.map(|it| String::from_utf8_lossy(it.as_bytes()));
         match warnings.find_map(|it| view::incompleteness(&it).map(str::to_owned)) {
             None => body.map(Some).map_err(|_| invalid()),
-            // Such a list only finds clusters, so one that is lost must not hide the others.
+            // A list over the whole fleet only finds clusters, so a lost cluster must not fail it.
             Some(why) if matches!(self.source, Source::Fleet) && !why.contains(SLOW) => {
                 body.map(Some).map_err(|_| invalid())
             }

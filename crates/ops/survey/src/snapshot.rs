@@ -14,7 +14,7 @@ use kogge_model::{glob::matches, text, well_known};
 use crate::list::{Failure, Source, list};
 use crate::view;
 
-/// The hub gets at most their product of requests at once.
+/// The product of these two numbers is the most requests that the hub gets at once.
 const PARALLEL_CLUSTERS: usize = 8;
 const PARALLEL_KINDS: usize = 4;
 

@@ -17,7 +17,7 @@ const REDACTED: &str = "REDACTED";
 
 /// Redacts the credentials in a ConfigMap, or in the environment of a pod or pod template.
 ///
-/// The object's field `credentials` then lists a clause for each, which names its place.
+/// The object's field `credentials` then lists a clause for each credential, which names its place.
 pub fn redact_credentials(object: &mut Value) {
     let group = group_of(text(&object["apiVersion"]));
     let found = if let Some(path) = pod_template_path(group, text(&object["kind"])) {

@@ -54,7 +54,7 @@ fn inactive(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         Some(if reason == reason::FAILED_GET_SCALE {
             finding.advice("Correct scaleTargetRef.")
         } else if message.contains("missing request") || message.contains("missing pod-level") {
-            // The workload needs the change, so the finding is about it.
+            // The fix changes the workload, so the finding is about the workload.
             Finding { object: target(hpa), ..finding.advice("Set that request on each container.") }
         } else if message.contains("unable to fetch metrics from resource metrics API") {
             finding

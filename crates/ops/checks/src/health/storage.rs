@@ -86,7 +86,7 @@ fn pending<'a>(
         is_settled(pod, PROVISION, now)
             && required(pod, VOLUME_CLAIM.name).any(|it| it == claim.name())
     };
-    // Such a claim is pending by design until the scheduler has selected a node for its first pod.
+    // With `WaitForFirstConsumer`, a volume claim is pending until its first pod has a node.
     let is_due = class["volumeBindingMode"] != "WaitForFirstConsumer"
         || claim.annotation(SELECTED_NODE).is_some()
             && cluster.within(POD, claim.namespace()).iter().any(waits_for_it);

@@ -109,7 +109,7 @@ fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             return None;
         }
         let caused_by = faulty.get(&workload.key()).cloned();
-        // Without a faulty pod the others are still starting, unless there are none.
+        // If no pod is faulty, the unready pods are still starting, unless there are no pods.
         let is_down = condition_is(workload, "Available", "False")
             .is_some_and(|it| has_lasted(it, START, now));
         if caused_by.is_none() && !(is_down && created == 0) {
@@ -123,7 +123,7 @@ fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     long_running(cluster).filter_map(finding).collect()
 }
 
-/// These kinds have no condition for that, and a controller that gives up writes no status.
+/// These kinds report missing pods in no condition. A controller that gives up writes no status.
 fn without_pods(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let (now, warnings) = (snapshot.now, Warnings::of(cluster, snapshot.now));
     let finding = |workload: &Object| {

@@ -44,7 +44,7 @@ const DNS_LABEL: (&str, &str) = ("k8s-app", "kube-dns");
 pub enum Bound {
     /// Only traffic that each plugin allows.
     Certain,
-    /// Also traffic that some plugin allows.
+    /// The certain traffic, and the traffic that only some network plugins allow.
     Possible,
 }
 

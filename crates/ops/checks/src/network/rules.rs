@@ -100,7 +100,7 @@ fn unused(network: &Network<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (namespace, policies) in &network.policies {
         let pods = namespaces.remove(namespace).unwrap_or_default();
-        // A policy for all pods is in place before the first of them.
+        // A policy for all pods is in place before the first pod starts.
         let specific = policies.iter().filter(|it| !it.selector.0.is_empty());
         let unused =
             specific.filter(|policy| !pods.iter().any(|it| policy.selector.matches(&it.labels)));

@@ -105,7 +105,7 @@ pub(super) fn gap(gap: &Gap, names: usize) -> Vec<String> {
     lines
 }
 
-/// These gaps are the same in each run, so they share two lines.
+/// Manual checks are the same in each run, so they share two lines.
 fn manual_checks(gaps: &[&Gap]) -> Vec<String> {
     let rules: BTreeSet<&str> = gaps.iter().flat_map(|it| it.rules.iter().copied()).collect();
     if rules.is_empty() {

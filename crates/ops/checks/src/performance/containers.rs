@@ -46,7 +46,7 @@ struct Container<'a> {
     /// `containers`, or `initContainers` for a sidecar.
     list: &'static str,
     spec: &'a Value,
-    /// It is null without a sample.
+    /// The container's use of resources. It is null without a sample.
     usage: &'a Value,
 }
 

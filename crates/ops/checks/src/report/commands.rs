@@ -35,7 +35,7 @@ impl Site<'_> {
         let (note, command) = match &self.finding.fix {
             Fix::Advice => (String::new(), None),
             Fix::Run(command) => (String::new(), self.here(command)),
-            // Its workload creates it again, and must not be deleted in its place.
+            // The workload creates a deleted pod again, so the command must not name the workload.
             Fix::Delete if self.finding.object != *self.workload => {
                 (String::new(), self.here(&Command::on("delete", &self.finding.object, &[])))
             }

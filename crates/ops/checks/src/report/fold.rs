@@ -28,7 +28,7 @@ pub(super) struct Folds<'a> {
 }
 
 struct Folded<'a> {
-    /// Its texts and its first occurrence are those of the first item with the highest severity.
+    /// The texts and the first occurrence come from the first item with the highest severity.
     problem: Problem,
     /// The workload, origin and target of the first item.
     workload: ObjectKey,
@@ -36,7 +36,7 @@ struct Folded<'a> {
     target: Target,
     /// The further workloads of a shared cause.
     others: BTreeSet<ObjectKey>,
-    /// The commit of all items. If they disagree on a start, it is the applied one.
+    /// The commit of all items. If they name different starts, this is the applied commit.
     commit: Option<Commit<'a>>,
     pods: usize,
     effects: BTreeMap<(&'static str, &'static str, ObjectKey), usize>,

@@ -84,7 +84,7 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Returns the findings of one cluster that no exception accepts. `name` outlives its copy.
+    /// Returns the findings of one cluster that no exception accepts. `name` outlives `cluster`.
     fn assess<'c>(
         &mut self,
         rules: &[&'static Rule],

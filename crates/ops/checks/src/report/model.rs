@@ -25,7 +25,7 @@ pub struct Report {
     pub errors: Vec<String>,
 }
 
-/// The findings of one rule with one cause, in all clusters. Its texts are those of the first.
+/// The findings of one rule with one cause, in all clusters. It has the first finding's texts.
 #[derive(Debug, Clone, Serialize)]
 pub struct Problem {
     #[serde(serialize_with = "rule_id")]
@@ -71,7 +71,7 @@ pub struct Effect {
 #[derive(Debug, Clone, Serialize)]
 pub struct Gap {
     pub rules: Vec<&'static str>,
-    /// It is empty for manifests, and if the clusters are unknown.
+    /// The names of the clusters. Empty for manifests, and if the clusters are unknown.
     pub clusters: Vec<String>,
     pub reason: String,
     #[serde(flatten, serialize_with = "fix_and_cure")]

@@ -93,7 +93,7 @@ pub(super) fn owner<'a>(snapshot: &'a Snapshot, origin: &Origin) -> Option<&'a K
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Commit<'a> {
     pub revision: &'a str,
-    /// The fault came with this revision. Otherwise it is only the one that the hub has applied.
+    /// Whether the fault came with this revision. If not, the hub has only applied it last.
     pub is_start: bool,
 }
 
@@ -135,7 +135,7 @@ pub(super) fn commit<'a>(
     Some(Commit { revision, is_start: true })
 }
 
-/// With any other kind, a later change of that object may have caused the fault.
+/// If a rule also reads a kind without pods, a later change of such an object may be the cause.
 fn has_pods(kind: &Kind) -> bool {
     object::pod_template_path(kind.group, kind.name).is_some()
 }

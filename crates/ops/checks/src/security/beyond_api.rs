@@ -1,4 +1,4 @@
-//! Parts of a cluster's security that its API does not show. They never pass.
+//! Parts of a cluster's security that its API does not show. Their rules never pass.
 
 use crate::finding::Finding;
 use crate::snapshot::{Cluster, Snapshot};

@@ -8,7 +8,7 @@ use crate::versions::Minor;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Without it, the plan chooses a version for each cluster.
+    /// The version to reach. If it is `None`, the plan chooses one for each cluster.
     pub to: Option<Minor>,
     /// The label of a Cluster that names its ring.
     pub ring_label: String,

@@ -25,7 +25,7 @@ const ALIASES: [(&str, &str); 7] = [
     ("firstFiveForwardingRulesCost", "loadBalancer"),
     ("currencyCode", "currency"),
 ];
-/// OpenCost's prices of traffic. Like kogge, it counts one forwarding rule for a load balancer.
+/// OpenCost's prices of traffic. Both programs count one forwarding rule for a load balancer.
 const NETWORK: [&str; 7] = [
     "zoneNetworkEgress",
     "regionNetworkEgress",

@@ -45,7 +45,7 @@ pub async fn read(server: Server<'_>, apis: &Apis, usage: &mut Usage) {
     usage.unread.extend(listed.err().map(|it| (Source::Release, it)));
 }
 
-/// The text has no part of the release, which contains its values.
+/// The reason quotes no part of the release, since a release contains the chart's values.
 fn undecodable(secret: &Object) -> Unread {
     Unread {
         reason: format!(

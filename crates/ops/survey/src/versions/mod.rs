@@ -74,7 +74,7 @@ async fn of_cluster(hub: Server<'_>, cluster: &Cluster, apis: &Apis) -> (String,
     let server = Server { cluster: Some(&cluster.name), ..hub };
     let mut usage = Usage::default();
     if cluster.ready {
-        // The metric comes first, since a list can need a deprecated version and then sets it.
+        // The metric comes first, since a list in a deprecated version would set the metric.
         match server.text("/metrics", "get /metrics").await {
             Ok(metrics) => usage.uses.extend(versions::in_metrics(apis, &metrics)),
             Err(unread) => usage.unread.push((Source::Request, unread)),

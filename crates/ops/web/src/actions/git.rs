@@ -96,7 +96,7 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
         }
         _ => "The hub deletes the objects that have left Git, also from all clusters.",
     };
-    // This value and the version keep the approval from applying to a later hold.
+    // The approval's value and the resource version keep it from applying to a later hold.
     let approval = hold.approval(object)?;
     let Approval { annotation, value, .. } = &approval;
     let mut warnings = vec![hold.message];

@@ -103,7 +103,7 @@ async fn own_policy(request: &Request<'_>, binding: &ResourceBinding) -> Result<
     };
     let Some(present) = present else { return Ok(new_policy(&request.object, &json!(binding), 0)) };
     let typed: PropagationPolicy = read(&present)?;
-    // Git would revert a change of its policy.
+    // A Kustomization would revert the change of a policy that it has applied.
     if is_own_policy(&typed, request.key) && workload::source(&present).is_none() {
         return Ok(present);
     }
@@ -150,7 +150,7 @@ fn pin(placement: &mut Value, chosen: &BTreeSet<&str>, present: &BTreeSet<&str>)
         fields.remove("clusterAffinities");
         fields.remove("spreadConstraints");
     }
-    // A cluster without a weight would get no replicas. Its largest weight counts.
+    // A cluster without a weight would get no replicas. Of several weights, the largest counts.
     let added: Vec<_> = chosen.difference(present).collect();
     let rule = json!({"targetCluster": {"clusterNames": added}, "weight": 1});
     if let Some(Value::Array(weights)) =

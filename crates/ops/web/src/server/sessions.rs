@@ -23,7 +23,7 @@ const LIFE: Duration = Duration::from_hours(12);
 const MAX_SESSIONS: usize = 2000;
 /// A further sign-in ends the user's oldest session.
 const MAX_OF_USER: usize = 10;
-/// The same for all ServiceAccounts of a namespace, which may be a whole team.
+/// The most sessions of all ServiceAccounts of a namespace, which may be a whole team.
 const MAX_OF_SHARE: usize = MAX_SESSIONS / 4;
 /// The forms of one session that are read at a time.
 const MAX_FORMS: usize = 8;

@@ -4,7 +4,7 @@ use maud::{Markup, Render, html};
 
 use crate::link::Params;
 
-/// It renders as the links to the previous and the next page.
+/// One page of a list. It renders as the links to the previous and the next page.
 pub struct Paged<'a, T> {
     pub items: &'a [T],
     params: &'a Params,

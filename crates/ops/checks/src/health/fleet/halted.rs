@@ -33,7 +33,7 @@ pub const ROLLOUT_HALTED: Rule = Rule {
     ..BASE
 };
 
-/// Each Cluster has the same condition.
+/// The hub sets the same condition on each Cluster, so the first Cluster is enough.
 fn recovery(hub: &Cluster) -> Option<Finding> {
     let (key, found) = hub.typed().clusters.iter().find_map(|(key, cluster)| {
         Some((key, having(&cluster.status.conditions, condition::HUB_RECOVERING, true)?))

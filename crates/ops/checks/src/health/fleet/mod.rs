@@ -10,7 +10,7 @@ use kogge_api::{Condition, ConditionStatus, find_condition};
 
 use super::status::excerpt;
 
-/// Returns a condition if it is `True` or `False`, as `holds` is.
+/// Returns the condition of a type if its status equals `holds`.
 fn having<'a>(all: &'a [Condition], kind: &str, holds: bool) -> Option<&'a Condition> {
     find_condition(all, kind).filter(|it| it.status == ConditionStatus::from(holds))
 }

@@ -48,7 +48,7 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
             let kubectl =
                 |verb: &str| Command::Line(command!("kubectl --context {} {} {}", name, verb, key));
             let (show, delete) = (kubectl("get"), kubectl("delete"));
-            // The text quotes users and agents, so no command is taken from it.
+            // The message quotes users and agents, so the rule takes no command from it.
             let removal = format!("{REMOVAL}{}", delete.in_context(None));
             let (state, fix) = match state.strip_suffix(&removal) {
                 Some(state) if condition == condition::DATA_LEFT => (state, Fix::Run(delete)),

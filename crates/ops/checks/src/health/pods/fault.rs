@@ -22,7 +22,7 @@ use crate::{Cluster, Object};
 pub enum Fault<'a> {
     OnFailedNode(&'a Object),
     StuckTerminating,
-    /// It holds the condition `PodScheduled`.
+    /// No node fits the pod. The value is its condition `PodScheduled`.
     Unschedulable(&'a Value),
     ImagePull(Container<'a>),
     CannotStart(Container<'a>),
@@ -73,7 +73,7 @@ pub fn node_failure(node: &Object, now: Timestamp) -> Option<&Value> {
         .then_some(ready)
 }
 
-/// Returns a pod's controller, or the Deployment of that. It needs no ReplicaSets.
+/// Returns a pod's controller, or the Deployment of its ReplicaSet. The ReplicaSet is not read.
 pub fn workload(pod: &Object) -> Option<ObjectKey> {
     let owner = pod.controller()?;
     let (kind, name) = kogge_sync::fault::workload(pod)?;

@@ -101,7 +101,7 @@ pub fn host_path_volumes(pod: Template<'_>, _: Version) -> Vec<Breach> {
     volumes.map(|it| forbidden_volume(it, "hostPath")).collect()
 }
 
-/// No patch fits: an `emptyDir` in its place would hide the data.
+/// No patch fits, since an `emptyDir` in place of a `hostPath` would hide the data.
 pub fn forbidden_volume(volume: &Value, source: &str) -> Breach {
     let fault = format!("the volume {} has the type {source}", text(&volume["name"]));
     Breach { fault, place: String::new(), patch: None }

@@ -111,7 +111,7 @@ fn leaves(mut pods: Vec<&Pod>) -> Markup {
             div.leaves {
                 small { (count(pods.len(), "pod")) }
                 @for pod in pods.iter().take(MAX_PODS) {
-                    // The start of a long name is that of the box on its left.
+                    // A pod's name starts with its owner's name, which the box on the left shows.
                     @let suffix = pod
                         .name()
                         .strip_prefix(&format!("{}-", pod.owner.1))

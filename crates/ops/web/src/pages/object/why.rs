@@ -73,7 +73,7 @@ async fn or_null(visit: &Visit, key: Option<ObjectKey>) -> Result<Value> {
     Ok(visit.get(&key).await.optional()?.unwrap_or_default())
 }
 
-/// The summary of `kogge why`, after the status in lists if that adds to it.
+/// The summary of `kogge why`. The binding's status comes first if the summary omits a problem.
 pub(super) fn status(subject: &Subject, why: &Explanation) -> Status {
     let summary = why.summary.trim_start_matches("is ");
     match subject.binding.as_ref().map(|it| it.status()) {
@@ -133,7 +133,7 @@ async fn policy(visit: &Visit, binding: Option<&Binding>, decision: &str) -> Bra
         Some(key) => Branch { link: visit.link_to(key).await, ..Branch::of(key) },
         None => Branch::new("Policy", "none"),
     };
-    // The other parts of the sentence are the boxes on both sides.
+    // The message also names the policy and the clusters, which have boxes of their own.
     let core = decision.split(": ").find(|it| it.starts_with("placed on"));
     match (binding.filter(|it| it.is_scheduled), core) {
         (Some(binding), Some(core)) => {

@@ -37,11 +37,11 @@ pub struct BackupSummary {
     /// `None` if this hub does not delete it by its time to live.
     pub expires: Option<Timestamp>,
     pub objects: u64,
-    /// It has completed, and has objects.
+    /// The backup has completed, and has objects.
     pub good: bool,
     pub size: Option<u64>,
     pub encrypted: bool,
-    /// Its spec selects only a part of the source.
+    /// The backup's spec selects only a part of the source.
     pub filtered: bool,
     pub errors: u64,
     pub warnings: u64,

@@ -70,7 +70,7 @@ impl File {
         self.of_backup(&format!("{prefix}{restore}"))
     }
 
-    /// Whether it can contain Secrets. The other files contain only names.
+    /// Whether the file can contain Secrets. The other files contain only names.
     pub(crate) fn is_secret(self) -> bool {
         matches!(self, Self::Contents | Self::Identity)
     }

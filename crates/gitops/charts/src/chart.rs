@@ -24,7 +24,7 @@ pub struct Chart {
     name: String,
     version: String,
     metadata: Value,
-    /// By their path below the chart's directory.
+    /// The files by their path below the chart's directory.
     pub(crate) files: Files,
 }
 

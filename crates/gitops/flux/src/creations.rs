@@ -37,7 +37,7 @@ impl Creations {
         Ok(())
     }
 
-    /// Call it when the cache has the created objects.
+    /// Ends an owner's reservations. Call this when the cache has the created objects.
     pub fn release(&self, me: &ObjectKey) {
         locks::lock(&self.reserved).remove(me);
     }

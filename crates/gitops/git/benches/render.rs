@@ -65,5 +65,5 @@ fn main() {
     let next =
         timed("commit one change", || commit_all(&origin, "one", &author, time)).expect("a commit");
     assert_eq!(timed("fetch it", fetch), next);
-    timed("render after it: one anew, 199 from the cache", || render(&next));
+    timed("render after it: one again, 199 from the cache", || render(&next));
 }

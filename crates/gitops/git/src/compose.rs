@@ -45,7 +45,7 @@ pub struct Include {
     /// The `spec.ignore` of that source.
     pub ignore: Option<String>,
     pub from: String,
-    /// It must not exist yet.
+    /// The target path, which must not exist yet.
     pub to: String,
 }
 

@@ -92,7 +92,7 @@ impl Reference {
         }
     }
 
-    /// Whether it selects a tag.
+    /// Whether the reference selects a tag.
     pub fn is_tag(&self) -> bool {
         self.wanted().is_ok_and(|it| it.prefix() == "refs/tags/")
     }

@@ -43,15 +43,15 @@ pub struct Repository {
 #[derive(Debug, Clone, Copy, Default)]
 struct Kept {
     in_use: Option<ObjectId>,
-    /// Its user may not have published it yet.
+    /// The newest tree, which its source may not have published yet.
     newest: Option<ObjectId>,
 }
 
 /// The bytes that a smaller copy of a store may still take.
 #[derive(Debug)]
-struct Room(Mutex<u64>);
+struct Space(Mutex<u64>);
 
-impl Quota for Room {
+impl Quota for Space {
     fn charge(&self, bytes: u64) -> Result<(), String> {
         let mut left = locks::lock(&self.0);
         *left = left.checked_sub(bytes).ok_or("the copy is not smaller")?;
@@ -186,9 +186,9 @@ impl Repository {
         let Ok(_one_at_a_time) = self.writing.try_lock() else { return false };
         let old = self.store();
         let replace = || -> Result<(), FetchError> {
-            let (next, room) = (self.next_store()?, Room(space_of(&old.path).into()));
-            old.copy_fetched(&next, Some(&room)).map_err(|it| next.error(it))?;
-            self.replace_store(next, Some(&room))?;
+            let (next, space) = (self.next_store()?, Space(space_of(&old.path).into()));
+            old.copy_fetched(&next, Some(&space)).map_err(|it| next.error(it))?;
+            self.replace_store(next, Some(&space))?;
             self.retain_submodules(&[]);
             Ok(())
         };

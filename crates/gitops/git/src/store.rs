@@ -103,7 +103,7 @@ impl Store {
         Ok(Self { repository, ..self })
     }
 
-    /// The number of revisions that took room: fetched packs and written trees.
+    /// The number of revisions that took space: fetched packs and written trees.
     pub fn revisions(&self) -> usize {
         let entries = |it: &str| fs::read_dir(self.path.join(it)).into_iter().flatten().flatten();
         let is_pack =

@@ -26,7 +26,7 @@ pub enum Policy {
     Skip,
     /// Creates missing definitions.
     Create,
-    /// Also updates the others.
+    /// Creates missing definitions, and updates existing ones.
     CreateReplace,
 }
 
@@ -47,7 +47,7 @@ pub fn of(
     values: &Map<String, Value>,
     labels: &BTreeMap<String, String>,
 ) -> Result<Vec<Value>, String> {
-    let mut search = Search { found: Vec::new(), room: LARGEST };
+    let mut search = Search { found: Vec::new(), space: LARGEST };
     let files = search.unpack(chart)?;
     search.visit(&files, &json!(values), None, 0)?;
     for it in &mut search.found {
@@ -59,14 +59,14 @@ pub fn of(
 struct Search {
     found: Vec<Value>,
     /// The bytes that further archives may have.
-    room: u64,
+    space: u64,
 }
 
 impl Search {
     fn unpack(&mut self, chart: &[u8]) -> Result<Files, String> {
-        let files = archive::read(chart, self.room);
+        let files = archive::read(chart, self.space);
         let files = files.map_err(|error| format!("could not unpack the chart: {error}"))?;
-        self.room = self.room.saturating_sub(files.values().map(|it| it.len() as u64).sum());
+        self.space = self.space.saturating_sub(files.values().map(|it| it.len() as u64).sum());
         let inside = |(path, content): (String, _)| Some((path.split_once('/')?.1.into(), content));
         Ok(files.into_iter().filter_map(inside).collect())
     }

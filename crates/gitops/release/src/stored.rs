@@ -58,7 +58,7 @@ pub struct Stored {
 /// A Job or a Pod that Helm runs at an install.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstallHook {
-    /// Its namespace is as the chart wrote it, and may be missing.
+    /// The hook's namespace is as the chart wrote it, and may be missing.
     pub object: Value,
     pub runs_at_upgrades: bool,
 }

@@ -154,7 +154,8 @@ impl Recorder {
         )
     }
 
-    /// Returns the later events about Flux's kinds. Only the first caller receives them.
+    /// Returns a queue of all future events about Flux's kinds. Only the first caller's queue gets
+    /// any.
     pub fn for_alerts(&self) -> mpsc::Receiver<Event> {
         let (send, receive) = mpsc::channel(ALERTS_QUEUE_LENGTH);
         self.alerts.get_or_init(|| send);
@@ -261,7 +262,7 @@ async fn write_one(
         let created = client.create(&events, &object(&event, count, now)).await;
         created.map(|it| (object::name(&it).to_owned(), count))
     };
-    // If the event has expired or its namespace is being deleted, the next one is created anew.
+    // If the event has expired or its namespace is being deleted, the next one is created again.
     written
         .inspect_err(|error| tracing::debug!(target: "kogge_hub::engine::events", error = error.chain(), "could not write an event"))
         .ok()

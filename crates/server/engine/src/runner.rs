@@ -228,9 +228,9 @@ impl Queue {
             if !is_paused {
                 self.start_due(&mut running, now);
             }
-            let has_room = running.len() < self.controller.places() && !is_paused;
+            let has_capacity = running.len() < self.controller.places() && !is_paused;
             // A key that is still due waits for the end of a running one.
-            let mut times = self.order.iter().take_while(|_| has_room).map(|it| it.0);
+            let mut times = self.order.iter().take_while(|_| has_capacity).map(|it| it.0);
             let next = times.find(|at| now < *at).unwrap_or(now + IDLE);
             tokio::select! {
                 message = self.receive.recv() => match message {
@@ -251,7 +251,7 @@ impl Queue {
                     }
                 }
                 Ok(()) = self.recovering.changed() => {}
-                () = tokio::time::sleep_until(next), if has_room => {}
+                () = tokio::time::sleep_until(next), if has_capacity => {}
             }
         }
     }

@@ -12,9 +12,9 @@ use crate::effects::{Effect, Target};
 
 pub(super) struct Observed {
     pub backup: Backup,
-    /// Its invalid and unsupported fields.
+    /// The Backup's invalid and unsupported fields.
     pub faults: Vec<String>,
-    /// Its owner references, which its parts share.
+    /// The Backup's owner references, which its parts share.
     pub owners: Value,
     pub locations: Vec<Location>,
     pub clusters: Vec<String>,

@@ -123,7 +123,8 @@ impl RestoreController {
         }
     }
 
-    /// Also returns the reason why the results are not in the location.
+    /// Restores the objects. The text is the reason why the restore's results could not be written
+    /// to the location.
     async fn run(
         &self,
         mut options: Restoring,

@@ -22,9 +22,9 @@ use crate::{
 const LONGEST_SLEEP: Duration = Duration::from_mins(10);
 
 pub(super) struct Observed {
-    /// It is valid.
+    /// A Schedule that has passed its validation.
     pub schedule: Schedule,
-    /// Its stored status, with the fields that Velero does not have.
+    /// The Schedule's stored status, with the fields that Velero does not have.
     pub status: Value,
     /// The Backups whose name starts with that of the Schedule.
     pub backups: Vec<Backup>,

@@ -35,7 +35,8 @@ go_struct! {
         pub ttl: Option<GoDuration>,
         pub storage_location: String,
 
-        // The rest configures hooks and the data of volumes: see `BackupSpec::unsupported`.
+        // This field and the next ones configure hooks and the data of volumes: see
+        // `BackupSpec::unsupported`.
         pub hooks: Value,
         pub snapshot_volumes: Option<bool>,
         pub volume_snapshot_locations: Vec<String>,
@@ -189,13 +190,13 @@ impl Backup {
         self.parent().unwrap_or(self.name())
     }
 
-    /// Whether it has completed without any object, as after a mistyped filter.
+    /// Whether the backup has completed without any object, as after a mistyped filter.
     pub fn is_empty(&self) -> bool {
         self.status.phase == BackupPhase::Completed
             && self.status.progress.is_some_and(|it| it.items_backed_up == 0)
     }
 
-    /// Whether it protects its source: it has completed, and has objects.
+    /// Whether the backup protects its source: it has completed, and has objects.
     pub fn is_good(&self) -> bool {
         self.status.phase == BackupPhase::Completed && !self.is_empty()
     }

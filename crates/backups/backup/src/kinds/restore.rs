@@ -39,7 +39,8 @@ go_struct! {
         /// A ConfigMap with [`Modifiers`](crate::Modifiers).
         pub resource_modifier: Option<LocalReference>,
 
-        // The rest configures hooks and the data of volumes: see `Restore::unsupported`.
+        // This field and the next ones configure hooks and the data of volumes: see
+        // `Restore::unsupported`.
         pub hooks: Value,
         pub item_operation_timeout: Option<GoDuration>,
         pub resource_policy: Option<LocalReference>,

@@ -15,7 +15,7 @@ const MOST_DIFFERENCES: usize = 8;
 /// Replaces the object's name in a message, so that the messages of many objects are equal.
 const PLACEHOLDER: &str = "\"<name>\"";
 
-/// The reason of the cause that counts all for which the budget has no room.
+/// The reason of the cause that counts all for which the budget has no space.
 const OTHER: &str = "Other";
 
 /// The objects that share a problem, a reason for a skip, or in other sections a resource.
@@ -34,7 +34,7 @@ pub struct Cause {
 #[serde(rename_all = "camelCase", default)]
 pub struct Example {
     pub object: ObjectRef,
-    /// Its first differences.
+    /// The object's first differences.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<Difference>,
     #[serde(skip_serializing_if = "is_zero")]
@@ -96,7 +96,7 @@ impl Causes {
         let mut examples = std::mem::take(&mut new.examples);
         if self.position(&new).is_none() && self.bytes > CAUSE_BUDGET {
             OTHER.clone_into(&mut new.reason);
-            "the report has no room for further causes".clone_into(&mut new.message);
+            "the report has no space for further causes".clone_into(&mut new.message);
             examples.clear();
         }
         let count = std::mem::take(&mut new.count);

@@ -53,7 +53,8 @@ impl RestoreRules {
             SERVICE_ACCOUNTS => update(&merged_account(object, live, self.updates), live),
             // A restore into another namespace must not take a volume from its claim.
             VOLUMES if differences.iter().any(|it| it.path.starts_with("spec.claimRef")) => None,
-            // Nor may it take rights from the accounts of the old namespace.
+            // A restore into another namespace must not take rights from the accounts of the old
+            // namespace.
             BINDINGS | ROLE_BINDINGS if self.mapping.binds_original(live) => None,
             _ if self.updates => update(object, live),
             _ => None,

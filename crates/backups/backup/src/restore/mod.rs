@@ -85,7 +85,7 @@ pub enum Preparation {
 /// An object that is ready to be created.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Prepared {
-    /// Its place in the target.
+    /// The object's place in the target.
     pub at: ObjectRef,
     pub object: Value,
     /// The status to write after the object is created.

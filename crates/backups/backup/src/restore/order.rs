@@ -32,7 +32,7 @@ const WAVES: &[&[&str]] = &[
     &["clusterresourcesets.addons.cluster.x-k8s.io"],
     &["apps.kappctrl.k14s.io"],
     &["packageinstalls.packaging.carvel.dev"],
-    // These would refuse objects while their servers are not running yet.
+    // These resources would refuse objects while their servers are not running yet.
     &[
         "apiservices.apiregistration.k8s.io",
         "mutatingadmissionpolicies.admissionregistration.k8s.io",

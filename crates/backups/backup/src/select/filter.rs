@@ -76,7 +76,7 @@ impl NameFilter {
         self.included.iter().filter(|it| !is_glob(it) && !self.excludes(it))
     }
 
-    /// Whether it selects nothing but its [literals](Self::literals).
+    /// Whether the filter selects nothing but its [literals](Self::literals).
     pub fn is_literal(&self) -> bool {
         !self.included.is_empty() && !self.included.iter().any(|it| is_glob(it))
     }

@@ -33,7 +33,7 @@ pub struct Limits {
     pub spool_dir: Option<PathBuf>,
     /// The size of any archive when it is unpacked.
     pub unpacked_bytes: u64,
-    /// The same for an archive that compresses far better than real objects do.
+    /// The unpacked size of an archive that compresses far better than real objects do.
     pub repetitive_bytes: u64,
     /// The memory for the names of the objects. An object needs about 100 bytes.
     pub index_bytes: usize,

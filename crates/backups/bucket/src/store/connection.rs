@@ -29,7 +29,7 @@ struct Clients {
 }
 
 impl Connection {
-    /// It sends no request. Without a region, the first use asks the server.
+    /// Creates a connection, and sends no request. Without a region, the first use asks the server.
     pub fn new(
         builder: AmazonS3Builder,
         http: Http,

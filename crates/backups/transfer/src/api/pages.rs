@@ -14,7 +14,7 @@ use crate::error::Error;
 const MAX_RESTARTS: u32 = 3;
 
 /// Pages aim at this fraction of the largest response.
-const HEADROOM: usize = 8;
+const MARGIN: usize = 8;
 
 pub struct Pages {
     api: Api,
@@ -85,7 +85,7 @@ impl Pages {
                 return Err(Refusal::malformed());
             }
             let Api { limits, .. } = &self.api;
-            let fitting = limits.response_bytes / HEADROOM / (body.len() / items.len().max(1));
+            let fitting = limits.response_bytes / MARGIN / (body.len() / items.len().max(1));
             (self.limit, self.token) = (fitting.min(limits.page_size).max(1), token);
             self.request();
         }
@@ -96,7 +96,7 @@ impl Pages {
     /// Changes the request so that it can succeed, and returns whether that is possible.
     fn recover(&mut self, refusal: &Refusal) -> bool {
         if refusal.is_too_large() && self.limit > 1 {
-            self.limit = self.limit.div_ceil(HEADROOM);
+            self.limit = self.limit.div_ceil(MARGIN);
             return true;
         }
         if !refusal.is(410) || self.token.is_empty() {

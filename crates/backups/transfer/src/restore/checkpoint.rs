@@ -51,9 +51,9 @@ pub struct RefusedPolicy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
     Never,
-    /// It may need another object of the backup.
+    /// The object may need another object of the backup.
     WhileOthersAdvance,
-    /// It waits for the target, such as for the pod of a webhook.
+    /// The object waits for the target, such as for the pod of a webhook.
     UntilLastRound,
 }
 
@@ -121,7 +121,7 @@ impl Positions {
         self.0.iter().flat_map(|(start, end)| *start..*end)
     }
 
-    /// Appends a position, and returns whether there was room.
+    /// Appends a position, and returns whether there was space.
     fn push(&mut self, position: usize) -> bool {
         let is_full = self.0.len() >= MAX_RANGES;
         match self.0.back_mut() {

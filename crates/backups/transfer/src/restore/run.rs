@@ -184,7 +184,7 @@ impl<'a> Run<'a> {
         Err(Error::Denied { reason: denial.map(Cause::text).unwrap_or_default() })
     }
 
-    /// Completes the resource list. A checkpoint has no room for the outcome of each object, so
+    /// Completes the resource list. A checkpoint has no space for the outcome of each object, so
     /// those of earlier runs are derived from the target.
     async fn list_earlier_runs(&mut self) -> Result<(), Error> {
         if !self.earlier.contains(&true) {

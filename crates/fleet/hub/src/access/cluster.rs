@@ -35,7 +35,7 @@ const HANDOVER_RETRY_SECONDS: u32 = 5;
 /// The open requests of all users to one cluster.
 const MAX_OPEN: usize = 5000;
 
-/// The same through a relay, which must keep streams free for the agent.
+/// [`MAX_OPEN`] for requests through a relay, which must keep streams free for the agent.
 const MAX_OPEN_RELAYED: usize = 200;
 
 pub(crate) type NamespaceFilter = Arc<dyn Fn(&str) -> bool + Send + Sync>;

@@ -18,7 +18,7 @@ fn prefix(cluster: &str) -> String {
     format!("/apis/{CLUSTER_API_VERSION}/clusters/{cluster}/proxy")
 }
 
-pub(crate) fn claims(info: &RequestInfo) -> bool {
+pub(crate) fn handles(info: &RequestInfo) -> bool {
     info.group == CLUSTER_GROUP && info.resource == "clusters" && info.subresource == "proxy"
 }
 

@@ -39,7 +39,7 @@ fn faults_of_service(import: &Value) -> Vec<Cause> {
     let Some(mut service) = derived_service(import) else { return Vec::new() };
     builtin_defaults::apply("v1", "Service", &mut service);
     let mut causes = validate::faults("", "Service", &service);
-    // It is a copy of the port.
+    // The target port is a copy of the port.
     causes.retain(|it| !it.field.ends_with(".targetPort"));
     let name = object::name(&service);
     if let (Err(why), Some(own)) = (dns_label(name), import.pointer("/metadata/name")) {

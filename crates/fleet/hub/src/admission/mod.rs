@@ -61,7 +61,7 @@ pub(crate) struct Started(Arc<OnceLock<Weak<Context>>>);
 
 impl Started {
     pub fn set(&self, hub: &Shared) {
-        // It is set once, at the start.
+        // The hub is set once, at the start.
         let _ = self.0.set(Arc::downgrade(hub));
     }
 

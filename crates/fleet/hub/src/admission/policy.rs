@@ -23,7 +23,7 @@ use crate::{
     controllers::placement::{how_to_take_over, name_of},
     state::{
         policies::{self, Policies},
-        templates::{self, claim},
+        templates::{self, recorded_policy},
     },
 };
 
@@ -206,9 +206,9 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
 /// The other policy that has placed an object and keeps it.
 fn holder(policy: &Policy, all: &PolicyIndex, object: &Value, cache: &Cache) -> Option<Policy> {
     let binding = cache.binding(&ObjectKey::of(object))?;
-    let claim = claim(&binding, object)?;
+    let recorded = recorded_policy(&binding, object)?;
     let id = |it: &Policy| (it.namespace.clone(), it.name.clone());
-    let holder = policies::follow(all, object, Some(claim)).0.filter(|it| id(it) != id(policy));
+    let holder = policies::follow(all, object, Some(recorded)).0.filter(|it| id(it) != id(policy));
     // A policy for `*` is meant to leave objects to the policies that name their kinds.
     let names_kind = |it: &Policy| policies::names_kind_of(it, object);
     holder.filter(|it| names_kind(policy) || !names_kind(it))

@@ -19,7 +19,7 @@ use crate::{
     context::Context,
     controllers::deletions,
     state::{policies::Policies, templates},
-    works::claims::propagation,
+    works::desired::propagation,
 };
 
 /// Kinds that run on no cluster if a user writes them to the hub, and the kind to use instead.

@@ -111,7 +111,7 @@ struct ArchiveSink {
 }
 
 impl Sink for ArchiveSink {
-    /// A deletion changes only the resourceVersion, and the archive has the rest already.
+    /// A deletion changes only the resourceVersion, and the archive has the other fields already.
     const UPSERTS_DELETED: bool = false;
 
     fn convert(object: Value, _: &Resource, _: &str) -> Option<Value> {

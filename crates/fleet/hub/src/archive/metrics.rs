@@ -37,7 +37,7 @@ pub(crate) fn collect(archive: &EventArchive, out: &mut DescriptorEncoder) -> fm
 fn counters(stats: &Stats, out: &mut DescriptorEncoder) -> fmt::Result {
     let help = "Events and repeats that the hub has written to the archive.";
     out.counter("kogge_event_archive_written_events", help, stats.written_events)?;
-    let help = "Events that found no room while they waited for the disk.";
+    let help = "Events that found no space while they waited for the disk.";
     out.counter("kogge_event_archive_dropped_events", help, stats.dropped_events)?;
     let help = "Bytes that the size limit has removed from the event archive.";
     out.counter("kogge_event_archive_evicted_bytes", help, stats.evicted_bytes)?;

@@ -28,9 +28,9 @@ pub(super) enum Attempt {
 pub(crate) enum ApiState {
     /// The first attempts have not ended.
     Pending,
-    /// It answers these members.
+    /// The API server answers these members.
     Answers(Vec<Name>),
-    /// It no longer answers a member that has reached it before.
+    /// The API server no longer answers a member that has reached it before.
     Down,
     /// The attempts prove nothing, for example because the server is behind NAT.
     Unknown,

@@ -132,7 +132,7 @@ impl FleetGossip {
         let gossip = Arc::new(gossip);
         shared.connectors.set_gossip(gossip.clone());
         if gossip.advertised().await.is_empty() {
-            tracing::warn!("nobody can dial the hub's gossip: name the hub with --name");
+            tracing::warn!("agents cannot reach the hub's gossip port: name the hub with --name");
         }
         let fences = Fences::new(gossip.clone(), Arc::new(authority), now);
         let rotation = Arc::new(Rotation::new(fences.clone(), identity));

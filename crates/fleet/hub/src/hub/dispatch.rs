@@ -124,7 +124,8 @@ impl Dispatch {
         self.policies.read(&self.hub.cache);
         self.hub.rollouts.read(&self.hub.cache);
         // Clusters that the hub dials also wait for the first agent that dials the hub. With a
-        // staged rollout, a shared dependency has its right version only after all claims are made.
+        // staged rollout, a shared dependency has its right version only after all templates are
+        // rendered.
         let waits = self.has_dialling_agents() || !self.hub.rollouts.all().is_empty();
         if !self.hub.works.is_all_rendered() && waits {
             self.hub.works.hold();
@@ -228,15 +229,15 @@ impl Dispatch {
         let to = &self.controllers;
         while let Some(event) = events.recv().await {
             match event {
-                ReportEvent::Object { cluster, key } => self.enqueue_claimants(&cluster, &key),
+                ReportEvent::Object { cluster, key } => self.enqueue_templates(&cluster, &key),
                 ReportEvent::Removed { cluster, key } => {
                     if self.hub.works.confirm_deletion(&cluster, &key) {
                         to.deletions.enqueue(key.clone());
                     }
-                    self.enqueue_claimants(&cluster, &key);
+                    self.enqueue_templates(&cluster, &key);
                 }
                 ReportEvent::Placement(template) => {
-                    // Its overrides may have changed.
+                    // The template's overrides may have changed.
                     for quota in self.policies.quotas().keys(&template.namespace) {
                         to.quota.enqueue(quota);
                     }
@@ -262,7 +263,7 @@ impl Dispatch {
         }
     }
 
-    fn enqueue_claimants(&self, cluster: &str, key: &ObjectKey) {
+    fn enqueue_templates(&self, cluster: &str, key: &ObjectKey) {
         let to = &self.controllers;
         for template in self.hub.works.templates(cluster, key) {
             let queue = if is_quota(&template) { &to.quota } else { &to.status };
@@ -301,7 +302,7 @@ impl Dispatch {
 }
 
 /// The templates that get an event about a drifted object. Every template of a namespace also
-/// claims the Namespace. If that is a template itself, only it gets the event.
+/// desires the Namespace. If that is a template itself, only it gets the event.
 fn drifted_templates(drifted: &ObjectKey, templates: Vec<ObjectKey>) -> Vec<ObjectKey> {
     if drifted.is_namespace() && templates.contains(drifted) {
         vec![drifted.clone()]

@@ -32,7 +32,7 @@ impl Dispatch {
             return self.complete_recovered_sets().await;
         }
         if recovery.is_active() {
-            // `follow_recoveries` completes them.
+            // `follow_recoveries` completes the sets.
             return;
         }
         works.all_rendered();

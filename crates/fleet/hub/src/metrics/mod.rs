@@ -1,4 +1,4 @@
-//! The hub's own metrics. The API server and `engine/runner` record theirs. See
+//! The hub's own metrics. The API server and the engine's runner record theirs. See
 //! docs/reference/metrics.md.
 //!
 //! Each collector reads the hub's state at a scrape, on a thread that may block.

@@ -31,11 +31,11 @@ const TIE: &str = "clusters tie for a replica; the uid of the new object decides
 
 pub(super) fn describe(reader: &Reader, fork: &Fork, rendered: &Rendered, plan: &mut Plan) {
     let works = rendered.after.values().flat_map(|it| &it.works);
-    let claimed: BTreeSet<&ObjectKey> = works.map(|it| &it.key).collect();
+    let desired: BTreeSet<&ObjectKey> = works.map(|it| &it.key).collect();
     let is_written = |it: &ObjectKey| fork.applied.contains(it) || fork.originals.contains_key(it);
     for key in fork.templates().iter().filter(|it| reader.sees_placement(it)) {
         let (seen, runs) =
-            (observed(&reader.copy, key), claimed.contains(key) || key.is_namespace());
+            (observed(&reader.copy, key), desired.contains(key) || key.is_namespace());
         let is_old =
             |it: &String| placement(&observed(&reader.live, key), runs).as_ref() == Some(it);
         let message = placement(&seen, runs).filter(|it| is_written(key) || !is_old(it));

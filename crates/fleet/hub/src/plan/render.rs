@@ -11,7 +11,7 @@ use super::{fork::Fork, place::affected};
 use crate::{
     controllers::works::WorksController,
     fleet::HubState,
-    works::{TemplateClaims, snapshot::Snapshot},
+    works::{DesiredObjects, snapshot::Snapshot},
 };
 
 pub(super) struct Rendered {
@@ -30,8 +30,8 @@ pub(super) async fn render(live: &HubState, fork: &mut Fork) -> Result<Rendered,
     for key in &templates {
         controller.index(&Changed::new(key.clone(), hub.cache.get(key), None));
     }
-    for (template, claimed) in hub.works.copy_from(&live.hub.works, |it| fork.scope.has(it)) {
-        controller.restore_needs(&template, claimed);
+    for (template, desired) in hub.works.copy_from(&live.hub.works, |it| fork.scope.has(it)) {
+        controller.restore_needs(&template, desired);
     }
     let before = hub.works.snapshot();
     templates.extend(affected(&controller, &fork.log));
@@ -45,7 +45,7 @@ pub(super) async fn render(live: &HubState, fork: &mut Fork) -> Result<Rendered,
     let (after, failures) = (hub.works.snapshot(), hub.works.override_failures());
     for key in hub.works.suspended_templates().intersection(&templates) {
         if !failures.keys().any(|it| it.0 == *key) {
-            hub.works.set(key, TemplateClaims::default(), None);
+            hub.works.set(key, DesiredObjects::default(), None);
             fork.run(controller.reconcile(key)).await?;
         }
     }

@@ -91,7 +91,7 @@ pub const APPROVED_WITH_WARNING: &str = "OfTheFleetWithWarning";
 
 /// The authority that issues the certificates of agents.
 pub struct AgentCertificates {
-    /// It also issues the client certificates of users.
+    /// The CA of agents, which also issues the client certificates of users.
     pub authority: CurrentAuthority,
     /// The life of a certificate.
     pub life: Duration,

@@ -22,7 +22,7 @@ const LONGEST_STATUS: usize = 256 << 10;
 #[derive(Default)]
 pub(super) struct Newest {
     pub objects: BTreeMap<ObjectKey, BTreeMap<String, ObjectReport>>,
-    /// Without their faults.
+    /// The states of clusters, without the faults of pods.
     pub clusters: BTreeMap<String, ClusterState>,
     pub faults: ClusterFaults,
     pub notices: FleetNotices,

@@ -18,7 +18,8 @@ use super::Reports;
 pub enum PeerHealth {
     /// Another cluster reaches it, so it is not dead even if the hub cannot reach it.
     Alive { seen_by: Vec<String> },
-    /// Its agent does not report, but its API server answers these members. The hub may be one.
+    /// The cluster's agent does not report, but its API server answers these members. The hub may
+    /// be one.
     ApiAnswers { seen_by: Vec<String>, takeover_seconds: u32 },
     Dead {
         since: Timestamp,

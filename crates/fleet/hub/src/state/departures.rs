@@ -36,7 +36,7 @@ pub(crate) enum Departure {
     Left,
     /// Other members may have a fence that the hub has not received yet.
     Unknown,
-    /// Nobody removed it.
+    /// Nobody removed the cluster.
     NotLeft,
 }
 

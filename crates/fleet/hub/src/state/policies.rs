@@ -201,9 +201,9 @@ impl Policies {
     pub fn follow(
         &self,
         object: &Value,
-        claim: Option<Claim<'_>>,
+        recorded: Option<Claim<'_>>,
     ) -> (Option<Policy>, Option<Policy>) {
-        follow(&self.index(), object, claim)
+        follow(&self.index(), object, recorded)
     }
 
     /// All policies, with one as it would be after its write.
@@ -229,16 +229,16 @@ impl Policies {
     }
 }
 
-/// Returns the policy of an object that `claim` has placed, and the one that it would get if it
-/// were new, if that is a different one.
+/// Returns the policy of an object that the policy `recorded` has placed, and the one that it would
+/// get if it were new, if that is a different one.
 pub(crate) fn follow(
     index: &PolicyIndex,
     object: &Value,
-    claim: Option<Claim<'_>>,
+    recorded: Option<Claim<'_>>,
 ) -> (Option<Policy>, Option<Policy>) {
     let labels = labels(object);
     let template = template(object, &labels);
-    let followed = index.follow(&template, claim);
+    let followed = index.follow(&template, recorded);
     let id = |it: &Policy| (it.namespace.clone(), it.name.clone());
     let passed_over = index.select(&template).filter(|it| followed.map(id) != Some(id(it)));
     (followed.cloned(), passed_over.cloned())

@@ -11,7 +11,7 @@ use serde_json::Value;
 pub(crate) struct Rendered(Mutex<BTreeMap<ObjectKey, i64>>);
 
 impl Rendered {
-    /// Call it after the works are set. `None` stands for a deleted template.
+    /// Call this after the works are set. `None` stands for a deleted template.
     pub fn record(&self, key: &ObjectKey, template: Option<&Value>) {
         let mut all = locks::lock(&self.0);
         match template.and_then(generation) {

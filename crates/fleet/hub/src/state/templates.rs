@@ -33,7 +33,10 @@ pub(crate) const YIELDS: &str = "kogge.dev/policy-yields";
 
 /// The policy that the binding records for the template. `None` if the binding belongs to a deleted
 /// template of the same name.
-pub(crate) fn claim<'a>(binding: &'a ResourceBinding, template: &Value) -> Option<Claim<'a>> {
+pub(crate) fn recorded_policy<'a>(
+    binding: &'a ResourceBinding,
+    template: &Value,
+) -> Option<Claim<'a>> {
     let uid = &binding.spec.resource.uid;
     if !uid.is_empty() && uid != object::uid(template) {
         return None;

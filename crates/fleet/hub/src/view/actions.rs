@@ -24,7 +24,7 @@ const JSON: HeaderValue = HeaderValue::from_static("application/json");
 impl Delegate for FleetView {
     fn claims(&self, _: &User, info: &RequestInfo) -> bool {
         if !is_viewed(info) || info.group == resource_metrics::GROUP {
-            return proxy::claims(info);
+            return proxy::handles(info);
         }
         let is_action = info.is_stream() || info.verb != "get" && !info.is_apply;
         is_action && self.locate(info).is_some() || info.is_stream() && info.resource == "pods"
@@ -37,7 +37,7 @@ impl Delegate for FleetView {
         request: Request<Bytes>,
     ) -> BoxFuture<'_, Result<Response<Body>, Failure>> {
         Box::pin(async move {
-            if proxy::claims(&info) {
+            if proxy::handles(&info) {
                 return proxy::answer(&self.apis, &user, &info, request).await;
             }
             let (at, warning) = match self.locate(&info) {

@@ -21,7 +21,7 @@ pub(super) fn on_fleet(mut object: Value, resource: &Resource, cluster: &str) ->
     if !is_valid("name") || resource.is_namespaced() != is_valid("namespace") {
         return None;
     }
-    // They make up half of a pod, and the fleet has no apply for these objects.
+    // Managed fields make up half of a pod, and the fleet has no apply for these objects.
     metadata.remove("managedFields");
     let labels = metadata.entry("labels").or_insert(Value::Null);
     if !labels.is_object() {

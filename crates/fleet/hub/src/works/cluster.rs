@@ -1,4 +1,4 @@
-//! The works of one cluster: the strongest claim to each object, and the agents that receive
+//! The works of one cluster: the strongest work for each object, and the agents that receive
 //! changes.
 
 use std::{
@@ -16,8 +16,8 @@ use crate::state::quotas::is_quota;
 
 #[derive(Default)]
 pub(super) struct ClusterWorks {
-    /// The claimed works, by object and then by template.
-    pub objects: BTreeMap<ObjectKey, BTreeMap<ObjectKey, ClaimedWork>>,
+    /// The desired works, by object and then by template.
+    pub objects: BTreeMap<ObjectKey, BTreeMap<ObjectKey, DesiredWork>>,
     /// The EndpointSlices among them, by ServiceImport.
     pub imported: BTreeMap<ObjectKey, ImportedSlices>,
     pub autoscalers: BTreeMap<String, Value>,
@@ -28,16 +28,16 @@ pub(super) struct ClusterWorks {
     pub completeness: Completeness,
 }
 
-pub(super) struct ClaimedWork {
+pub(super) struct DesiredWork {
     pub work: Arc<Work>,
     /// The work comes from a revision of a staged rollout.
     pub is_staged: bool,
 }
 
-/// The way to remove an object that no template claims any more.
+/// The way to remove an object that no template desires any more.
 #[derive(Clone, Copy)]
 pub(super) struct Removal {
-    /// It was requested, so it needs no approval.
+    /// The removal was requested, so it needs no approval.
     pub asked: bool,
     pub preserved: bool,
     pub propagation: Propagation,
@@ -69,12 +69,12 @@ pub(super) enum Completeness {
 }
 
 impl ClusterWorks {
-    pub fn claim(&mut self, template: &ObjectKey, work: &Arc<Work>, is_staged: bool) {
+    pub fn upsert(&mut self, template: &ObjectKey, work: &Arc<Work>, is_staged: bool) {
         let key = &work.key;
         self.released.remove(key);
         self.change(key, |works| {
-            let claims = works.objects.entry(key.clone()).or_default();
-            let work = match claims.get(template) {
+            let by_template = works.objects.entry(key.clone()).or_default();
+            let work = match by_template.get(template) {
                 // The cluster keeps its last work. That also holds for an agent that ignores the
                 // suspension.
                 Some(last) if work.handling.suspended => {
@@ -84,21 +84,21 @@ impl ClusterWorks {
                 }
                 _ => work.clone(),
             };
-            claims.insert(template.clone(), ClaimedWork { work, is_staged });
+            by_template.insert(template.clone(), DesiredWork { work, is_staged });
         });
     }
 
     pub fn release(&mut self, template: &ObjectKey, key: &ObjectKey, removal: Removal) {
-        let Some(claims) = self.objects.get(key) else { return };
-        let is_last = claims.keys().all(|it| it == template);
+        let Some(by_template) = self.objects.get(key) else { return };
+        let is_last = by_template.keys().all(|it| it == template);
         self.change(key, |works| {
             if is_last {
                 works.objects.remove(key);
                 if removal.preserved {
                     works.deletions.remove(key);
                 }
-            } else if let Some(claims) = works.objects.get_mut(key) {
-                claims.remove(template);
+            } else if let Some(by_template) = works.objects.get_mut(key) {
+                by_template.remove(template);
             }
         });
         if !is_last || self.deletions.contains_key(key) {
@@ -180,7 +180,7 @@ impl ClusterWorks {
     }
 
     pub fn winners(&self) -> impl Iterator<Item = &Arc<Work>> {
-        self.objects.iter().filter_map(|(key, claims)| winner(key, claims))
+        self.objects.iter().filter_map(|(key, by_template)| winner(key, by_template))
     }
 
     /// Names the request behind the next message, if there is one.
@@ -195,19 +195,19 @@ impl ClusterWorks {
     }
 }
 
-/// Returns the strongest claim. The object's own comes first. Among dependents, as in Karmada, one
+/// Returns the strongest work. The object's own comes first. Among dependents, as in Karmada, one
 /// that may change the object comes first, then one that takes it over, then one that preserves it.
 /// A dependent in a staged rollout precedes others, which would bring it untested changes.
 fn winner<'a>(
     key: &ObjectKey,
-    claims: &'a BTreeMap<ObjectKey, ClaimedWork>,
+    by_template: &'a BTreeMap<ObjectKey, DesiredWork>,
 ) -> Option<&'a Arc<Work>> {
-    let weakness = |candidate: &ClaimedWork| {
+    let weakness = |candidate: &DesiredWork| {
         let Work { mode, handling, .. } = &*candidate.work;
         let is_passive = (*mode == Mode::Ensure, handling.suspended);
         (is_passive, !candidate.is_staged, *mode != Mode::Overwrite, !handling.is_preserved())
     };
-    // A quota claims its namespace without overrides, so it comes last.
-    let strongest = || claims.iter().min_by_key(|it| (is_quota(it.0), weakness(it.1)));
-    claims.get(key).or_else(|| Some(strongest()?.1)).map(|it| &it.work)
+    // A quota desires its namespace without overrides, so it comes last.
+    let strongest = || by_template.iter().min_by_key(|it| (is_quota(it.0), weakness(it.1)));
+    by_template.get(key).or_else(|| Some(strongest()?.1)).map(|it| &it.work)
 }

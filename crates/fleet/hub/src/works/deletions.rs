@@ -11,7 +11,7 @@ use kogge_model::{ObjectKey, object};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{ClusterWorks, Inner, Works, claims::propagation};
+use super::{ClusterWorks, Inner, Works, desired::propagation};
 
 /// The deletion of one object on one cluster. Later releases must be able to read this form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub(crate) struct Deletion {
     /// The uids of all deleted objects of this name. A later stage may still get one of them.
     deleted: BTreeSet<String>,
     pub propagation: Propagation,
-    /// The hub may not have rendered the object yet, so a missing claim proves nothing.
+    /// The hub may not have rendered the object yet, so a missing work proves nothing.
     #[serde(skip)]
     pub is_early: bool,
     #[serde(skip)]

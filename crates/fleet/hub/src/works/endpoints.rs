@@ -1,6 +1,6 @@
-//! The claims of ServiceImports to EndpointSlices.
+//! The EndpointSlices that ServiceImports desire.
 //!
-//! They bypass the other claims of an import. Endpoints change far more often, and no override
+//! The slices bypass the other works of an import. Endpoints change far more often, and no override
 //! policy may change them: its author could send traffic to the pods of other namespaces.
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -33,7 +33,7 @@ impl ImportedSlices {
 }
 
 impl Works {
-    /// The clusters on which an import claims its Service, with the mode for its slices.
+    /// The clusters on which an import desires its Service, with the mode for its slices.
     pub fn importers(&self, import: &ObjectKey) -> Vec<(String, Mode)> {
         let (inner, service) = (self.lock(), derived_key(import));
         let found = inner.clusters.iter().filter_map(|(name, works)| {
@@ -71,7 +71,7 @@ impl Works {
             let asked = now.is_some();
             if let Some(now) = now {
                 for (work, _) in &now.works {
-                    works.claim(import, work, false);
+                    works.upsert(import, work, false);
                     unwanted.remove(&work.key);
                 }
                 works.imported.insert(import.clone(), now);

@@ -1,7 +1,7 @@
 //! Old objects that clusters keep while an override fails.
 //!
-//! No template claims them any more. So the binding's status lists them, and a restarted hub claims
-//! them from that list.
+//! No template desires these objects any more. So the binding's status lists them, and a restarted
+//! hub restores them from that list.
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use kogge_agent::link::{Mode, Work};
 use kogge_api::work::{KeptObject, ObjectReference};
 use kogge_model::ObjectKey;
 
-use super::{TemplateClaims, Works, render};
+use super::{DesiredObjects, Works, render};
 
 impl Works {
     /// `None` while the hub may not have rendered the template.
     pub fn kept(&self, template: &ObjectKey) -> Option<Vec<KeptObject>> {
         let kept = {
             let inner = self.lock();
-            let is_rendered = inner.all_rendered || inner.claimed.contains_key(template);
+            let is_rendered = inner.all_rendered || inner.desired.contains_key(template);
             is_rendered.then(|| inner.kept.get(template).cloned().unwrap_or_default())?
         };
         let entry = |(cluster_name, key): (String, ObjectKey)| {
@@ -34,26 +34,26 @@ impl Works {
         Some(kept.into_iter().filter_map(entry).collect())
     }
 
-    /// Restores the earlier claims of a template that has none yet, as far as `wanted` keeps them.
-    pub fn restore_kept(&self, template: &ObjectKey, kept: &[KeptObject], wanted: &TemplateClaims) {
+    /// Restores the earlier works of a template that has none yet, as far as `wanted` keeps them.
+    pub fn restore_kept(&self, template: &ObjectKey, kept: &[KeptObject], wanted: &DesiredObjects) {
         let mut inner = self.lock();
-        if inner.claimed.contains_key(template) {
+        if inner.desired.contains_key(template) {
             return;
         }
         for KeptObject { cluster_name, resource } in kept {
             let group = resource.api_version.split_once('/').map_or("", |it| it.0);
             let key = ObjectKey::new(group, &resource.kind, &resource.namespace, &resource.name);
             if wanted.keeps(cluster_name, &key) {
-                // With this mode, any claim of another template is stronger.
+                // With this mode, any work of another template is stronger.
                 let held = Arc::unwrap_or_clone(render::held(&key, &resource.api_version));
                 let work = Arc::new(Work { mode: Mode::Ensure, ..held });
                 inner
                     .clusters
                     .entry(cluster_name.clone())
                     .or_default()
-                    .claim(template, &work, false);
+                    .upsert(template, &work, false);
                 inner
-                    .claimed
+                    .desired
                     .entry(template.clone())
                     .or_default()
                     .insert((cluster_name.clone(), key));

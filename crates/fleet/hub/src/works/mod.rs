@@ -1,16 +1,16 @@
 //! The desired objects of every cluster, and a stream of them for each agent.
 //!
-//! Works are a function of templates and bindings and are never stored. Each template claims
-//! objects on clusters. If several claim the same object (a namespace, a ConfigMap that two
-//! workloads name), the strongest claim wins. Reading order: this file keeps the claims, and
-//! `cluster` those of one cluster. `claims` computes the claims of one template for
-//! `controllers/works`, [`render`] builds one work, and `overridden` applies override policies to
-//! it. `staged` selects the revisions of a staged rollout. `deletions` keeps the deletions by users
+//! Works are a function of templates and bindings and are never stored. Each template has desired
+//! objects on clusters. If several templates desire one object (a namespace, a ConfigMap that two
+//! workloads name), the strongest of their works wins. Reading order: this file keeps the desired
+//! objects, and `cluster` those of one cluster. `desired` computes them for one template,
+//! [`render`] builds one work, and `overridden` applies override policies to that work. `staged`
+//! selects the revisions of a staged rollout. `deletions` keeps the deletions by users
 //! until clusters have carried them out. `view` shows works as Karmada does.
 
-pub(crate) mod claims;
 mod cluster;
 pub(crate) mod deletions;
+pub(crate) mod desired;
 pub(crate) mod endpoints;
 mod kept;
 mod listeners;
@@ -32,12 +32,12 @@ use kogge_model::{ObjectKey, locks};
 use serde_json::Value;
 
 use self::{
-    claims::Staging,
     cluster::{ClusterWorks, Completeness, Removal},
+    desired::Staging,
     listeners::Listeners,
     overridden::{Overridden, OverriddenWorks},
 };
-pub(crate) use self::{claims::TemplateClaims, view::WorksView};
+pub(crate) use self::{desired::DesiredObjects, view::WorksView};
 
 #[derive(Clone)]
 pub(crate) struct Works {
@@ -49,11 +49,11 @@ pub(crate) struct Works {
 #[derive(Default)]
 struct Inner {
     clusters: BTreeMap<String, ClusterWorks>,
-    /// Objects that failover moved off clusters, by template. See [`TemplateClaims`].
+    /// Objects that failover moved off clusters, by template. See [`DesiredObjects`].
     evicted: BTreeMap<ObjectKey, BTreeMap<String, BTreeMap<ObjectKey, Data>>>,
-    /// The clusters and objects that each template claims.
-    claimed: BTreeMap<ObjectKey, BTreeSet<(String, ObjectKey)>>,
-    /// The part of `claimed` that stays only while an override fails.
+    /// The clusters and objects that each template desires.
+    desired: BTreeMap<ObjectKey, BTreeSet<(String, ObjectKey)>>,
+    /// The part of `desired` that stays only while an override fails.
     kept: BTreeMap<ObjectKey, Vec<(String, ObjectKey)>>,
     /// The results of override policies, by template.
     overridden: BTreeMap<ObjectKey, OverriddenWorks>,
@@ -83,21 +83,25 @@ impl Works {
         Self { store_id, inner: Arc::new(Mutex::new(inner)) }
     }
 
-    /// Replaces the claims of a template. `deleted` is set if the template was deleted, and is the
-    /// propagation policy of that deletion.
-    pub fn set(&self, template: &ObjectKey, wanted: TemplateClaims, deleted: Option<Propagation>) {
+    /// Replaces the desired objects of a template. `deleted` is set if the template was deleted,
+    /// and is the propagation policy of that deletion.
+    pub fn set(&self, template: &ObjectKey, wanted: DesiredObjects, deleted: Option<Propagation>) {
         let mut inner = self.lock();
         inner.kept.remove(template);
         inner.stagings.remove(template);
         inner.stagings.extend(wanted.staging.clone().map(|it| (template.clone(), it)));
         let (mut now, is_staged) = (BTreeSet::new(), wanted.staging.is_some());
-        for (cluster, works) in &wanted.claims {
+        for (cluster, works) in &wanted.by_cluster {
             for work in works {
                 now.insert((cluster.clone(), work.key.clone()));
-                inner.clusters.entry(cluster.clone()).or_default().claim(template, work, is_staged);
+                inner
+                    .clusters
+                    .entry(cluster.clone())
+                    .or_default()
+                    .upsert(template, work, is_staged);
             }
         }
-        let before = inner.claimed.remove(template).unwrap_or_default();
+        let before = inner.desired.remove(template).unwrap_or_default();
         // The deletion of the binding may arrive before that of its template.
         let was_preserved = inner.preserved.remove(template) && deleted.is_some();
         let preserved = wanted.preserved || was_preserved;
@@ -130,7 +134,7 @@ impl Works {
             }
         }
         if !now.is_empty() {
-            inner.claimed.insert(template.clone(), now);
+            inner.desired.insert(template.clone(), now);
             if preserved {
                 inner.preserved.insert(template.clone());
             }
@@ -287,8 +291,8 @@ impl Works {
         futures::stream::iter(first).chain(works.listeners.open()).boxed()
     }
 
-    pub fn has_claims(&self, template: &ObjectKey) -> bool {
-        self.lock().claimed.contains_key(template)
+    pub fn has_desired_objects(&self, template: &ObjectKey) -> bool {
+        self.lock().desired.contains_key(template)
     }
 
     pub fn staging(&self, template: &ObjectKey) -> Option<Arc<Staging>> {
@@ -327,11 +331,11 @@ impl Works {
         inner.clusters.get(cluster).map(|it| it.winners().cloned().collect()).unwrap_or_default()
     }
 
-    /// The templates that claim an object on a cluster.
+    /// The templates that desire an object on a cluster.
     pub fn templates(&self, cluster: &str, key: &ObjectKey) -> Vec<ObjectKey> {
         let inner = self.lock();
-        let claims = inner.clusters.get(cluster).and_then(|it| it.objects.get(key));
-        claims.map(|it| it.keys().cloned().collect()).unwrap_or_default()
+        let by_template = inner.clusters.get(cluster).and_then(|it| it.objects.get(key));
+        by_template.map(|it| it.keys().cloned().collect()).unwrap_or_default()
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {

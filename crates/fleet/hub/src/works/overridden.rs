@@ -1,4 +1,4 @@
-//! Applies override policies to the claims of one template. Pure.
+//! Applies override policies to the desired objects of one template. Pure.
 //!
 //! If an override fails, the work is suspended, so the cluster keeps its last version. Clusters
 //! with the same rules share one work.
@@ -16,7 +16,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{
-    claims::{self, Placed, TemplateClaims},
+    desired::{self, DesiredObjects, Placed},
     render,
 };
 use crate::state::overrides::Overrides;
@@ -50,15 +50,15 @@ pub(crate) struct OverrideInput<'a> {
     pub with_defaults: &'a dyn Fn(&Value) -> Result<Value, String>,
 }
 
-/// Replaces each claimed work that a policy changes.
-pub(crate) fn apply(input: &OverrideInput<'_>, wanted: &mut TemplateClaims) -> OverriddenWorks {
+/// Replaces each work that a policy changes.
+pub(crate) fn apply(input: &OverrideInput<'_>, wanted: &mut DesiredObjects) -> OverriddenWorks {
     let mut found = OverriddenWorks::new();
     if input.overrides.is_empty() {
         return found;
     }
     let template = ObjectKey::of(input.placed.template);
     let (mut candidates, mut rendered) = (BTreeMap::new(), BTreeMap::new());
-    for (name, works) in &mut wanted.claims {
+    for (name, works) in &mut wanted.by_cluster {
         let cluster = input.clusters.binary_search_by(|it| it.name.cmp(name)).ok();
         for work in works {
             let policies = candidates.entry(work.key.clone());
@@ -119,7 +119,7 @@ impl OverrideInput<'_> {
         handling.initial.retain(|it| it != "replicas");
         handling.initial.extend(render::initial_replicas(&object, autoscaled));
         let mode =
-            if work.mode == Mode::Ensure { work.mode } else { claims::mode(self.placed, &object) };
+            if work.mode == Mode::Ensure { work.mode } else { desired::mode(self.placed, &object) };
         let names = |is_namespaced: bool| {
             let of_scope = applied.iter().filter(|it| it.namespace.is_some() == is_namespaced);
             of_scope.map(|it| it.name.clone()).collect()

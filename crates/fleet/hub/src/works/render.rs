@@ -49,7 +49,7 @@ pub(crate) fn render(template: &Value, mode: Mode, variant: &Variant) -> Arc<Wor
     let mut initial = Vec::new();
     if let Some(completions) = variant.completions {
         object["spec"]["completions"] = completions.into();
-        // They are immutable, and another division may give another number.
+        // Completions are immutable, and another division may give another number.
         initial.push("completions".to_owned());
     }
     initial.extend(initial_replicas(&object, variant.autoscaled));

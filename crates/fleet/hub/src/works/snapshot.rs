@@ -28,30 +28,30 @@ impl ClusterSnapshot {
 }
 
 impl Works {
-    /// Copies the claims of the `wanted` templates. Returns the other objects that each one claims.
+    /// Copies the works of the `wanted` templates. Returns the other objects that each one desires.
     pub fn copy_from(
         &self,
         source: &Self,
         wanted: impl Fn(&ObjectKey) -> bool,
     ) -> BTreeMap<ObjectKey, Vec<ObjectKey>> {
         let templates: Vec<_> =
-            source.lock().claimed.keys().filter(|it| wanted(it)).cloned().collect();
+            source.lock().desired.keys().filter(|it| wanted(it)).cloned().collect();
         let (mut copy, mut others) = (self.lock(), BTreeMap::new());
         for template in templates {
             // One lock for each template, so that the hub's controllers go on meanwhile.
             let source = source.lock();
-            let Some(claimed) = source.claimed.get(&template) else { continue };
-            for (cluster, key) in claimed {
-                let claims = source.clusters.get(cluster).and_then(|it| it.objects.get(key));
-                if let Some(it) = claims.and_then(|it| it.get(&template)) {
+            let Some(desired) = source.desired.get(&template) else { continue };
+            for (cluster, key) in desired {
+                let by_template = source.clusters.get(cluster).and_then(|it| it.objects.get(key));
+                if let Some(it) = by_template.and_then(|it| it.get(&template)) {
                     let works = copy.clusters.entry(cluster.clone()).or_default();
-                    works.claim(&template, &it.work, it.is_staged);
+                    works.upsert(&template, &it.work, it.is_staged);
                 }
             }
             copy.preserved.extend(source.preserved.get(&template).cloned());
-            copy.claimed.insert(template.clone(), claimed.clone());
+            copy.desired.insert(template.clone(), desired.clone());
             let keys: BTreeSet<_> =
-                claimed.iter().map(|it| &it.1).filter(|it| **it != template).collect();
+                desired.iter().map(|it| &it.1).filter(|it| **it != template).collect();
             others.insert(template, keys.into_iter().cloned().collect());
         }
         others
@@ -72,11 +72,11 @@ impl Works {
         snapshot
     }
 
-    /// The templates with a suspended claim.
+    /// The templates with a suspended work.
     pub fn suspended_templates(&self) -> BTreeSet<ObjectKey> {
         let inner = self.lock();
-        let claims = inner.clusters.values().flat_map(|it| it.objects.values().flatten());
-        claims.filter(|it| it.1.work.handling.suspended).map(|it| it.0.clone()).collect()
+        let by_template = inner.clusters.values().flat_map(|it| it.objects.values().flatten());
+        by_template.filter(|it| it.1.work.handling.suspended).map(|it| it.0.clone()).collect()
     }
 
     /// The clusters on which an override fails, by template and message.

@@ -1,4 +1,4 @@
-//! Replaces the claims of a template with those of the revision that each cluster's stage runs.
+//! Replaces the works of a template with those of the revision that each cluster's stage runs.
 //!
 //! Only the content comes from the revision. Clusters and replicas come from the binding, so
 //! scaling and failover never wait for a rollout. Pure.
@@ -12,7 +12,7 @@ use kogge_placement::Cluster;
 use serde_json::Value;
 
 use super::{
-    claims::{StagedCopy, Staging, TemplateClaims, is_data},
+    desired::{DesiredObjects, StagedCopy, Staging, is_data},
     overridden::{OverriddenWorks, held},
 };
 use crate::state::{
@@ -21,7 +21,7 @@ use crate::state::{
     templates,
 };
 
-pub(crate) type Rendered = (TemplateClaims, OverriddenWorks);
+pub(crate) type Rendered = (DesiredObjects, OverriddenWorks);
 
 /// The input of a template's works. The objects are as their authors wrote them.
 pub(crate) struct Content<'a> {
@@ -61,7 +61,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         }
         let stage = input.stage_of(name);
         let revision = stage.map_or(0, |it| rollout.status.revision_of(it));
-        let newest = rendered.0.claims.get(name).cloned().unwrap_or_default();
+        let newest = rendered.0.by_cluster.get(name).cloned().unwrap_or_default();
         // An undo must not delete a volume claim that the newest revision has added.
         rendered.0.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_data));
         let staged = by_revision.entry(revision).or_insert_with(|| input.render_revision(revision));
@@ -71,7 +71,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
             Some((staged, _)) => transfer(name, staged, rendered),
             None => input.withhold(name, revision, rendered),
         }
-        let works = rendered.0.claims.get(name).map_or(&[][..], Vec::as_slice);
+        let works = rendered.0.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
         let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
         let waits = stage.filter(|_| is_behind).map(|it| input.explain(it, revision));
         let copy = StagedCopy {
@@ -89,7 +89,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
 
 /// Moves the part of one cluster.
 fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
-    to.0.claims.extend(from.0.claims.remove_entry(cluster));
+    to.0.by_cluster.extend(from.0.by_cluster.remove_entry(cluster));
     to.0.evicted.extend(from.0.evicted.remove_entry(cluster));
     to.0.outdated.remove(cluster);
     to.0.outdated.extend(from.0.outdated.take(cluster));
@@ -99,7 +99,7 @@ fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
 
 /// Keeps the template off a new cluster. Its old copies on other clusters stay meanwhile.
 fn hold(cluster: &str, (wanted, overridden): &mut Rendered) {
-    for work in wanted.claims.get_mut(cluster).into_iter().flatten() {
+    for work in wanted.by_cluster.get_mut(cluster).into_iter().flatten() {
         *work = held(work);
     }
     wanted.outdated.insert(cluster.to_owned());
@@ -150,7 +150,7 @@ impl StagingInput<'_> {
         suspended.suspension.get_or_insert_default().dispatching = Some(true);
         let (mut wanted, overridden) = (self.render)(&content, &suspended);
         // A new cluster gets no copy, so the old copies and their dependencies must stay.
-        wanted.outdated.extend(wanted.claims.keys().cloned());
+        wanted.outdated.extend(wanted.by_cluster.keys().cloned());
         Some(((wanted, overridden), refusal))
     }
 
@@ -176,7 +176,7 @@ impl StagingInput<'_> {
         Some(Content { template, dependencies, uids, overrides: &revision.overrides })
     }
 
-    /// Changes the claims on a cluster whose revision lacks the template. The cluster keeps a copy
+    /// Changes the works on a cluster whose revision lacks the template. The cluster keeps a copy
     /// that it has, unless the rollout itself has created it.
     fn withhold(&self, cluster: &str, revision: u32, (wanted, overridden): &mut Rendered) {
         let rollout = self.rollout;
@@ -193,7 +193,7 @@ impl StagingInput<'_> {
                     .contains(&work.key.kind.as_str());
             (holds_data || !is_removed).then(|| held(work))
         };
-        if let Some(works) = wanted.claims.get_mut(cluster) {
+        if let Some(works) = wanted.by_cluster.get_mut(cluster) {
             *works = works.iter().filter_map(withheld).collect();
         }
         wanted.outdated.remove(cluster);

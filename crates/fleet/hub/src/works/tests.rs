@@ -3,7 +3,7 @@ use kogge_agent::link::Mode;
 use kogge_api::work::Suspension;
 use serde_json::{Value, json};
 
-use super::{claims::Claims, *};
+use super::{desired::WorksByCluster, *};
 
 fn template() -> Value {
     json!({"apiVersion": "apps/v1", "kind": "Deployment",
@@ -26,10 +26,10 @@ fn copy(replicas: u32, suspended: bool) -> Arc<Work> {
 }
 
 /// One copy on one cluster.
-fn on(cluster: &str) -> TemplateClaims {
-    TemplateClaims {
-        claims: Claims::from([(cluster.to_owned(), vec![copy(3, false)])]),
-        ..TemplateClaims::default()
+fn on(cluster: &str) -> DesiredObjects {
+    DesiredObjects {
+        by_cluster: WorksByCluster::from([(cluster.to_owned(), vec![copy(3, false)])]),
+        ..DesiredObjects::default()
     }
 }
 
@@ -40,7 +40,7 @@ fn removed(asked: bool, propagation: Propagation) -> Desired {
 }
 
 /// Works with one copy on `eu`, and the stream of later changes for that cluster.
-fn placed(first: TemplateClaims) -> (Works, BoxStream<'static, Desired>) {
+fn placed(first: DesiredObjects) -> (Works, BoxStream<'static, Desired>) {
     let works = Works::new("hub".into(), false);
     works.set(&key(), first, None);
     let mut eu = works.listen("eu");
@@ -52,7 +52,7 @@ fn placed(first: TemplateClaims) -> (Works, BoxStream<'static, Desired>) {
 fn removal_by_failover_needs_no_approval() {
     let (works, mut eu) = placed(on("eu"));
     let evicted = BTreeMap::from([("eu".to_owned(), BTreeMap::from([(key(), Data::Kept)]))]);
-    works.set(&key(), TemplateClaims { evicted, ..on("us") }, None);
+    works.set(&key(), DesiredObjects { evicted, ..on("us") }, None);
     let asked = removed(true, Propagation::Foreground);
     assert_eq!(drain(&mut eu), std::slice::from_ref(&asked));
     works.repeat_evictions("eu");
@@ -68,28 +68,28 @@ fn removal_by_failover_needs_no_approval() {
 fn clusters_delete_a_template_in_the_way_of_the_hub() {
     for propagation in [Propagation::Background, Propagation::Orphan] {
         let (works, mut eu) = placed(on("eu"));
-        works.set(&key(), TemplateClaims::default(), Some(propagation));
+        works.set(&key(), DesiredObjects::default(), Some(propagation));
         assert_eq!(drain(&mut eu), [removed(true, propagation)]);
     }
 }
 
 #[test]
 fn preserved_copy_is_released_even_if_its_agent_is_away() {
-    let preserved = || TemplateClaims { preserved: true, ..on("eu") };
+    let preserved = || DesiredObjects { preserved: true, ..on("eu") };
     let (works, mut eu) = placed(preserved());
-    works.set(&key(), TemplateClaims::default(), Some(Propagation::Background));
+    works.set(&key(), DesiredObjects::default(), Some(Propagation::Background));
     let released = Desired::Release { key: key(), asked: true };
     assert_eq!(drain(&mut eu), std::slice::from_ref(&released));
     drop(eu);
     works.set(&key(), preserved(), None);
-    works.set(&key(), TemplateClaims::default(), Some(Propagation::Background));
+    works.set(&key(), DesiredObjects::default(), Some(Propagation::Background));
     assert!(drain(&mut works.listen("eu")).contains(&released));
     assert!(!drain(&mut works.listen("eu")).contains(&released), "it was released already");
     // The policy no longer preserves the copy.
     let (works, mut eu) = placed(preserved());
     works.set(&key(), on("eu"), None);
     drain(&mut eu);
-    works.set(&key(), TemplateClaims::default(), Some(Propagation::Background));
+    works.set(&key(), DesiredObjects::default(), Some(Propagation::Background));
     assert_eq!(drain(&mut eu), [removed(true, Propagation::Background)]);
 }
 
@@ -97,22 +97,22 @@ fn preserved_copy_is_released_even_if_its_agent_is_away() {
 fn suspended_cluster_keeps_its_copy_until_the_suspension_ends() {
     let suspension = Some(Suspension { dispatching: Some(true), ..Suspension::default() });
     let (works, mut eu) = placed(on("eu"));
-    let changed = TemplateClaims {
-        claims: Claims::from([("eu".to_owned(), vec![copy(5, true)])]),
+    let changed = DesiredObjects {
+        by_cluster: WorksByCluster::from([("eu".to_owned(), vec![copy(5, true)])]),
         suspension: suspension.clone(),
-        ..TemplateClaims::default()
+        ..DesiredObjects::default()
     };
     works.set(&key(), changed, None);
     let messages = drain(&mut eu);
     let [Desired::Put(held)] = &messages[..] else { panic!("{messages:?}") };
     assert!(held.handling.suspended && held.hash == copy(3, false).hash);
     // It moves elsewhere and is deleted. Both changes wait.
-    let elsewhere = TemplateClaims { suspension: suspension.clone(), ..on("us") };
+    let elsewhere = DesiredObjects { suspension: suspension.clone(), ..on("us") };
     works.set(&key(), elsewhere, None);
-    let gone = TemplateClaims { suspension, ..TemplateClaims::default() };
+    let gone = DesiredObjects { suspension, ..DesiredObjects::default() };
     works.set(&key(), gone, Some(Propagation::Background));
     assert!(drain(&mut eu).is_empty());
-    works.set(&key(), TemplateClaims::default(), Some(Propagation::Background));
+    works.set(&key(), DesiredObjects::default(), Some(Propagation::Background));
     assert_eq!(drain(&mut eu), [removed(true, Propagation::Background)]);
 }
 
@@ -123,24 +123,24 @@ fn volume_claim_stays_after_its_workload_while_the_hub_has_it() {
     let of_data = ObjectKey::of(&data);
     let mut first = on("eu");
     let claim = render::render(&data, Mode::Abort, &render::Variant::default());
-    first.claims.entry("eu".to_owned()).or_default().push(claim);
+    first.by_cluster.entry("eu".to_owned()).or_default().push(claim);
     let (works, mut eu) = placed(first);
     let kept = BTreeSet::from([of_data.clone()]);
-    let gone = TemplateClaims { kept: kept.clone(), ..TemplateClaims::default() };
+    let gone = DesiredObjects { kept: kept.clone(), ..DesiredObjects::default() };
     works.set(&key(), gone, Some(Propagation::Background));
     assert_eq!(drain(&mut eu), [removed(true, Propagation::Background)]);
     works.all_rendered();
     works.record_deletion(&of_data, &data, Vec::new);
-    works.set(&key(), TemplateClaims::default(), Some(Propagation::Background));
+    works.set(&key(), DesiredObjects::default(), Some(Propagation::Background));
     let (asked, propagation, data) = (true, Propagation::Background, Data::Deleted);
     assert_eq!(drain(&mut eu), [Desired::Remove { key: of_data, asked, propagation, data }]);
 }
 
 /// One copy on `eu` of the template with this uid.
-fn with_uid(uid: &str) -> TemplateClaims {
-    let mut claims = on("eu");
-    claims.update_handling(|_, it| uid.clone_into(&mut it.uid));
-    claims
+fn with_uid(uid: &str) -> DesiredObjects {
+    let mut desired = on("eu");
+    desired.update_handling(|_, it| uid.clone_into(&mut it.uid));
+    desired
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn stored_deletion_is_sent_only_with_the_complete_set() {
 }
 
 #[test]
-fn strongest_claim_wins() {
+fn strongest_of_several_desired_works_wins() {
     let render = |mode| render::render(&template(), mode, &render::Variant::default());
     let named = |name: &str| ObjectKey::new("apps", "Deployment", "default", name);
     let mut cluster = ClusterWorks::default();
@@ -199,7 +199,7 @@ fn strongest_claim_wins() {
         (named("d"), Mode::Abort, true, Mode::Abort),
         (key(), Mode::Ensure, false, Mode::Ensure),
     ] {
-        cluster.claim(&template, &render(mode), is_staged);
+        cluster.upsert(&template, &render(mode), is_staged);
         assert_eq!(cluster.winners().next().map(|it| it.mode), Some(want));
     }
 }

@@ -132,7 +132,7 @@ impl Quota for Account {
         &self.key.namespace
     }
 
-    /// Blocks while it drops old revisions.
+    /// Counts the bytes of a download. Blocks while the account drops old revisions.
     fn charge(&self, bytes: u64) -> Result<(), String> {
         let Some(limit) = self.limit else { return Ok(()) };
         let (namespace, mut added) = (self.key.namespace.as_str(), self.add(bytes, limit));

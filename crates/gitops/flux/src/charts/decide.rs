@@ -56,7 +56,7 @@ pub(super) struct NewArtifact {
 #[derive(Debug, PartialEq)]
 pub(super) struct Plan {
     pub status: HelmChartStatus,
-    /// Whether it is a warning, its reason and its message.
+    /// Whether the event is a warning, its reason and its message.
     pub event: Option<(bool, String, String)>,
     pub next_check: Option<Duration>,
 }

@@ -62,7 +62,7 @@ pub(super) struct Done {
     pub written: u64,
     /// The message about an object that another Kustomization took, and renders in another way.
     pub overlap: Option<String>,
-    /// Events: whether it is a warning, reason and message.
+    /// For each event: whether it is a warning, its reason and its message.
     pub events: Vec<(bool, &'static str, String)>,
 }
 

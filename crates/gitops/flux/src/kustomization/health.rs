@@ -106,7 +106,7 @@ fn unfinished(key: &ObjectKey, live: &Value) -> Option<&'static str> {
         ("batch", "Job") if live["spec"]["suspend"] != true && !has("Complete") => {
             Some("not complete yet")
         }
-        // These have no status.
+        // These kinds have no status.
         (_, "Alert" | "Provider") => None,
         (_, "HelmRepository") if live["spec"]["type"] == "oci" => None,
         (group, _) if group.ends_with(".toolkit.fluxcd.io") && !has(condition::READY) => {

@@ -28,10 +28,11 @@ pub(super) struct Elsewhere {
 /// The fate of an object that left Git.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// Nothing happens: it is already deleted, protected by an annotation, or has another owner.
+    /// Nothing happens: the object is already deleted, protected by an annotation, or has another
+    /// owner.
     Ignored,
     HandedOver(ObjectKey),
-    /// It stays until this Kustomization can be built.
+    /// The object stays until this Kustomization can be built.
     Waits(ObjectKey),
     Deleted,
 }

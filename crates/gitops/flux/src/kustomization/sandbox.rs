@@ -1,4 +1,4 @@
-//! Runs a Kustomization in the copy of the hub that computes a plan.
+//! Runs a Kustomization in a hub in memory, for a plan or for a takeover.
 
 use std::collections::BTreeSet;
 

@@ -24,7 +24,8 @@ pub(super) struct Candidate {
     /// `spec.path`
     pub path: String,
     pub dependencies: Vec<ObjectKey>,
-    /// It may still wait for an earlier revision. The oldest go first, so that none starves.
+    /// The start of the Kustomization's wait, possibly for an earlier revision. The oldest go
+    /// first, so that none starves.
     pub since: Instant,
 }
 

@@ -22,7 +22,7 @@ use crate::context::{Context, Shared};
 const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The limits of `spec.timeout`. A request that hangs holds a thread and its Provider's queue, also
-/// after the Provider is mended or deleted.
+/// after the Provider is fixed or deleted.
 const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
 const LONGEST_TIMEOUT: Duration = Duration::from_mins(5);
 
@@ -76,7 +76,7 @@ impl Sender {
 
     async fn deliver(&self, key: &ObjectKey, delivery: &Arc<Delivery>) -> Result<(), String> {
         let (mut retries, mut lasted) = (0..RETRIES, Duration::from_secs(1));
-        // Each try reads the objects again, since a user may have mended or suspended them.
+        // Each try reads the objects again, since a user may have fixed or suspended them.
         while let Some(provider) = read::<Provider>(&self.hub, key).filter(|it| !it.spec.suspend)
             && read::<Alert>(&self.hub, &alert_key(&delivery.filter.alert))
                 .is_some_and(|it| !it.spec.suspend)

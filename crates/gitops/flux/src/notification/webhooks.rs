@@ -1,5 +1,5 @@
 //! Answers the requests to Receivers. An accepted request annotates the selected objects, as `flux
-//! reconcile` does. Their controllers do the rest.
+//! reconcile` does. Their controllers then reconcile them.
 //!
 //! Callers have no credentials of the hub. The body is read only if the path is a Receiver's.
 

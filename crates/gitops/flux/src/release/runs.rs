@@ -28,7 +28,7 @@ pub(super) struct Runs {
     metrics: Arc<ControllerMetrics>,
 }
 
-/// Dropping it ends its Helm.
+/// Dropping a run ends its Helm.
 struct Run {
     uid: String,
     generation: i64,

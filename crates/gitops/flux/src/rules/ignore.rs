@@ -76,7 +76,8 @@ pub(crate) fn preserving(manifest: &Value, live: &Value, paths: &[String], owner
         let holders = entries(live).filter(|it| field_keys(it.fields, live, &tokens).is_some());
         let (removable, others): (Vec<Entry<'_>>, Vec<Entry<'_>>) =
             holders.partition(|it| (owner.can_remove)(it.manager));
-        // Another manager may apply a part of a map or a list. Omitting it would remove the rest.
+        // Another manager may apply a part of a map or a list. Omitting it would remove the
+        // remaining parts too.
         let is_shared = |it: &Value| (it.is_object() || it.is_array()) && !removable.is_empty();
         match content.pointer(path) {
             Some(value) if is_shared(value) || others.iter().all(|it| it.operation != "Apply") => {

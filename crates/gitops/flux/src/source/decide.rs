@@ -36,7 +36,7 @@ const TRANSIENT: [&str; 6] = [
 /// The result of a fetch.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Fetched<Settings> {
-    /// It has no time yet.
+    /// The artifact has no time yet.
     pub artifact: Artifact,
     pub settings: Settings,
     /// The checks of signatures that have passed, with their message.
@@ -56,7 +56,7 @@ pub(super) struct Observed<'a, Settings> {
     pub now: Timestamp,
 }
 
-/// Whether it is a warning, its reason and its message.
+/// Whether the event is a warning, its reason and its message.
 type Event = (bool, &'static str, String);
 
 #[derive(Debug, Default, PartialEq)]

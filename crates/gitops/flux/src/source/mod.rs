@@ -1,5 +1,5 @@
 //! Fetches each GitRepository and OCIRepository at its interval. Its status names the revision and
-//! the tree, which `engine/sources` reads.
+//! the tree, which `artifacts/sources` reads.
 //!
 //! Reading order: [`decide`] holds the rules of the status, and this file writes around it. `git`
 //! and `oci` fetch. `inputs` reads the objects that a source refers to.

@@ -19,7 +19,7 @@ pub struct Unsupported {
     done: &'static str,
     /// Ignoring these would give another result than the user requested, so nothing is done.
     pub(crate) blocking: Vec<String>,
-    /// These have no effect. Everything else is done.
+    /// The fields without an effect. All other fields apply.
     ignored: Vec<String>,
 }
 

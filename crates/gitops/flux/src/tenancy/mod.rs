@@ -56,12 +56,12 @@ impl Default for Tenancy {
 /// Whether a namespace has the hub's own rights.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// It belongs to a tenant.
+    /// The namespace belongs to a tenant.
     No,
-    /// It is `kogge-system`.
+    /// The namespace is `kogge-system`.
     Always,
-    /// It had Kustomizations before the hub supported tenants, or under Flux. No administrator has
-    /// switched it yet.
+    /// The namespace had Kustomizations before the hub supported tenants, or under Flux. No
+    /// administrator has switched it yet.
     UntilSwitched,
 }
 

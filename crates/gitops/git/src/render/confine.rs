@@ -17,11 +17,11 @@ use super::filter::{self, Calls};
 pub(super) struct Confinement<'a> {
     /// The only directory that it may write to.
     pub place: &'a Path,
-    /// Whether it may open connections.
+    /// Whether the program may open connections.
     pub network: bool,
     /// A TCP port that it may connect to even without `network`.
     pub port: Option<u16>,
-    /// Whether it may read the SSH keys and the SSH configuration of the hub's user.
+    /// Whether the program may read the SSH keys and the SSH configuration of the hub's user.
     pub keys: bool,
 }
 
@@ -43,7 +43,7 @@ pub(super) const CONFINED: &str = ". The hub confines it to programs of the syst
 /// A program that was started.
 pub(super) struct Started {
     pub child: Child,
-    /// Whether it can read only a part of the machine's files.
+    /// Whether the program can read only a part of the machine's files.
     pub is_confined: bool,
 }
 

@@ -15,10 +15,10 @@ pub(super) const MARK: &str = "kustomize.toolkit.fluxcd.io/decrypt";
 /// The treatment of encrypted objects.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Decryption {
-    /// They are errors.
+    /// Encrypted files are errors.
     #[default]
     Refuse,
-    /// They stay as they are. The hub never uses this.
+    /// Encrypted files stay as they are. The hub never uses this.
     Keep,
     With(Keys),
     /// Like `With`, but kustomize gets placeholders, since it could copy a value into a name.

@@ -29,7 +29,8 @@ pub(super) enum Kind {
 pub(super) struct Mention<'a> {
     pub path: &'a str,
     pub kind: Kind,
-    /// It belongs to a generator of Secrets. A secret in the wrong field may look like a path.
+    /// The path belongs to a generator of Secrets. A secret in the wrong field may look like a
+    /// path.
     pub is_secret: bool,
     /// The file may be encrypted in this format.
     pub format: Option<Format>,

@@ -134,7 +134,7 @@ fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// Also escapes `{`, since Adaptive Cards evaluate `{{DATE(...)}}`.
+/// Escapes Markdown, and also `{`, since Adaptive Cards evaluate `{{DATE(...)}}`.
 fn escape_markdown(text: &str) -> String {
     let escape = |it| [r"\`*_~[]<>#|{".contains(it).then_some('\\'), Some(it)];
     text.chars().flat_map(escape).flatten().collect()

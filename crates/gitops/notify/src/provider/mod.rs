@@ -165,8 +165,8 @@ impl Destination {
         }
     }
 
-    /// Also removes the token, the values of headers, and the path of a chat's or a webhook's
-    /// address, which is often its secret.
+    /// Redacts a response. This also removes the token, the values of headers, and the path of a
+    /// chat's or a webhook's address, which is often its secret.
     pub fn redact_response(&self, text: &str) -> String {
         let url = web_address(&self.address).filter(|_| !self.service.sets_status());
         let path = url.as_ref().and_then(Uri::path_and_query).map_or("", |it| it.as_str());

@@ -22,7 +22,7 @@ pub(super) enum Next {
     Gone,
 }
 
-/// Also removes the entries of the history that are no longer needed.
+/// Decides the next step, and removes the entries of the history that are no longer needed.
 pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) -> Next {
     let it = seen.release;
     let latest = seen.storage.latest.as_ref();

@@ -324,9 +324,9 @@ proptest! {
             }
             it.step(records);
         }
-        it.fault("mended").run();
+        it.fault("fixed").run();
         let ready = find_condition(&it.release.status.conditions, READY).unwrap();
         prop_assert!(ready.is_true(), "{ready:?}");
-        prop_assert_eq!(&it.revisions.last().unwrap().values["fault"], "mended");
+        prop_assert_eq!(&it.revisions.last().unwrap().values["fault"], "fixed");
     }
 }

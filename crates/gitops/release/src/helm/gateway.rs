@@ -97,7 +97,7 @@ async fn serve(listener: TcpListener, route: Arc<Route>) {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        // Without it, requests are only slower.
+        // Without this option, requests are only slower.
         let _ = stream.set_nodelay(true);
         let route = route.clone();
         let service = service_fn(move |request| {

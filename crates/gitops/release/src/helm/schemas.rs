@@ -18,11 +18,11 @@ const REFERENCES: [&str; 4] = ["$ref", "$dynamicRef", "$recursiveRef", "$schema"
 const BASES: [&str; 2] = ["$id", "id"];
 
 pub(super) fn check(chart: &[u8]) -> Result<(), String> {
-    let (mut charts, mut room) = (vec![(chart.to_vec(), 0)], LARGEST);
+    let (mut charts, mut space) = (vec![(chart.to_vec(), 0)], LARGEST);
     while let Some((chart, depth)) = charts.pop() {
-        let files = archive::read(chart.as_slice(), room);
+        let files = archive::read(chart.as_slice(), space);
         for (path, content) in files.map_err(|it| format!("could not unpack the chart: {it}"))? {
-            room = room.saturating_sub(content.len() as u64);
+            space = space.saturating_sub(content.len() as u64);
             let is_subchart = path.rsplit(['/', '\\']).nth(1) == Some("charts")
                 && path.rsplit('.').next() == Some("tgz");
             if is_subchart && depth == DEEPEST {

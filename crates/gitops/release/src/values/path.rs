@@ -45,13 +45,13 @@ fn enter(at: &mut Value, step: Step) -> &mut Value {
 }
 
 fn steps(path: &str) -> Option<Vec<Step>> {
-    let (mut steps, mut room) = (Vec::new(), MOST_ITEMS);
+    let (mut steps, mut space) = (Vec::new(), MOST_ITEMS);
     for part in split(path, '.') {
         let mut pieces = split(part, '[').into_iter();
         steps.push(Step::Key(unescape(pieces.next().filter(|it| !it.is_empty())?)));
         for index in pieces {
             let index = index.strip_suffix(']')?.parse().ok()?;
-            room = room.checked_sub(index)?;
+            space = space.checked_sub(index)?;
             steps.push(Step::Index(index));
         }
     }

@@ -25,7 +25,7 @@ pub(super) struct Observed {
     pub now: Timestamp,
     /// `None`: deleted.
     pub cluster: Option<Cluster>,
-    /// Its last state if it was deleted, until the deletion has been handled.
+    /// The Cluster's last state if it was deleted, until the deletion has been handled.
     pub deleted: Option<Cluster>,
     /// The older Cluster that is the same cluster.
     pub original: Option<String>,
@@ -102,7 +102,8 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         if seen.running.is_some() {
             effects.push(Effect::StopAgent);
         } else if seen.state.is_some() {
-            // They are from an agent that dialled the hub, and prove nothing about these credentials.
+            // The reports are from an agent that dialled the hub, and prove nothing about these
+            // credentials.
             effects.push(Effect::DiscardReports);
         }
         if let Some(access) = wanted {

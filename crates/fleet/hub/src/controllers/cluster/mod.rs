@@ -300,7 +300,7 @@ impl ClusterController {
         let resource = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
         let options = DeleteOptions { uid: Some(uid), ..DeleteOptions::default() };
         match self.hub.client.delete(&resource, "", &key.name, &options).await {
-            // It is already deleted, or another Cluster has its name.
+            // The Cluster is already deleted, or another Cluster has its name.
             Err(error) if error.is_not_found() || error.is_conflict() => Ok(()),
             Err(error) => Err(error),
             Ok(()) => {

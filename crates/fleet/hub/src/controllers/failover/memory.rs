@@ -15,7 +15,7 @@ use super::moves::BindingState;
 /// A restarted hub rebuilds it from the store.
 #[derive(Default)]
 pub(super) struct Memory {
-    /// Without their usage, which changes all the time.
+    /// The Clusters without their usage, which changes all the time.
     pub clusters: BTreeMap<String, fleet::Cluster>,
     pub bindings: BTreeMap<ObjectKey, BindingState>,
     /// Templates that may leave clusters where they are unhealthy: those clusters, and when this

@@ -21,7 +21,7 @@ pub(super) const APPROVE_REMOVAL: &str = "kogge.dev/approve-removal";
 pub(super) struct Observed {
     pub now: Timestamp,
     pub name: String,
-    /// `None` if it was deleted or is being deleted.
+    /// `None` if the Federation was deleted or is being deleted.
     pub federation: Option<Federation>,
     /// The other Federations, without those that are being deleted.
     pub others: Vec<Federation>,
@@ -90,7 +90,7 @@ pub(super) enum Membership<'a> {
     Ours(&'a Cluster),
     /// Joined by hand.
     Adopted(&'a Cluster),
-    /// It belongs to another Federation.
+    /// The cluster belongs to another Federation.
     Taken(&'a str),
 }
 

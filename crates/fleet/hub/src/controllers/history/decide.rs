@@ -43,7 +43,8 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
     let name = revision::name(workload, &workload["spec"]["template"]);
     let current = seen.candidates.iter().find(|it| object::name(it) == name);
     if current.is_some_and(|it| !revision::belongs_to(it, workload)) {
-        // It belongs to a deleted workload of the same name. Its deletion causes another run.
+        // The revision belongs to a deleted workload of the same name. Its deletion causes another
+        // run.
         return Vec::new();
     }
     let is_old = |it: &&Value| object::name(it) != name && revision::belongs_to(it, workload);

@@ -21,17 +21,17 @@ use super::{
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{peers::Peers, policies::names_kind_of, quotas::usage::Room, templates, unplaced},
+    state::{peers::Peers, policies::names_kind_of, quotas::usage::Capacity, templates, unplaced},
 };
 
 /// One template with its policy, its binding and the clusters, at one instant.
 #[derive(Clone, Debug)]
 pub(crate) struct Observed {
-    /// `None` if it was deleted.
+    /// `None` if the template was deleted.
     pub template: Option<Value>,
     pub policy: Option<Policy>,
     /// `None` if its namespace has no FederatedResourceQuota.
-    pub quota: Option<Room>,
+    pub quota: Option<Capacity>,
     /// The policy that a new object like it would get, if that is a different one.
     pub passed_over: Option<Policy>,
     pub clusters: Arc<Vec<Cluster>>,

@@ -3,7 +3,7 @@
 //! Reading order: `place` calls the planner (`kogge-placement`), and [`decide`] turns its answer
 //! into writes. `unselected` does so for templates that no policy selects any more. `binding`
 //! builds the record, and `explain` its messages. This file reads and writes around them.
-//! `rebalance` handles requests to place a template anew. `preview` and `replay` decide without
+//! `rebalance` handles requests to place a template again. `preview` and `replay` decide without
 //! writing. `quota` holds back growth beyond a FederatedResourceQuota.
 
 mod available_replicas;
@@ -54,7 +54,7 @@ use crate::{
         kinds::cluster_key,
         policies::{self, Policies},
         quotas::{QUOTA_EXCEEDED, Reservation, usage},
-        templates::{self, claim},
+        templates::{self, recorded_policy},
     },
 };
 
@@ -122,7 +122,7 @@ impl PlacementController {
             || handover::awaits_template(binding, (self.hub.now)())
     }
 
-    /// Decides again if another template has taken the room in the quota meanwhile.
+    /// Decides again if another template has taken the capacity in the quota meanwhile.
     fn decide_and_reserve(
         &self,
         key: &ObjectKey,
@@ -141,7 +141,7 @@ impl PlacementController {
     }
 
     /// The templates that may fit into their quota after this change of a binding.
-    fn waiting_for_room(&self, change: &Changed) -> Vec<ObjectKey> {
+    fn waiting_for_quota(&self, change: &Changed) -> Vec<ObjectKey> {
         let namespace = &change.key.namespace;
         let used =
             |binding: Option<&Object>| binding.and_then(usage::of_stored).unwrap_or_default();
@@ -246,7 +246,9 @@ pub(crate) fn observe_with(
 ) -> Observed {
     let binding = binding::read(&hub.cache, key);
     let (policy, passed_over) = match &template {
-        Some(it) => policies.follow(it, binding.as_ref().and_then(|binding| claim(binding, it))),
+        Some(it) => {
+            policies.follow(it, binding.as_ref().and_then(|binding| recorded_policy(binding, it)))
+        }
         None => (None, None),
     };
     let requirements = template.as_ref().map(requirements).unwrap_or_default();
@@ -259,7 +261,7 @@ pub(crate) fn observe_with(
     let available = |it: &Cluster| {
         available_replicas::count(reports.free_capacity(&it.name).as_deref(), &requirements)
     };
-    let quota = policies.quotas().room(key);
+    let quota = policies.quotas().capacity(key);
     let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
     let needs_capacity = sole_policy.is_none_or(|it| changes::needs_capacity(&it.spec.placement));
     let counted = clusters.iter().filter(|_| needs_capacity);
@@ -286,7 +288,7 @@ impl Controller for PlacementController {
             return Vec::new();
         }
         if bindings::is_binding(&change.key) {
-            return [change.templates(), &self.waiting_for_room(change)].concat();
+            return [change.templates(), &self.waiting_for_quota(change)].concat();
         }
         // An earlier release placed more kinds. Their bindings are deleted with them.
         let key = &change.key;
@@ -324,9 +326,9 @@ impl Controller for PlacementController {
         if has_changed {
             self.reports.notify_placement(key);
         }
-        // Room may have appeared before the template was recorded as waiting.
+        // Capacity may have appeared before the template was recorded as waiting.
         let waits = plan.decision.is_some_and(|it| it.reason == QUOTA_EXCEEDED);
-        Ok((waits && self.policies.quotas().room(key) != seen.quota).then_some(QUOTA_CHECK))
+        Ok((waits && self.policies.quotas().capacity(key) != seen.quota).then_some(QUOTA_CHECK))
     }
 }
 

@@ -28,7 +28,7 @@ use super::{
 use crate::state::{
     kinds::LEAVING,
     policies,
-    templates::{self, claim},
+    templates::{self, recorded_policy},
 };
 
 /// Returns the older state of a lazy policy that still applies: a change of the policy waits until
@@ -41,7 +41,7 @@ pub(super) fn state_in_force(seen: &Observed, template: &Value, policy: &Policy)
         return seen.binding.as_ref().and_then(last_policy);
     }
     let binding = seen.binding.as_ref().filter(|_| is_lazy(policy))?;
-    let placed_it = claim(binding, template).is_some_and(|it| {
+    let placed_it = recorded_policy(binding, template).is_some_and(|it| {
         (it.namespace, it.name) == (policy.namespace.as_deref(), policy.name.as_str())
     });
     let recorded = annotation(binding, PLACED_TEMPLATE);

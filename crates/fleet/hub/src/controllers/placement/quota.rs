@@ -85,10 +85,10 @@ pub(super) fn record_size(binding: &ResourceBinding, current: BindingSpec) -> Op
 
 /// Returns the plan if it fits, and otherwise one with the largest part of it that does.
 pub(super) fn limit(seen: &Observed, plan: Plan) -> Plan {
-    let Some(room) = &seen.quota else { return plan };
+    let Some(capacity) = &seen.quota else { return plan };
     let Some(wanted) = Draft::written_by(&plan) else { return plan };
     let before = usage_before(seen);
-    let check = |it: &Draft| room.check(&before, &usage::of(&it.spec));
+    let check = |it: &Draft| capacity.check(&before, &usage::of(&it.spec));
     let Err(why) = check(&wanted) else { return plan };
     let binding = seen.binding.as_ref();
     let mut draft = if let Some(binding) = binding.filter(|_| !previous(binding).is_empty()) {
@@ -154,8 +154,10 @@ fn explain(
     let shares: Vec<String> = targets.iter().map(share).collect();
     if !shares.is_empty() {
         let version = if holds_requests { "its earlier pod template" } else { "it" };
-        message
-            .push_str(&format!("\nuntil there is room, {version} runs on {}", shares.join(", ")));
+        message.push_str(&format!(
+            "\nuntil there is capacity, {version} runs on {}",
+            shares.join(", ")
+        ));
     }
     message
 }

@@ -1,4 +1,4 @@
-//! Requests to place a template anew, and the rules that wait for such a request. Pure.
+//! Requests to place a template again, and the rules that wait for such a request. Pure.
 //!
 //! Earlier releases stored overflow affinities and spread by topology without applying them. A
 //! template that they placed ignores these fields until its placement changes or it is rebalanced.

@@ -28,7 +28,7 @@ use super::{
     preview::preview,
     rebalance::CURRENT_RULES,
 };
-use crate::state::{peers::peer, policies, templates::claim};
+use crate::state::{peers::peer, policies, templates::recorded_policy};
 
 /// Karmada's annotation with the placement of the last decision.
 const APPLIED_PLACEMENT: &str = "policy.karmada.io/applied-placement";
@@ -79,22 +79,22 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     if ["/apiVersion", "/kind"].iter().any(|it| text(&template, it).is_empty()) {
         return Err(invalid("template", "apiVersion and kind are required"));
     }
-    let recorded = case.binding.filter(|it| *it != json!({}));
-    let stub = recorded.as_ref().unwrap_or(&Value::Null);
+    let given = case.binding.filter(|it| *it != json!({}));
+    let stub = given.as_ref().unwrap_or(&Value::Null);
     defaults::complete_template(&mut template, &case.policy, stub);
     defaults::complete_policy(&mut case.policy, &template);
-    let binding = recorded.as_ref().map(binding).transpose()?;
+    let binding = given.as_ref().map(binding).transpose()?;
     let index = PolicyIndex::new(vec![policy(&case.policy)?]);
-    let claim = binding.as_ref().and_then(|it| claim(it, &template));
-    let (policy, passed_over) = policies::follow(&index, &template, claim);
+    let recorded = binding.as_ref().and_then(|it| recorded_policy(it, &template));
+    let (policy, passed_over) = policies::follow(&index, &template, recorded);
     let requirements = available_replicas::requirements(&template);
     let (mut clusters, mut available_replicas) = (Vec::new(), BTreeMap::new());
     for (i, object) in case.clusters.into_iter().enumerate() {
         let field = format!("clusters[{i}]");
-        let room = summary::room(&object, &requirements)
+        let capacity = summary::capacity(&object, &requirements)
             .map_err(|error| invalid(format!("{field}.status.resourceSummary"), error))?;
         let cluster = cluster(&field, object)?;
-        if available_replicas.insert(cluster.name.clone(), room).is_some() {
+        if available_replicas.insert(cluster.name.clone(), capacity).is_some() {
             return Err(invalid(field, format!("duplicate name {:?}", cluster.name)));
         }
         clusters.push(cluster);

@@ -15,14 +15,14 @@ use super::{
     decide::{Effect, Observed, decide},
     preview,
 };
-use crate::state::{policies, quotas::usage::Room, templates::claim};
+use crate::state::{policies, quotas::usage::Capacity, templates::recorded_policy};
 
 struct Life {
     policies: Vec<Policy>,
     clusters: Vec<&'static str>,
     template: Value,
     binding: Option<Value>,
-    quota: Option<Room>,
+    quota: Option<Capacity>,
 }
 
 fn policy(namespace: &str, name: &str, spec: &Value) -> Policy {
@@ -81,7 +81,7 @@ impl Life {
         let index = PolicyIndex::new(self.policies.clone());
         let binding: Option<ResourceBinding> =
             self.binding.as_ref().map(|it| kogge_api::read(it).unwrap());
-        let held = binding.as_ref().and_then(|it| claim(it, &self.template));
+        let held = binding.as_ref().and_then(|it| recorded_policy(it, &self.template));
         let (policy, passed_over) = policies::follow(&index, &self.template, held);
         let cluster = |it: &&str| Cluster {
             name: (*it).into(),

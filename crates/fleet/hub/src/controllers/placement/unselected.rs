@@ -94,7 +94,7 @@ fn rebalance(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Op
     place_again(seen, template, binding, (&policy, &policy), "it was rebalanced by its last policy")
 }
 
-/// Divides the replicas anew if their number changed or one of the clusters is gone. Only the
+/// Divides the replicas again if their number changed or one of the clusters is gone. Only the
 /// clusters that run the template already get any.
 fn rescale(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
     let previous = previous(Some(binding));

@@ -17,7 +17,7 @@ use crate::{
     reports::ObjectReport,
     state::quotas::usage::{self, Amounts},
     works::{
-        claims::Claims,
+        desired::WorksByCluster,
         render::{self, Variant},
     },
 };
@@ -43,13 +43,13 @@ pub(super) struct Observed<'a> {
 }
 
 pub(super) struct Plan {
-    pub claims: Claims,
+    pub by_cluster: WorksByCluster,
     pub status: Value,
 }
 
 pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     let (name, namespace) = (object::name(&seen.quota), object::namespace(&seen.quota));
-    let (mut claims, mut problems) = (Claims::new(), Vec::new());
+    let (mut by_cluster, mut problems) = (WorksByCluster::new(), Vec::new());
     for assignment in items(&seen.quota, "/spec/staticAssignments") {
         let cluster = text(assignment, "/clusterName");
         if let Some(why) = exclusion(seen, cluster) {
@@ -70,9 +70,10 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
         });
         let companion = (namespace != "default")
             .then(|| render::namespace(namespace, seen.namespace.as_ref(), &Variant::default()));
-        claims.insert(cluster.to_owned(), companion.into_iter().chain([work]).collect());
+        by_cluster.insert(cluster.to_owned(), companion.into_iter().chain([work]).collect());
     }
-    let clusters: Vec<Value> = claims.keys().filter_map(|it| cluster_status(seen, it)).collect();
+    let clusters: Vec<Value> =
+        by_cluster.keys().filter_map(|it| cluster_status(seen, it)).collect();
     let overall = usage::amounts(&seen.quota["spec"]["overall"]);
     let status = json!({
         "overall": canonical(&overall),
@@ -80,7 +81,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
         "aggregatedStatus": clusters,
         "conditions": conditions(seen, &problems),
     });
-    Plan { claims, status }
+    Plan { by_cluster, status }
 }
 
 /// The reason why a cluster gets no ResourceQuota.
@@ -168,7 +169,7 @@ mod tests {
     fn unknown_cluster_and_reserved_namespace_get_no_resource_quota() {
         let clusters = [Cluster { reserved: ["shop".to_owned()].into(), ..cluster("eu") }];
         let plan = decide(&seen(&clusters));
-        assert!(plan.claims.is_empty());
+        assert!(plan.by_cluster.is_empty());
         let want = "us: it is not in the fleet; eu: the namespace is reserved";
         assert_eq!(plan.status["conditions"][0]["message"], want);
     }

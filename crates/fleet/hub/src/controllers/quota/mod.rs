@@ -33,7 +33,7 @@ use crate::{
         quotas::{is_quota, usage},
         templates,
     },
-    works::TemplateClaims,
+    works::DesiredObjects,
 };
 
 pub(crate) struct QuotaController {
@@ -108,11 +108,11 @@ impl Controller for QuotaController {
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let clusters = self.policies.clusters();
         let Some(seen) = self.observe(key, &clusters) else {
-            self.hub.works.set(key, TemplateClaims::default(), Some(Propagation::default()));
+            self.hub.works.set(key, DesiredObjects::default(), Some(Propagation::default()));
             return Ok(None);
         };
-        let Plan { claims, mut status } = decide(&seen);
-        self.hub.works.set(key, TemplateClaims { claims, ..TemplateClaims::default() }, None);
+        let Plan { by_cluster, mut status } = decide(&seen);
+        self.hub.works.set(key, DesiredObjects { by_cluster, ..DesiredObjects::default() }, None);
         // A merge patch removes a resource only if it is null.
         for list in ["overall", "overallUsed"] {
             for name in usage::amounts(&seen.quota["status"][list]).keys() {

@@ -1,6 +1,6 @@
 //! Passes the request of a WorkloadRebalancer on to the bindings of its workloads.
 //!
-//! The placement controller then places them anew. [`decide`] holds the rules, and this file reads
+//! The placement controller then places them again. [`decide`] holds the rules, and this file reads
 //! and writes around them.
 
 mod decide;

@@ -68,8 +68,8 @@ pub(super) struct Importer {
     pub accepts_slices: Option<bool>,
     pub is_suspended: bool,
     /// The slices of the last plan.
-    pub claimed: Sources,
-    /// The cluster's set of works is complete, so it has no other slices than `claimed`.
+    pub desired: Sources,
+    /// The cluster's set of works is complete, so it has no other slices than `desired`.
     pub is_complete: bool,
     /// The slices that a watch has found on the cluster.
     pub listed: Option<Sources>,
@@ -86,7 +86,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     let current = current_slices(seen);
     let mut plan = Plan { watched: seen.exporters.keys().cloned().collect(), ..Plan::default() };
     for (name, importer) in &seen.importers {
-        if importer.accepts_slices != Some(true) && importer.claimed.is_empty() {
+        if importer.accepts_slices != Some(true) && importer.desired.is_empty() {
             let is_partial = importer.accepts_slices.is_none();
             plan.slices.insert(name.clone(), ImportedSlices { works: Vec::new(), is_partial });
             continue;
@@ -95,7 +95,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         let keeps_all = importer.is_suspended || seen.import.is_none();
         let keeps_some = keeps_all || seen.exporters.values().any(Exporter::is_unknown);
         let needs_list = keeps_some && !importer.is_complete;
-        let mut kept = importer.claimed.clone();
+        let mut kept = importer.desired.clone();
         if needs_list {
             plan.watched.insert(name.clone());
             kept.extend(importer.listed.clone().unwrap_or_default());

@@ -97,7 +97,7 @@ impl ServicesController {
                 mode,
                 accepts_slices: self.reports.accepts_slices(&name),
                 is_suspended: suspension.as_ref().is_some_and(|it| it.holds(&name)),
-                claimed: works.imported(&name, import),
+                desired: works.imported(&name, import),
                 is_complete: works.is_complete(&name),
                 listed: self.watches.get(&name).and_then(|it| it.imported(import)),
             };

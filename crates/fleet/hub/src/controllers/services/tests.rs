@@ -49,7 +49,7 @@ fn check(exporter: Option<Exporter>, importer: &Importer, want: &[&str]) {
 
 #[test]
 fn slices_stay_only_while_their_exporter_is_unknown_or_the_import_is_suspended() {
-    let running = Importer { claimed: old(), is_complete: true, ..importer() };
+    let running = Importer { desired: old(), is_complete: true, ..importer() };
     check(Some(live("")), &running, &["apply imported-eu-new"]);
     check(Some(Silent(String::new())), &running, &["keep imported-eu-old"]);
     check(Some(Dead), &running, &[]);
@@ -120,15 +120,15 @@ proptest! {
     #[test]
     fn plan_settles_in_one_round(
         exporter in prop::sample::select(exporters()),
-        [is_suspended, is_complete, is_claimed, is_listed] in any::<[bool; 4]>(),
+        [is_suspended, is_complete, is_desired, is_listed] in any::<[bool; 4]>(),
     ) {
-        let claimed = if is_claimed { old() } else { Sources::new() };
+        let desired = if is_desired { old() } else { Sources::new() };
         let listed = is_listed.then(old);
-        let before = Importer { is_suspended, claimed, is_complete, listed, ..importer() };
+        let before = Importer { is_suspended, desired, is_complete, listed, ..importer() };
         let seen = observed(exporter.clone(), &before);
         let (plan, mut import) = (decide(&seen), import());
         import["status"] = status::of_import(&seen, &import);
-        let after = Importer { claimed: plan.slices["us"].sources(), ..before };
+        let after = Importer { desired: plan.slices["us"].sources(), ..before };
         let later = Observed { now: Timestamp::MAX, ..observed(exporter, &after) };
         prop_assert_eq!(decide(&later), plan);
         prop_assert_eq!(&status::of_import(&later, &import), &import["status"]);
@@ -142,7 +142,7 @@ fn oversized_export_keeps_the_last_endpoints_and_is_reported() {
     assert_eq!(slices::parse(&["{}"; 1000]).unwrap().len(), 1000);
     for local in [vec!["{}"; 1001], vec![large.as_str(); 8], vec![dense.as_str(); 5]] {
         let exporter = Exporter::Oversized(slices::parse(&local).unwrap_err());
-        let running = Importer { claimed: old(), is_complete: true, ..importer() };
+        let running = Importer { desired: old(), is_complete: true, ..importer() };
         check(Some(exporter.clone()), &running, &["keep imported-eu-old"]);
         let status = status::of_import(&observed(Some(exporter), &running), &import());
         assert_eq!(status["conditions"][0]["reason"], "TooManyEndpoints");
@@ -163,7 +163,7 @@ fn export_with_an_address_that_kubernetes_refuses_keeps_the_last_endpoints() {
     for invalid in v4.map(|it| ("IPv4", it)).into_iter().chain(v6.map(|it| ("IPv6", it))) {
         assert_eq!(exporter(invalid), Exporter::Invalid, "{invalid:?}");
     }
-    let running = Importer { claimed: old(), is_complete: true, ..importer() };
+    let running = Importer { desired: old(), is_complete: true, ..importer() };
     check(Some(Exporter::Invalid), &running, &["keep imported-eu-old"]);
     let status = status::of_import(&observed(Some(Exporter::Invalid), &running), &import());
     assert_eq!(status["conditions"][0]["reason"], "InvalidEndpoints");

@@ -62,10 +62,10 @@ pub(super) struct Judged {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Contact {
     Ready,
-    /// It does not answer, for this reason. Its workloads may run as before.
+    /// The cluster does not answer, for this reason. Its workloads may run as before.
     Silent(String),
-    /// It was declared dead, for this reason. Its workloads serve nobody.
+    /// The cluster was declared dead, for this reason. Its workloads serve nobody.
     Dead(String),
-    /// It left the fleet.
+    /// The cluster left the fleet.
     Left,
 }

@@ -40,6 +40,12 @@ pub(super) fn reduce(cache: &Cache, template: &mut Value, binding: &mut BindingS
 }
 
 /// Returns a message if the requests of a staged revision do not fit.
-pub(super) fn refusal(room: &usage::Room, staged: &Value, binding: &BindingSpec) -> Option<String> {
-    room.check(&usage::of(binding), &requirements(staged).times(usage::pods(binding).sum())).err()
+pub(super) fn refusal(
+    capacity: &usage::Capacity,
+    staged: &Value,
+    binding: &BindingSpec,
+) -> Option<String> {
+    capacity
+        .check(&usage::of(binding), &requirements(staged).times(usage::pods(binding).sum()))
+        .err()
 }

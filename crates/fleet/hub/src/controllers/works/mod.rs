@@ -1,4 +1,4 @@
-//! Reads the input for the claims of a template, and stores the claims.
+//! Computes the desired objects of each template from its binding, and passes them to `works`.
 
 mod admitted;
 mod frozen;
@@ -24,8 +24,8 @@ use crate::{
     reports::{Reports, is_silent},
     state::{kinds::cluster_key, policies::Policies, services, templates},
     works::{
-        TemplateClaims,
-        claims::{claims_of_deleted, is_data},
+        DesiredObjects,
+        desired::{desired_after_deletion, is_data},
         overridden::OverriddenWorks,
     },
 };
@@ -198,7 +198,7 @@ impl Controller for WorksController {
         let mut keys: Vec<ObjectKey> =
             locks::lock(&self.needs).referrers(&change.key).cloned().collect();
         if is_default(&change.key) {
-            // It exists on every cluster, so templates are not linked to it.
+            // The namespace `default` exists on every cluster, so templates are not linked to it.
             keys.extend(
                 templates::all(&self.hub.cache).into_iter().filter(|it| it.namespace == "default"),
             );
@@ -212,7 +212,7 @@ impl Controller for WorksController {
         // A namespace deletes its policies and bindings in any order. That must move nothing.
         let namespace = namespace_of(key).and_then(|it| self.hub.cache.get(&it));
         let is_doomed = template.is_some() && namespace.is_some_and(|it| it.is_deleting());
-        if is_doomed && self.hub.works.has_claims(key) {
+        if is_doomed && self.hub.works.has_desired_objects(key) {
             return Ok(None);
         }
         let (mut binding, status) =
@@ -233,9 +233,11 @@ impl Controller for WorksController {
         let leaves_pods = self.hub.works.leaves_pods(key, template.as_ref());
         let kept = self.record_dependencies(key, &dependencies, leaves_pods);
         let mut rendered = match (&template, &binding) {
-            (Some(template), Some(binding)) => self.claims(template, binding, &dependencies),
-            (None, Some(binding)) => (claims_of_deleted(key, binding), OverriddenWorks::new()),
-            (_, None) => (TemplateClaims::default(), OverriddenWorks::new()),
+            (Some(template), Some(binding)) => {
+                self.desired_objects(template, binding, &dependencies)
+            }
+            (None, Some(binding)) => (desired_after_deletion(key, binding), OverriddenWorks::new()),
+            (_, None) => (DesiredObjects::default(), OverriddenWorks::new()),
         };
         rendered.0.kept = kept;
         if let Some(binding) = &binding {

@@ -11,9 +11,9 @@ use serde_json::Value;
 
 use super::{WorksController, admitted, ignored, namespace_of};
 use crate::{
-    state::{overrides, services, templates::claim},
+    state::{overrides, services, templates::recorded_policy},
     works::{
-        claims::{Placed, claims},
+        desired::{Placed, desired_objects},
         overridden::{self, OverrideInput},
         staged::{self, Content, Rendered, StagingInput},
     },
@@ -21,7 +21,7 @@ use crate::{
 
 impl WorksController {
     /// Renders the hub's present objects.
-    pub(super) fn claims(
+    pub(super) fn desired_objects(
         &self,
         template: &Value,
         binding: &BindingSpec,
@@ -50,7 +50,7 @@ impl WorksController {
         let Some(rollout) = rollout else { return };
         let written = template.map(|it| self.hub.written.of(it));
         let takes_over = template.is_some_and(|it| self.takes_over(it));
-        let room = self.policies.quotas().room(key);
+        let capacity = self.policies.quotas().capacity(key);
         let stored = self.hub.cache.binding(key).unwrap_or_default();
         let dependent_overrides = template.map(|it| self.dependent_overrides(it, &stored));
         let input = StagingInput {
@@ -62,14 +62,15 @@ impl WorksController {
             has_binding: &|it| self.hub.cache.get(&bindings::key_for(it)).is_some(),
             dependent_overrides: &dependent_overrides.unwrap_or_default(),
             has_copy: &|cluster| has_copy(&stored, cluster),
-            quota_refusal: &|it| admitted::refusal(room.as_ref()?, it, binding),
+            quota_refusal: &|it| admitted::refusal(capacity.as_ref()?, it, binding),
             render: &|content, spec| self.render(content, spec, takes_over),
         };
         staged::apply(&input, rendered);
     }
 
     fn dependent_overrides(&self, template: &Value, binding: &ResourceBinding) -> Vec<ObjectKey> {
-        let (Some(policy), _) = self.policies.follow(template, claim(binding, template)) else {
+        let (Some(policy), _) = self.policies.follow(template, recorded_policy(binding, template))
+        else {
             return Vec::new();
         };
         let names = policy.spec.dependent_overrides.iter();
@@ -102,10 +103,10 @@ impl WorksController {
             clusters: &self.policies.clusters(),
             with_defaults: &|it| self.hub.written.with_defaults(it),
         };
-        let mut wanted = claims(&placed);
+        let mut wanted = desired_objects(&placed);
         for cluster in services::without_copy(&content.template, input.clusters) {
             wanted
-                .claims
+                .by_cluster
                 .entry(cluster.to_owned())
                 .and_modify(|all| all.retain(|it| it.key != key));
         }
@@ -125,7 +126,7 @@ impl WorksController {
         let key = ObjectKey::of(template);
         let binding = self.hub.cache.binding(&key).unwrap_or_default();
         let is_by_cluster_policy =
-            claim(&binding, template).is_some_and(|it| it.namespace.is_none());
+            recorded_policy(&binding, template).is_some_and(|it| it.namespace.is_none());
         let namespace = ObjectKey::new("", "Namespace", "", &key.namespace);
         let is_allowed = || allows_overwrite(self.hub.cache.value(&namespace).as_ref());
         is_by_cluster_policy || self.policies.all_overwrite() || is_allowed()

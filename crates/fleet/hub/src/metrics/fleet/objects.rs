@@ -49,7 +49,7 @@ const USED: Family = ("kogge_quota_used", "The usage of a FederatedResourceQuota
 
 pub(super) struct ObjectSummary {
     is_healthy: bool,
-    /// Its part of the sums, which no limit cuts.
+    /// The object's part of the sums, which no limit cuts.
     pub sums: Series,
     own: Series,
 }

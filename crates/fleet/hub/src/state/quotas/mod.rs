@@ -1,8 +1,8 @@
 //! The limits and the usage of each namespace with a FederatedResourceQuota.
 //!
 //! Usage comes from the bindings, so a restarted hub computes the same. A decision reserves its
-//! usage before it writes the binding. So two decisions never get the same room. [`usage`] has the
-//! arithmetic.
+//! usage before it writes the binding. So two decisions never get the same capacity. [`usage`] has
+//! the arithmetic.
 
 pub(crate) mod usage;
 
@@ -19,7 +19,7 @@ use kogge_engine::{
 use kogge_model::{ObjectKey, Resources, locks, object};
 use serde_json::Value;
 
-use self::usage::{Amounts, Room};
+use self::usage::{Amounts, Capacity};
 use super::policies::GROUP;
 
 const KIND: &str = "FederatedResourceQuota";
@@ -52,24 +52,24 @@ struct Ledger {
 impl Ledger {
     fn record(&mut self, binding: &str, usage: Option<Resources>) {
         let before = self.used.remove(binding);
-        // Only the reserved write changes the usage. Waiting templates need its freed room now.
+        // Only the reserved write changes the usage. Waiting templates need its freed capacity now.
         if before != usage {
             self.reserved.remove(binding);
         }
         self.used.extend(usage.map(|it| (binding.to_owned(), it)));
     }
 
-    fn room(&self, binding: &str) -> Room {
+    fn capacity(&self, binding: &str) -> Capacity {
         let mut used = Resources::default();
         let settled = self.used.iter().filter(|it| !self.reserved.contains_key(it.0));
         for (_, amounts) in settled.chain(&self.reserved).filter(|it| it.0 != binding) {
             used.add(amounts);
         }
-        Room { limits: self.limits.clone(), used }
+        Capacity { limits: self.limits.clone(), used }
     }
 }
 
-/// Keeps room for a binding until the hub has read the write, or until it is dropped.
+/// Keeps capacity for a binding until the hub has read the write, or until it is dropped.
 pub(crate) struct Reservation {
     quotas: Quotas,
     binding: ObjectKey,
@@ -135,13 +135,14 @@ impl Quotas {
         names.map(|it| ObjectKey::new(GROUP, KIND, namespace, it)).collect()
     }
 
-    /// The room that other templates leave. `None` without a quota.
-    pub fn room(&self, template: &ObjectKey) -> Option<Room> {
+    /// The capacity that other templates leave. `None` without a quota.
+    pub fn capacity(&self, template: &ObjectKey) -> Option<Capacity> {
         let all = locks::lock(&self.0);
-        Some(all.get(&template.namespace)?.room(&bindings::key_for(template).name))
+        Some(all.get(&template.namespace)?.capacity(&bindings::key_for(template).name))
     }
 
-    /// Reserves room for a change of a template's usage. `None` if others have taken it meanwhile.
+    /// Reserves capacity for a change of a template's usage. `None` if others have taken it
+    /// meanwhile.
     pub fn reserve(
         &self,
         template: &ObjectKey,
@@ -150,7 +151,7 @@ impl Quotas {
     ) -> Option<Reservation> {
         let binding = bindings::key_for(template);
         if let Some(ledger) = locks::lock(&self.0).get_mut(&binding.namespace) {
-            ledger.room(&binding.name).check(before, &after).ok()?;
+            ledger.capacity(&binding.name).check(before, &after).ok()?;
             // The write may fail, so it frees nothing yet.
             after.raise_to(before);
             ledger.reserved.insert(binding.name.clone(), after);
@@ -172,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reserved_room_is_taken_until_the_reservation_ends() {
+    fn reserved_capacity_is_taken_until_the_reservation_ends() {
         let (cache, quotas) = (Cache::default(), Quotas::default());
         let bytes = json!({"spec": {"overall": {"cpu": 1}}}).to_string().into();
         cache

@@ -14,14 +14,14 @@ pub(crate) type Amounts = BTreeMap<String, Quantity>;
 
 /// The quotas of a template's namespace, at one instant.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Room {
+pub(crate) struct Capacity {
     /// `spec.overall`, by the name of the quota.
     pub limits: BTreeMap<String, Amounts>,
     /// The usage of all other templates.
     pub used: Resources,
 }
 
-impl Room {
+impl Capacity {
     /// Checks a change of the template's usage. An amount that does not grow always passes. The
     /// error is a message for the user.
     pub fn check(&self, before: &Resources, after: &Resources) -> Result<(), String> {

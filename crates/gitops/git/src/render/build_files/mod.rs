@@ -38,7 +38,7 @@ pub(super) struct Top {
     /// The file or directory for errors.
     pub shown: String,
     pub kustomization: Value,
-    /// Its objects keep the annotation with their origin.
+    /// The built objects keep the annotation with their origin.
     pub keeps_origins: bool,
     /// The places that were read to generate it.
     pub reach: Reach,
@@ -297,7 +297,7 @@ impl BuildFiles {
         let files = self.files.iter().map(|(path, content)| match content {
             Content::Stored(id, _) => format!("{path}={id}\n"),
             Content::Written(text) => format!("{path}:{text}\n"),
-            // Such a build is never cached.
+            // A build with fetched content is never cached.
             Content::Fetched(_) => String::new(),
         });
         files.collect()

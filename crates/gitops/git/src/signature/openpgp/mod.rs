@@ -146,7 +146,7 @@ impl<'a> Certificate<'a> {
         keys.filter_map(move |part| Some((part, Key::read(part.body).filter(|it| it.id() == id)?)))
     }
 
-    /// Whether it revokes the primary key, or the subkey with this id.
+    /// Whether the certificate revokes the primary key, or the subkey with this id.
     fn revokes(&self, id: &[u8]) -> bool {
         let has = |part: &Part<'_>, kind| part.signatures.iter().any(|it| it.kind == kind);
         self.parts.iter().any(|it| has(it, KEY_REVOCATION))

@@ -150,7 +150,8 @@ impl<'a> Signature<'a> {
             && public.has_signed(&message, hash, &self.numbers)
     }
 
-    /// Whether it has its time, and no subpacket with a limit that this module would miss.
+    /// Whether the signature has its time, and no subpacket with a limit that this module would
+    /// miss.
     pub fn is_understood(&self) -> bool {
         let is_known = |(kind, body): &(u8, &[u8])| match kind & !CRITICAL {
             CREATED | LIFETIME | KEY_LIFETIME => seconds(body).is_some(),

@@ -10,7 +10,7 @@ use crate::controllers::placement::available_replicas::count;
 const PODS_OF_A_NODE: i64 = 110;
 
 /// Uses the cluster's resource models. Without them its whole summary counts as one node.
-pub(super) fn room(cluster: &Value, one: &Resources) -> Result<u32, Error> {
+pub(super) fn capacity(cluster: &Value, one: &Resources) -> Result<u32, Error> {
     let read = |part: &str| Resources::from_value(&cluster["status"]["resourceSummary"][part]);
     let mut free = read("allocatable")?;
     free.subtract(&read("allocated")?);

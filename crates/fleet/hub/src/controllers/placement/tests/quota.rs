@@ -15,7 +15,7 @@ impl Life {
 
     fn limit(&mut self, cpu: u32) -> &mut Self {
         let limits = [("team".to_owned(), usage::amounts(&json!({"cpu": cpu})))].into();
-        self.quota = Some(Room { limits, ..Room::default() });
+        self.quota = Some(Capacity { limits, ..Capacity::default() });
         self
     }
 

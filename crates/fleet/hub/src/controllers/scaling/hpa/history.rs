@@ -1,6 +1,6 @@
 //! Slows scaling down with the stabilization windows and rate limits of `spec.behavior`. Pure.
 //!
-//! The history is in memory. After a restart the windows start anew, and `lastScaleTime` counts as
+//! The history is in memory. After a restart the windows start again, and `lastScaleTime` counts as
 //! a change that has used up its period. So a restart can delay a change, but never hasten it.
 
 use jiff::{SignedDuration, Timestamp};

@@ -95,7 +95,7 @@ impl<'a> Metric<'a> {
     }
 }
 
-/// Parses a quantity. The type leaves room for the sum of a fleet's memory.
+/// Parses a quantity. The type leaves space for the sum of a fleet's memory.
 pub(crate) fn milli(quantity: &Value) -> Option<i128> {
     let whole = quantity.as_i64().map(Quantity::from_units);
     Some(whole.or_else(|| quantity.as_str()?.parse().ok())?.milli().into())

@@ -194,7 +194,7 @@ async fn apply(
 impl Controller for HpaController {
     const NAME: &'static str = "hpa";
     const PAUSED_IN_RECOVERY: bool = true;
-    /// Rounds that wait for a slow cluster must leave room for the others.
+    /// Rounds that wait for a slow cluster must leave capacity for the others.
     const CONCURRENCY: usize = 128;
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {

@@ -185,7 +185,7 @@ fn failed_metric_prevents_only_a_decrease() {
 }
 
 #[test]
-fn window_starts_anew_after_a_restart_or_silence() {
+fn window_starts_again_after_a_restart_or_silence() {
     let mut it = Autoscaler::new(&[cpu()], &Value::Null);
     it.check(0, "25 25 | 25 25", (4, 4), "ScaleDownStabilized");
     it.restart();

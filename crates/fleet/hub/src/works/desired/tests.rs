@@ -39,8 +39,8 @@ fn on_two(more: &Value) -> BindingSpec {
     binding(&spec)
 }
 
-fn render_with(template: &Value, binding: &BindingSpec, dependencies: &[Value]) -> TemplateClaims {
-    claims(&Placed {
+fn render_with(template: &Value, binding: &BindingSpec, dependencies: &[Value]) -> DesiredObjects {
+    desired_objects(&Placed {
         template,
         binding,
         namespace: None,
@@ -59,7 +59,7 @@ fn manifest(work: &Work) -> Value {
 #[track_caller]
 fn check_moved(binding: &BindingSpec, want: &str) {
     let mut copies = Vec::new();
-    for (cluster, works) in &render_with(&web(), binding, &[]).claims {
+    for (cluster, works) in &render_with(&web(), binding, &[]).by_cluster {
         for work in works {
             let object = manifest(work);
             let label = object.pointer("/metadata/labels/resume").and_then(Value::as_str);
@@ -86,7 +86,7 @@ fn data_of_an_evicted_copy_stays() {
     let object = |kind: &str, name: &str| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": "shop"}});
     let dependencies = [object("ConfigMap", "settings"), object("PersistentVolumeClaim", "data")];
     let old = |template: &Value, dependencies: &[Value]| {
-        let wanted = claims(&Placed {
+        let wanted = desired_objects(&Placed {
             template,
             binding: &moved("Directly", false),
             namespace: Some(("shop", None)),
@@ -98,7 +98,7 @@ fn data_of_an_evicted_copy_stays() {
         let kinds = |keys: Vec<&ObjectKey>| {
             keys.into_iter().map(|it| it.kind.clone()).collect::<Vec<_>>().join(" ")
         };
-        let stays = kinds(wanted.claims["eu"].iter().map(|it| &it.key).collect());
+        let stays = kinds(wanted.by_cluster["eu"].iter().map(|it| &it.key).collect());
         (stays, kinds(wanted.evicted["eu"].keys().collect()))
     };
     let split = |stays: &str, goes: &str| (stays.to_owned(), goes.to_owned());
@@ -119,7 +119,7 @@ fn check_job(spec: &Value, divided: bool, want: &[(&str, Value, &[&str])]) {
         "resource": {"apiVersion": "batch/v1", "kind": "Job", "name": "sums"},
         "replicas": 3, "placement": {"replicaScheduling": {"replicaSchedulingType": scheduling}},
         "clusters": [{"name": "eu", "replicas": 2}, {"name": "us", "replicas": 1}]}));
-    let rendered = render_with(&job, &binding, &[]).claims;
+    let rendered = render_with(&job, &binding, &[]).by_cluster;
     for (cluster, spec, initial) in want {
         let work = &rendered[*cluster][0];
         assert_eq!(manifest(work)["spec"], *spec);
@@ -149,7 +149,7 @@ fn check_modes(resolution: &str, annotation: Option<&str>, want: Mode) {
     let mut settings = template.clone();
     (settings["apiVersion"], settings["kind"]) = ("v1".into(), "ConfigMap".into());
     let binding = on_two(&json!({ "conflictResolution": resolution }));
-    let rendered = render_with(&template, &binding, &[settings]).claims;
+    let rendered = render_with(&template, &binding, &[settings]).by_cluster;
     let modes: Vec<Mode> = rendered["eu"].iter().map(|it| it.mode).collect();
     assert_eq!(modes, [want; 2], "{resolution} {annotation:?}");
 }
@@ -169,7 +169,7 @@ fn policy_without_the_right_takes_over_nothing() {
     let mut template = web();
     template["metadata"]["annotations"] =
         json!({"work.karmada.io/conflict-resolution": "overwrite"});
-    let wanted = claims(&Placed {
+    let wanted = desired_objects(&Placed {
         template: &template,
         binding: &on_two(&json!({"conflictResolution": "Overwrite"})),
         namespace: None,
@@ -178,7 +178,7 @@ fn policy_without_the_right_takes_over_nothing() {
         awaits_old_copy: false,
         takes_over: false,
     });
-    assert_eq!(wanted.claims["eu"][0].mode, Mode::Abort);
+    assert_eq!(wanted.by_cluster["eu"][0].mode, Mode::Abort);
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn existing_namespace_is_used() {
 #[test]
 fn replicas_are_sent_once_if_an_autoscaler_sets_them() {
     let initial = |template: &Value| {
-        let rendered = render_with(template, &on_two(&json!({})), &[]).claims;
+        let rendered = render_with(template, &on_two(&json!({})), &[]).by_cluster;
         ["eu", "us"].map(|it| rendered[it][0].handling.initial.join(" "))
     };
     assert_eq!(initial(&web()), ["", "replicas"]);
@@ -209,7 +209,7 @@ fn namespace_has_its_labels_and_annotations_everywhere() {
         "labels": {"istio-injection": "enabled", "kubernetes.io/metadata.name": "shop"},
         "annotations": {"owner": "team-a"}}});
     let namespace = |on_hub: Option<&Value>| {
-        let wanted = claims(&Placed {
+        let wanted = desired_objects(&Placed {
             template: &web(),
             binding: &on_two(&json!({})),
             namespace: Some(("shop", on_hub)),
@@ -218,7 +218,7 @@ fn namespace_has_its_labels_and_annotations_everywhere() {
             awaits_old_copy: false,
             takes_over: true,
         });
-        manifest(&wanted.claims["us"][0])["metadata"].clone()
+        manifest(&wanted.by_cluster["us"][0])["metadata"].clone()
     };
     assert_eq!(
         namespace(Some(&on_hub)),
@@ -230,7 +230,7 @@ fn namespace_has_its_labels_and_annotations_everywhere() {
 
 #[track_caller]
 fn check_suspended(suspension: &Value, awaits_old_copy: bool, want: [bool; 2]) {
-    let wanted = claims(&Placed {
+    let wanted = desired_objects(&Placed {
         template: &web(),
         binding: &on_two(&json!({ "suspension": suspension })),
         namespace: None,
@@ -239,7 +239,7 @@ fn check_suspended(suspension: &Value, awaits_old_copy: bool, want: [bool; 2]) {
         awaits_old_copy,
         takes_over: true,
     });
-    let suspended = ["eu", "us"].map(|it| wanted.claims[it][0].handling.suspended);
+    let suspended = ["eu", "us"].map(|it| wanted.by_cluster[it][0].handling.suspended);
     assert_eq!(suspended, want, "{suspension}");
 }
 

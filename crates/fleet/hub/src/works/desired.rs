@@ -1,5 +1,5 @@
-//! The claims of one template: itself, its namespace and its dependencies on each of its clusters.
-//! Pure.
+//! The desired objects of one template: the template, its namespace and its dependencies on each of
+//! its clusters. Pure.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,23 +16,23 @@ use super::render::{self, Labels, Variant};
 use crate::state::templates;
 
 /// Works by cluster name.
-pub(crate) type Claims = BTreeMap<String, Vec<Arc<Work>>>;
+pub(crate) type WorksByCluster = BTreeMap<String, Vec<Arc<Work>>>;
 
-/// The works that a template claims on clusters.
+/// The works that a template desires on clusters.
 #[derive(Debug, Default)]
-pub(crate) struct TemplateClaims {
-    pub claims: Claims,
+pub(crate) struct DesiredObjects {
+    pub by_cluster: WorksByCluster,
     /// Objects that failover moved off a cluster, by cluster. Failover has its own guard, so their
     /// deletion needs no approval.
     pub evicted: BTreeMap<String, BTreeMap<ObjectKey, Data>>,
-    /// Objects that are no longer claimed are released, not deleted.
+    /// Objects that are no longer desired are released, not deleted.
     pub preserved: bool,
-    /// Earlier claims on clusters that the suspension covers stay.
+    /// Earlier works on clusters that the suspension covers stay.
     pub suspension: Option<Suspension>,
-    /// Earlier claims of these objects stay wherever the template itself stays.
+    /// Earlier works of these objects stay wherever the template itself stays.
     pub kept: BTreeSet<ObjectKey>,
     /// Clusters that keep an older version since an override failed or a quota is full. Earlier
-    /// claims stay there, because that version may need other dependencies.
+    /// works stay there, because that version may need other dependencies.
     pub outdated: BTreeSet<String>,
     /// New copies wait for an old one to end.
     pub awaits_old_copy: bool,
@@ -67,7 +67,7 @@ pub(crate) struct Placed<'a> {
     /// The namespace's name, and the namespace as the hub has it. None for `default` and for kinds
     /// without a namespace.
     pub namespace: Option<(&'a str, Option<&'a Value>)>,
-    /// As their authors wrote them.
+    /// The dependencies as their authors wrote them.
     pub dependencies: &'a [Value],
     /// Clusters where an autoscaler sets its replicas.
     pub autoscaled: &'a BTreeSet<String>,
@@ -86,8 +86,8 @@ impl Placed<'_> {
     }
 }
 
-impl TemplateClaims {
-    /// Whether a staged revision waits for room in a quota.
+impl DesiredObjects {
+    /// Whether a quota holds back the revision of a cluster's stage.
     pub fn awaits_quota(&self) -> bool {
         self.staging.iter().flat_map(|it| it.copies.values()).any(|it| it.quota_refusal.is_some())
     }
@@ -95,7 +95,7 @@ impl TemplateClaims {
     /// Changes the handling of the works. Clusters that share a work still share it afterwards.
     pub fn update_handling(&mut self, update: impl Fn(&ObjectKey, &mut Handling)) {
         let mut updated = BTreeMap::new();
-        for work in self.claims.values_mut().flatten() {
+        for work in self.by_cluster.values_mut().flatten() {
             // The entry keeps the old work alive, so that no other one gets its address.
             let (_, new) = updated.entry(Arc::as_ptr(work)).or_insert_with(|| {
                 let mut new = (**work).clone();
@@ -106,10 +106,10 @@ impl TemplateClaims {
         }
     }
 
-    /// Whether an earlier claim stays although the template no longer makes it.
+    /// Whether an earlier work stays although the template no longer desires it.
     pub fn keeps(&self, cluster: &str, key: &ObjectKey) -> bool {
         let is_suspended = self.suspension.as_ref().is_some_and(|it| it.holds(cluster));
-        let is_here = self.claims.is_empty() || self.claims.contains_key(cluster);
+        let is_here = self.by_cluster.is_empty() || self.by_cluster.contains_key(cluster);
         // The copy that should replace this one may be missing, since its override failed.
         let is_unreplaced = !self.outdated.is_empty() && !is_here;
         is_suspended
@@ -119,23 +119,23 @@ impl TemplateClaims {
     }
 }
 
-/// Returns the claims on the template's clusters, and on clusters that still keep an old copy.
-pub(crate) fn claims(placed: &Placed<'_>) -> TemplateClaims {
+/// Returns the works for the template's clusters, and on clusters that still keep an old copy.
+pub(crate) fn desired_objects(placed: &Placed<'_>) -> DesiredObjects {
     let binding = placed.binding;
     let mut copies = Copies::new(placed);
-    let mut claims = Claims::new();
+    let mut by_cluster = WorksByCluster::new();
     for target in &binding.clusters {
         let labels = preserved_state(binding, &target.name);
         let variant = copies.variant(&target.name, target.replicas, labels);
         let suspended = variant.suspended || placed.awaits_old_copy;
-        claims.insert(target.name.clone(), copies.works(Variant { suspended, ..variant }));
+        by_cluster.insert(target.name.clone(), copies.works(Variant { suspended, ..variant }));
     }
     // A copy that moved off a failed cluster stays there until the new one is healthy. The data of
     // its pods stays longer.
     let mut evicted = BTreeMap::new();
     for task in &binding.graceful_eviction_tasks {
         let from = &task.from_cluster;
-        if claims.contains_key(from) {
+        if by_cluster.contains_key(from) {
             continue;
         }
         let variant = copies.variant(from, task.replicas, Labels::new());
@@ -147,15 +147,15 @@ pub(crate) fn claims(placed: &Placed<'_>) -> TemplateClaims {
             let data = if task.purge_mode == "Directly" { Data::Purged } else { Data::Kept };
             evicted.insert(from.clone(), goes.into_iter().map(|it| (it, data)).collect());
         }
-        claims.insert(from.clone(), stays);
+        by_cluster.insert(from.clone(), stays);
     }
-    TemplateClaims {
-        claims,
+    DesiredObjects {
+        by_cluster,
         evicted,
         preserved: is_preserved(binding),
         suspension: binding.suspension.clone(),
         awaits_old_copy: placed.awaits_old_copy,
-        ..TemplateClaims::default()
+        ..DesiredObjects::default()
     }
 }
 
@@ -167,8 +167,9 @@ fn is_suspended(binding: &BindingSpec, cluster: &str) -> bool {
     binding.suspension.as_ref().is_some_and(|it| it.holds(cluster))
 }
 
-/// The claims of a deleted template. Clusters that its policy suspends keep it, and its namespace.
-pub(crate) fn claims_of_deleted(key: &ObjectKey, binding: &BindingSpec) -> TemplateClaims {
+/// The desired objects of a deleted template. Clusters that its policy suspends keep it, and its
+/// namespace.
+pub(crate) fn desired_after_deletion(key: &ObjectKey, binding: &BindingSpec) -> DesiredObjects {
     let mut held = vec![render::held(key, &binding.resource.api_version)];
     if !matches!(key.namespace.as_str(), "" | "default") {
         let namespace = ObjectKey::new("", "Namespace", "", &key.namespace);
@@ -177,11 +178,11 @@ pub(crate) fn claims_of_deleted(key: &ObjectKey, binding: &BindingSpec) -> Templ
     }
     let clusters = binding.clusters.iter().map(|it| &it.name);
     let clusters = clusters.filter(|it| is_suspended(binding, it));
-    TemplateClaims {
-        claims: clusters.map(|it| (it.clone(), held.clone())).collect(),
+    DesiredObjects {
+        by_cluster: clusters.map(|it| (it.clone(), held.clone())).collect(),
         preserved: is_preserved(binding),
         suspension: binding.suspension.clone(),
-        ..TemplateClaims::default()
+        ..DesiredObjects::default()
     }
 }
 

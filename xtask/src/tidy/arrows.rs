@@ -1,101 +1,53 @@
-//! Checks the dependencies between crates: each ring may use only the rings below.
+//! Checks the dependencies between crates: pure crates use only pure ones, `base` only itself, and
+//! each other crate only those of its line.
 //!
 //! Dev-dependencies are exempt, since a test may use any crate.
 
 use super::Finding;
 
-/// The crates of ring 0, each with the crates of ring 0 that it may use.
-const CORE: &[(&str, &[&str])] = &[
-    ("model", &[]),
-    ("placement", &["model", "scheduling"]),
-    ("scheduling", &["model"]),
-    ("autoscale", &["model", "scheduling"]),
-    ("gossip", &["model"]),
-    ("sync", &["model"]),
-    ("checks", &["model", "sync"]),
-    ("cost", &["model"]),
-    ("backup", &["model"]),
-    ("goyaml", &[]),
-    ("sops", &["goyaml"]),
-    ("cel", &[]),
-    ("health", &["cel", "model", "sync"]),
-    ("derive", &[]),
-];
+/// The crates without IO. Each may use those before it.
+const PURE: &str = "derive goyaml cel model api scheduling autoscale gossip placement sync health why \
+                    plan sops notify backup cost checks";
 
-/// The crates above, each with the crates that it may use besides ring 0. The binary and xtask may
-/// use all.
-const ABOVE: &[(&str, &[&str])] = &[
-    ("api", &[]),
-    ("files", &[]),
-    ("fetch", &[]),
-    ("metrics", &[]),
-    ("store", &[]),
-    ("archive", &["files"]),
-    ("apiserver", &["fetch", "files", "metrics", "store"]),
-    ("net", &["api", "files"]),
-    ("client", &["api", "fetch", "net"]),
-    ("why", &["client"]),
-    ("plan", &["api", "client"]),
-    ("survey", &["api", "client"]),
-    ("bucket", &["fetch", "files"]),
-    ("transfer", &["bucket", "client"]),
-    ("git", &["api", "fetch"]),
-    ("charts", &["fetch", "git"]),
-    ("notify", &["api"]),
-    ("release", &["api", "client", "fetch", "git"]),
-    ("agent", &["api", "files", "client", "metrics", "net"]),
-    ("sim", &["api", "apiserver", "client", "store"]),
-    ("engine", &["api", "apiserver", "client", "files", "metrics"]),
-    (
-        "flux",
-        &[
-            "agent",
-            "api",
-            "apiserver",
-            "charts",
-            "client",
-            "engine",
-            "fetch",
-            "git",
-            "metrics",
-            "notify",
-            "release",
-        ],
-    ),
-    (
-        "backup-controllers",
-        &["api", "apiserver", "bucket", "client", "engine", "store", "transfer"],
-    ),
+/// The other crates, each with the crates that it may use besides the pure ones. The binary and
+/// xtask may use all.
+const WITH_IO: &[(&str, &str)] = &[
+    ("files", ""),
+    ("fetch", ""),
+    ("metrics", ""),
+    ("client", "fetch"),
+    ("store", ""),
+    ("apiserver", "fetch files metrics store"),
+    ("engine", "apiserver client files metrics"),
+    ("sim", "apiserver client store"),
+    ("archive", "files"),
+    ("net", "files"),
+    ("agent", "client files metrics net"),
+    ("git", "fetch"),
+    ("charts", "fetch git"),
+    ("release", "client fetch git"),
+    ("flux", "agent apiserver charts client engine fetch git metrics release"),
+    ("bucket", "fetch files"),
+    ("transfer", "bucket client"),
+    ("backup-controllers", "apiserver bucket client engine store transfer"),
     (
         "hub",
-        &[
-            "agent",
-            "api",
-            "apiserver",
-            "archive",
-            "backup-controllers",
-            "client",
-            "engine",
-            "files",
-            "flux",
-            "metrics",
-            "net",
-            "notify",
-            "plan",
-            "release",
-            "store",
-        ],
+        "agent apiserver archive backup-controllers client engine files flux metrics net release store",
     ),
-    ("web", &["client", "net", "plan", "survey", "why"]),
-    ("join", &["agent", "api", "client", "hub"]),
-    ("migrate", &["agent", "api", "client", "git", "hub", "join", "release"]),
-    ("doctor", &["agent", "api", "client", "hub", "join", "release"]),
-    ("fuzz", &["apiserver", "bucket", "git"]),
-    ("testbed", &["testkit"]),
-    ("testkit", &[]),
+    ("join", "agent client hub"),
+    ("migrate", "agent client git hub join release"),
+    ("doctor", "agent client hub join release"),
+    ("survey", "client"),
+    ("web", "client survey"),
+    ("testkit", ""),
+    ("testbed", "testkit"),
+    ("fuzz", "apiserver bucket git"),
 ];
 
-/// Dependencies that do IO, or read clocks or random numbers. Ring 0 may not use them.
+/// The crates in the folder `base`. They use no others.
+const BASE: &str = "derive goyaml cel model api files fetch metrics client";
+
+/// Dependencies that do IO, or read clocks or random numbers. Pure crates may not use them.
 const OUTSIDE: [&str; 11] = [
     "getrandom",
     "hyper",
@@ -113,43 +65,29 @@ const OUTSIDE: [&str; 11] = [
 pub fn check(path: &str, manifest: &str, findings: &mut Vec<Finding>) {
     let folder = path.strip_prefix("crates/").and_then(|it| it.strip_suffix("/Cargo.toml"));
     let Some(name) = folder.and_then(|it| it.rsplit('/').next()) else { return };
-    let Some(rule) = rule(name) else {
-        findings.push(Finding::Fault(format!("{path}: crate {name} has no place in the rings")));
+    let mut fault = |what: String| findings.push(Finding::Fault(format!("{path}: {what}")));
+    if name == "kogge" {
         return;
-    };
-    for dependency in dependencies(manifest) {
-        if !rule.allows(&dependency) {
-            findings.push(Finding::Fault(format!("{path}: {name} must not use {dependency}")));
-        }
+    }
+    if !has(PURE, name) && WITH_IO.iter().all(|it| it.0 != name) {
+        return fault(format!("crate {name} has no place in the layers"));
+    }
+    for dependency in dependencies(manifest).iter().filter(|it| !allows(name, it)) {
+        fault(format!("{name} must not use {dependency}"));
     }
 }
 
-/// The dependencies that a crate may have.
-enum Rule {
-    Core(&'static [&'static str]),
-    Above(&'static [&'static str]),
-    Anything,
+fn has(names: &str, name: &str) -> bool {
+    names.split(' ').any(|it| it == name)
 }
 
-fn rule(name: &str) -> Option<Rule> {
-    let find = |table: &[(&str, &'static [&'static str])]| {
-        table.iter().find(|(it, _)| *it == name).map(|(_, below)| *below)
-    };
-    let free = (name == "kogge").then_some(Rule::Anything);
-    free.or_else(|| find(CORE).map(Rule::Core)).or_else(|| find(ABOVE).map(Rule::Above))
-}
-
-impl Rule {
-    fn allows(&self, dependency: &str) -> bool {
-        let ours = dependency.strip_prefix("kogge-");
-        match (self, ours) {
-            (Self::Anything, _) | (Self::Above(_), None) => true,
-            (Self::Core(_), None) => !OUTSIDE.contains(&dependency),
-            (Self::Core(below), Some(ours)) => below.contains(&ours),
-            (Self::Above(below), Some(ours)) => {
-                below.contains(&ours) || CORE.iter().any(|(it, _)| *it == ours)
-            }
-        }
+fn allows(name: &str, dependency: &str) -> bool {
+    let with_io = WITH_IO.iter().find(|it| it.0 == name);
+    match (dependency.strip_prefix("kogge-"), with_io) {
+        (None, _) => with_io.is_some() || !OUTSIDE.contains(&dependency),
+        (Some(ours), _) if has(BASE, name) && !has(BASE, ours) => false,
+        (Some(ours), Some((_, below))) => has(below, ours) || has(PURE, ours),
+        (Some(ours), None) => PURE.split(' ').take_while(|it| *it != name).any(|it| it == ours),
     }
 }
 
@@ -209,8 +147,12 @@ mod tests {
             "[dependencies]\nkogge-sim.workspace = true",
             &["hub must not use kogge-sim"],
         );
+        check_crate("flux", uses_hub, &["flux must not use kogge-hub"]);
         check_crate("kogge", uses_hub, &[]);
         check_crate("agent", "[dependencies]\nkogge-sync.workspace = true\n", &[]);
+        let uses_sync = "[dependencies]\nkogge-sync.workspace = true\n";
+        check_crate("client", uses_sync, &["client must not use kogge-sync"]);
+        check_crate("api", uses_sync, &["api must not use kogge-sync"]);
     }
 
     #[test]
@@ -221,6 +163,6 @@ mod tests {
 
     #[test]
     fn a_new_crate_needs_a_place() {
-        check_crate("harbour", "", &["crate harbour has no place in the rings"]);
+        check_crate("harbour", "", &["crate harbour has no place in the layers"]);
     }
 }

@@ -5,31 +5,35 @@ use super::{Files, Finding, text::product_lines};
 const BASE: &str = "crates/base/model/";
 
 /// The files with the strings, each with the folders that may spell them again. The API server and
-/// the simulator write Kubernetes' own conditions, and the base cannot use `api`.
+/// the simulator write Kubernetes' own conditions, the gossip has a state `Dead` of its own, and most
+/// of the base cannot use `api`.
 const SPELLINGS: [(&str, &[&str]); 3] = [
     ("crates/base/model/src/well_known.rs", &[]),
-    ("crates/base/api/src/condition.rs", KUBERNETES),
-    ("crates/base/api/src/reason.rs", KUBERNETES),
+    ("crates/base/api/src/condition.rs", OWN_WORDS),
+    ("crates/base/api/src/reason.rs", OWN_WORDS),
 ];
-const KUBERNETES: &[&str] = &["crates/base/", "crates/server/apiserver/", "crates/server/sim/"];
+const OWN_WORDS: &[&str] =
+    &["crates/base/", "crates/fleet/gossip/", "crates/server/apiserver/", "crates/server/sim/"];
 
-/// Pieces of code that show a copy, each with the part of `kogge_model` to call instead.
-const IDIOMS: [(&str, &str); 12] = [
-    (r#"{ "" } else { "s" }"#, "text::count"),
-    ("} more\", ", "text::list"),
-    ("and {more} more\"", "text::list"),
-    ("width$}", "text::Table"),
-    ("/ 86400", "text::age"),
-    ("* 2).min(", "backoff::Backoff"),
-    ("saturating_mul(1 <<", "backoff::Backoff"),
-    ("split_once('*')", "glob"),
-    ("parse::<Span>", "duration"),
-    ("parse::<SignedDuration>", "duration"),
-    ("ersion.split_once('/').map_or(", "object::group_of"),
-    ("/spec/jobTemplate/spec/template", "object::pod_template"),
+/// Pieces of code that show a copy if one line has them all, each with the part of `kogge_model` to
+/// call instead.
+const IDIOMS: [(&[&str], &str); 13] = [
+    (&[r#"{ "" } else { "s" }"#], "text::count"),
+    (&["and {} more\""], "text::list"),
+    (&["and {more} more\""], "text::list"),
+    (&["width$}"], "text::Table"),
+    (&["/ 86400"], "text::age"),
+    (&["* 2).min("], "backoff::Backoff"),
+    (&["(1 << ", ".min("], "backoff::Backoff"),
+    (&["split('*')"], "glob"),
+    (&["rsplit_once('*')"], "glob"),
+    (&["parse::<Span>"], "duration"),
+    (&["parse::<SignedDuration>"], "duration"),
+    (&["ersion", "split_once('/').map_or(\"\""], "object::group_of"),
+    (&["/spec/jobTemplate/spec/template"], "object::pod_template"),
 ];
 
-/// Names and results of the accessors. A copy has one of them, and a `Value` as its first parameter.
+/// Names and results of the accessors. A copy has one of them, and a `&Value` as its first parameter.
 const ACCESSORS: [(&[&str], &[&str]); 5] = [
     (&["text", "name", "namespace", "group"], &["&str", "&'a str"]),
     (&["label", "annotation"], &["Option<&'a str>"]),
@@ -66,7 +70,7 @@ fn strings(text: Option<&String>) -> Vec<&str> {
 
 /// Returns the part of the base that a line repeats.
 fn copy(line: &str) -> Option<&'static str> {
-    let idiom = IDIOMS.iter().find(|(code, _)| line.contains(code));
+    let idiom = IDIOMS.iter().find(|(pieces, _)| pieces.iter().all(|piece| line.contains(piece)));
     idiom.map(|(_, instead)| *instead).or_else(|| is_accessor(line)?.then_some("object"))
 }
 
@@ -74,7 +78,13 @@ fn is_accessor(line: &str) -> Option<bool> {
     let (name, rest) = line.split_once("fn ")?.1.split_once(['(', '<'])?;
     let (parameters, result) = rest.strip_suffix(" {")?.split_once(") -> ")?;
     let is_known = ACCESSORS.iter().any(|it| it.0.contains(&name) && it.1.contains(&result));
-    Some(is_known && parameters.split(',').next()?.ends_with("Value"))
+    let first = parameters.split(',').next()?;
+    Some(
+        is_known
+            && first.contains('&')
+            && first.ends_with("Value")
+            && !parameters.contains("&mut "),
+    )
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use super::{Files, Finding};
 
 /// Crates with circles, and how many modules are in one.
 /// `gossip` is one state machine in several files.
-const KNOWN: &[(&str, usize)] = &[("gossip", 9)];
+const KNOWN: &[(&str, usize)] = &[("fleet/gossip", 9)];
 
 /// Modules of one crate and the modules that each imports.
 type Graph = BTreeMap<String, BTreeSet<String>>;

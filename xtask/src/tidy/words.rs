@@ -52,8 +52,9 @@ fn hides_subject<'a>(line: &str, following: impl Iterator<Item = &'a str>) -> bo
     if line.contains("fn ") && (line.contains("(it: ") || line.contains(", it: ")) {
         return true;
     }
+    let code: String = line.split('"').step_by(2).collect();
     let indent = |text: &str| text.len() - text.trim_start().len();
-    let mut bodies = line.match_indices("|it").map(|(at, start)| &line[at + start.len()..]);
+    let mut bodies = code.match_indices("|it").map(|(at, start)| &code[at + start.len()..]);
     let block = following.take_while(|next| indent(line) < indent(next)).take(2).count();
     bodies.any(|rest| {
         let body = until_closed(rest);

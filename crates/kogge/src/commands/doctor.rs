@@ -28,7 +28,7 @@ use crate::{
 /// Check connections, clocks, certificates, rights, ports and versions
 ///
 /// Checks the connection from this machine to the hub, the hub, and each of its clusters. Every
-/// warning and failure comes with a cure. The command changes nothing. It exits with 1 if a check
+/// warning and failure comes with a fix. The command changes nothing. It exits with 1 if a check
 /// fails.
 #[derive(Debug, clap::Args)]
 #[command(group(ArgGroup::new("machine").args(["hub", "agent"])))]

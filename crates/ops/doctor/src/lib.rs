@@ -1,4 +1,4 @@
-//! Finds common faults of an installation, and names a cure for each.
+//! Finds common faults of an installation, and names a fix for each.
 //!
 //! Reading order: `observe` collects facts within time limits and changes nothing, `decide` turns
 //! them into findings without IO, and [`report`] formats these.

@@ -22,23 +22,23 @@ pub struct Outcome {
     pub status: Status,
     pub message: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub cure: Option<String>,
+    pub fix: Option<String>,
 }
 
 pub fn ok(message: impl Into<String>) -> Outcome {
-    Outcome { status: Status::Ok, message: message.into(), cure: None }
+    Outcome { status: Status::Ok, message: message.into(), fix: None }
 }
 
 pub fn skipped(reason: impl Into<String>) -> Outcome {
-    Outcome { status: Status::Skipped, message: reason.into(), cure: None }
+    Outcome { status: Status::Skipped, message: reason.into(), fix: None }
 }
 
-pub fn warning(message: impl Into<String>, cure: impl Into<String>) -> Outcome {
-    Outcome { status: Status::Warning, message: message.into(), cure: Some(cure.into()) }
+pub fn warning(message: impl Into<String>, fix: impl Into<String>) -> Outcome {
+    Outcome { status: Status::Warning, message: message.into(), fix: Some(fix.into()) }
 }
 
-pub fn failed(message: impl Into<String>, cure: impl Into<String>) -> Outcome {
-    Outcome { status: Status::Failed, message: message.into(), cure: Some(cure.into()) }
+pub fn failed(message: impl Into<String>, fix: impl Into<String>) -> Outcome {
+    Outcome { status: Status::Failed, message: message.into(), fix: Some(fix.into()) }
 }
 
 /// The name of a check, and its result.
@@ -67,6 +67,13 @@ pub fn json(findings: &[Finding]) -> String {
     let count = |status| count(findings, status);
     let summary = json!({"ok": count(Status::Ok), "warning": count(Status::Warning),
         "failed": count(Status::Failed), "skipped": count(Status::Skipped)});
+    let mut findings = json!(findings);
+    // Scripts for 0.2 read the fix under the key `cure`.
+    for finding in findings.as_array_mut().into_iter().flatten() {
+        if let Some(fix) = finding.get("fix") {
+            finding["cure"] = fix.clone();
+        }
+    }
     format!("{:#}\n", json!({"findings": findings, "summary": summary}))
 }
 
@@ -100,7 +107,7 @@ fn merged(findings: &[Finding]) -> Vec<(&Finding, Vec<&str>)> {
 }
 
 fn line(finding: &Finding, clusters: &[&str]) -> String {
-    let Outcome { status, message, cure } = &finding.outcome;
+    let Outcome { status, message, fix } = &finding.outcome;
     let status = match status {
         Status::Ok => "ok",
         Status::Warning => "WARNING",
@@ -109,14 +116,14 @@ fn line(finding: &Finding, clusters: &[&str]) -> String {
     };
     let names = match clusters.len() {
         0 => String::new(),
-        all if NAMED_CLUSTERS < all && cure.is_none() => format!("{all} clusters: "),
+        all if NAMED_CLUSTERS < all && fix.is_none() => format!("{all} clusters: "),
         _ => format!("{}: ", clusters.join(", ")),
     };
     // Servers and certificates supply parts of a message. They must not control the terminal.
     let plain = |text: &str| text.replace(char::is_control, " ");
     let mut line = format!("  {status:8}{:13}{}\n", finding.check, plain(&(names + message)));
-    if let Some(cure) = cure {
-        line += &format!("{:23}cure: {}\n", "", plain(cure));
+    if let Some(fix) = fix {
+        line += &format!("{:23}fix: {}\n", "", plain(fix));
     }
     line
 }
@@ -124,6 +131,16 @@ fn line(finding: &Finding, clusters: &[&str]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn json_has_the_fix_under_both_keys() {
+        let findings = section("hub", [("ready", failed("down", "start it")), ("api", ok("up"))]);
+        let report: serde_json::Value = serde_json::from_str(&json(&findings)).unwrap();
+        for key in ["fix", "cure"] {
+            assert_eq!(report["findings"][0][key], "start it");
+            assert_eq!(report["findings"][1].get(key), None);
+        }
+    }
 
     #[test]
     fn clusters_with_equal_findings_share_a_line() {
@@ -141,7 +158,7 @@ mod tests {
         clusters
           ok      ready        6 clusters: ready
           FAILED  ready        c3, c6: down  [J
-                               cure: start it
+                               fix: start it
 
         6 ok, 0 warnings, 2 failed, 0 skipped
         ");

@@ -71,7 +71,7 @@ fn ready(cluster: &Cluster) -> Outcome {
         };
     }
     let message = format!("{}: {}", ready.reason, ready.message);
-    let cure = match (ready.reason.as_str(), cluster.spec.sync_mode) {
+    let fix = match (ready.reason.as_str(), cluster.spec.sync_mode) {
         (reason::CONNECTING, _) => return warning(message, "wait for the cluster's first answer"),
         (reason::OWNED_BY_ANOTHER_HUB, _) => {
             "run kogge unjoin on the other hub, or kogge join --take-over"
@@ -84,7 +84,7 @@ fn ready(cluster: &Cluster) -> Outcome {
         }
         _ => JOIN,
     };
-    failed(message, cure)
+    failed(message, fix)
 }
 
 pub fn kubernetes(version: &str) -> Outcome {
@@ -98,9 +98,9 @@ pub fn kubernetes(version: &str) -> Outcome {
     }
 }
 
-pub fn rights(rights: &Rights, cure: &str) -> Outcome {
+pub fn rights(rights: &Rights, fix: &str) -> Outcome {
     if !rights.missing.is_empty() {
-        failed(format!("kogge's account may not: {}", rights.missing.join(", ")), cure)
+        failed(format!("kogge's account may not: {}", rights.missing.join(", ")), fix)
     } else if rights.is_admin {
         ok("kogge's account has all rights")
     } else {

@@ -15,7 +15,7 @@ use crate::{
 pub const NEW_AUTHORITY: &str = "replace it with: kogge identity ca rotate. After a rotation, copy \
                                  the new CA: docs/operations/credentials.md";
 
-/// The two ends of a connection. The cures depend on them.
+/// The two ends of a connection. The fixes depend on them.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Side {
     /// From a user to the hub.
@@ -35,7 +35,7 @@ impl Side {
         if self == Self::Agent { "the agent's --hub" } else { "the kubeconfig's server" }
     }
 
-    /// The cure for credentials that no longer work.
+    /// The fix for credentials that no longer work.
     fn new_credentials(self) -> &'static str {
         match self {
             Self::User => {
@@ -54,16 +54,16 @@ pub fn checks(connection: &Fact<Connection>, side: Side, now: Timestamp) -> Vec<
             return vec![("address", failed(error, time::NEW_TOKEN))];
         }
         Err(error) => {
-            let cure = "correct the file, or select another with --kubeconfig and --context";
-            return vec![("kubeconfig", failed(error, cure))];
+            let fix = "correct the file, or select another with --kubeconfig and --context";
+            return vec![("kubeconfig", failed(error, fix))];
         }
     };
     let [dns, tcp, tls] = steps(connection, side, now);
     let authority = connection.authority.as_ref().map_or_else(
         || skipped("the kubeconfig names no CA"),
         |it| {
-            let cure = if side == Side::Cluster { side.new_credentials() } else { NEW_AUTHORITY };
-            time::expiry("the CA", it.validity, now, cure)
+            let fix = if side == Side::Cluster { side.new_credentials() } else { NEW_AUTHORITY };
+            time::expiry("the CA", it.validity, now, fix)
         },
     );
     vec![
@@ -103,27 +103,27 @@ fn steps(connection: &Connection, side: Side, now: Timestamp) -> [Outcome; 3] {
     match &connection.progress {
         Progress::NoTunnel(_) => ["the proxy"; 3].map(after),
         Progress::NoDns(error) => {
-            let cure = format!("correct {setting}, or add the name to DNS");
+            let fix = format!("correct {setting}, or add the name to DNS");
             [
-                failed(format!("{address} does not resolve: {error}"), cure),
+                failed(format!("{address} does not resolve: {error}"), fix),
                 after("DNS"),
                 after("DNS"),
             ]
         }
         Progress::Refused => {
-            let mut cure = format!("start {server}, or correct the port of {setting}");
+            let mut fix = format!("start {server}, or correct the port of {setting}");
             if side != Side::Cluster {
-                cure += ". For other machines the hub needs --bind-address";
+                fix += ". For other machines the hub needs --bind-address";
             }
-            [dns, failed(format!("{address} refuses connections"), cure), after("TCP")]
+            [dns, failed(format!("{address} refuses connections"), fix), after("TCP")]
         }
         Progress::NoTcp(error) => {
-            let cure = format!("check the route to {server}, and open its port in the firewalls");
-            [dns, failed(format!("could not connect to {address}: {error}"), cure), after("TCP")]
+            let fix = format!("check the route to {server}, and open its port in the firewalls");
+            [dns, failed(format!("could not connect to {address}: {error}"), fix), after("TCP")]
         }
         Progress::NoTls(error) => {
-            let cure = format!("another program may have this port. Correct {setting}");
-            [dns, tcp, failed(format!("the TLS handshake failed: {error}"), cure)]
+            let fix = format!("another program may have this port. Correct {setting}");
+            [dns, tcp, failed(format!("the TLS handshake failed: {error}"), fix)]
         }
         Progress::Plain => [
             dns,
@@ -156,17 +156,17 @@ fn tls(
             "the kubeconfig turns off the verification of the server",
             "replace insecure-skip-tls-verify with the server's certificate-authority",
         ),
-        Trust::OutsideValidity if expiry.cure.is_some() => {
-            failed(expiry.message, expiry.cure.unwrap_or_default())
+        Trust::OutsideValidity if expiry.fix.is_some() => {
+            failed(expiry.message, expiry.fix.unwrap_or_default())
         }
         Trust::OutsideValidity => failed("the certificate or its issuer is not valid now", renew),
         Trust::WrongName => {
-            let mut cure = format!("use one of these names in {setting}");
+            let mut fix = format!("use one of these names in {setting}");
             if side != Side::Cluster {
-                cure += &format!(", or restart the hub with --name {name}");
+                fix += &format!(", or restart the hub with --name {name}");
             }
             let names = certificate.names.join(", ");
-            failed(format!("the certificate is not for {name}, but for {names}"), cure)
+            failed(format!("the certificate is not for {name}, but for {names}"), fix)
         }
         Trust::UnknownIssuer if side == Side::Cluster => {
             failed(format!("the issuer {issuer:?} is not trusted"), side.new_credentials())
@@ -188,10 +188,10 @@ fn is_hubs(certificate: &Certificate) -> bool {
 }
 
 fn credential(credential: Credential, side: Side, now: Timestamp) -> Outcome {
-    let cure = side.new_credentials();
+    let fix = side.new_credentials();
     match credential {
         Credential::Certificate(it) if side == Side::Agent => time::agent_certificate(it, now),
-        Credential::Certificate(it) => time::expiry("the client certificate", it, now, cure),
+        Credential::Certificate(it) => time::expiry("the client certificate", it, now, fix),
         Credential::Token(it) => time::expiry("the token", it, now, "get a new token"),
         Credential::Other => skipped("the kubeconfig has no certificate and no token that expires"),
     }
@@ -216,8 +216,8 @@ fn login(login: &Login, connection: Option<&Connection>, side: Side) -> Outcome 
     let error = match login {
         Login::As { name, groups } => return ok(format!("{name}, in {}", groups.join(", "))),
         Login::Unknown(error) => {
-            let cure = format!("check that {} leads to {}", side.address(), side.server());
-            return failed(format!("the server does not identify the user: {error}"), cure);
+            let fix = format!("check that {} leads to {}", side.address(), side.server());
+            return failed(format!("the server does not identify the user: {error}"), fix);
         }
         Login::Refused(error) => error,
     };

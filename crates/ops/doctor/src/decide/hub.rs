@@ -62,14 +62,14 @@ fn rights(missing: &[String]) -> Outcome {
     if missing.is_empty() {
         return ok("the user may list clusters and pods, and create workloads and policies");
     }
-    let cure = "ask an admin for a role, or set the context's namespace: docs/guide/team-access.md";
-    warning(format!("the user may not: {}", missing.join(", ")), cure)
+    let fix = "ask an admin for a role, or set the context's namespace: docs/guide/team-access.md";
+    warning(format!("the user may not: {}", missing.join(", ")), fix)
 }
 
 fn recovery(recovering: Option<&Recovering>) -> Outcome {
     let Some(Recovering { why, .. }) = recovering else { return ok("the hub is not in recovery") };
-    let cure = format!("restore the hub's objects, then run: {RECOVERED}");
-    failed(format!("the hub is in recovery and places nothing: {why}"), cure)
+    let fix = format!("restore the hub's objects, then run: {RECOVERED}");
+    failed(format!("the hub is in recovery and places nothing: {why}"), fix)
 }
 
 fn gossip(report: &FleetReport) -> Outcome {
@@ -112,12 +112,12 @@ pub fn kogge(subject: &str, version: &str, report: &FleetReport) -> Outcome {
 
 fn kubectl(kubectl: &Program) -> Outcome {
     let (major, oldest) = OLDEST_KUBECTL;
-    let cure = format!("install kubectl {major}.{oldest} or newer");
+    let fix = format!("install kubectl {major}.{oldest} or newer");
     match kubectl {
         None => skipped("kubectl is not on the PATH"),
-        Some(Err(error)) => warning(format!("kubectl does not run: {error}"), cure),
+        Some(Err(error)) => warning(format!("kubectl does not run: {error}"), fix),
         Some(Ok(version)) if minor(version) < Some(OLDEST_KUBECTL) => {
-            warning(format!("the hub is not tested with kubectl {version}"), cure)
+            warning(format!("the hub is not tested with kubectl {version}"), fix)
         }
         Some(Ok(version)) => ok(format!("kubectl {version}")),
     }

@@ -53,8 +53,8 @@ pub fn directory(directory: &Directory) -> Vec<Check> {
     } else if exposed.is_empty() {
         ok("other users cannot read the keys")
     } else {
-        let cure = "remove their access with chmod go-rwx";
-        warning(format!("other users have access to {}", exposed.join(", ")), cure)
+        let fix = "remove their access with chmod go-rwx";
+        warning(format!("other users have access to {}", exposed.join(", ")), fix)
     };
     let disk = given(&directory.free_bytes, |it| disk(*it));
     vec![("directory", usable), ("permissions", permissions), ("disk", disk)]
@@ -62,17 +62,17 @@ pub fn directory(directory: &Directory) -> Vec<Check> {
 
 pub fn disk(free_bytes: u64) -> Outcome {
     let free = free_bytes >> 20;
-    let cure = "free space, or enlarge the disk. On a full disk, every write fails";
+    let fix = "free space, or enlarge the disk. On a full disk, every write fails";
     match free {
-        ..FULL_DISK_MIB => failed(format!("only {free} MiB are free"), cure),
-        FULL_DISK_MIB..LOW_DISK_MIB => warning(format!("only {free} MiB are free"), cure),
+        ..FULL_DISK_MIB => failed(format!("only {free} MiB are free"), fix),
+        FULL_DISK_MIB..LOW_DISK_MIB => warning(format!("only {free} MiB are free"), fix),
         _ => ok(format!("{} GiB are free", free >> 10)),
     }
 }
 
 fn port(Port { address, error }: &Port, flag: &str) -> Outcome {
     let Some(error) = error else { return ok(format!("{address} is free")) };
-    let cure = match error.kind() {
+    let fix = match error.kind() {
         ErrorKind::AddrInUse => format!(
             "stop the program that has it (ss -lntup sport = :{}), or set another {flag}",
             address.port()
@@ -80,14 +80,14 @@ fn port(Port { address, error }: &Port, flag: &str) -> Outcome {
         ErrorKind::PermissionDenied => format!("set a {flag} of 1024 or higher"),
         _ => "set an address of this machine with --bind-address".to_owned(),
     };
-    failed(format!("could not listen on {address}: {error}"), cure)
+    failed(format!("could not listen on {address}: {error}"), fix)
 }
 
 fn helm(helm: &Program, fault: Option<&str>) -> Outcome {
     match (helm, fault) {
         (_, Some(fault)) => {
-            let (cause, cure) = fault.rsplit_once("; ").unwrap_or((fault, "install Helm"));
-            warning(format!("HelmReleases will fail: {cause}"), cure)
+            let (cause, fix) = fault.rsplit_once("; ").unwrap_or((fault, "install Helm"));
+            warning(format!("HelmReleases will fail: {cause}"), fix)
         }
         (Some(version), None) => given(version, |it| ok(format!("helm {it}"))),
         (None, None) => skipped("helm did not print its version"),

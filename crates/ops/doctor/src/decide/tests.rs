@@ -36,7 +36,7 @@ fn agent_needs_a_token_only_after_the_grace() {
     assert_eq!(check(8).status, Passed);
     assert_eq!(check(-6 * DAY).status, Warning);
     let late = check(-8 * DAY);
-    assert_eq!((late.status, late.cure.as_deref()), (Failed, Some(time::NEW_TOKEN)));
+    assert_eq!((late.status, late.fix.as_deref()), (Failed, Some(time::NEW_TOKEN)));
 }
 
 #[test]

@@ -23,24 +23,24 @@ pub fn clock(offset: i64, peer: &str, base: &str) -> Outcome {
     }
     let direction = if offset < 0 { "behind" } else { "ahead of" };
     let message = format!("{peer}'s clock is {seconds} s {direction} {base}'s");
-    let cure = "synchronize both clocks, for example with: timedatectl set-ntp true";
-    if seconds < HARMFUL_OFFSET_SECONDS { warning(message, cure) } else { failed(message, cure) }
+    let fix = "synchronize both clocks, for example with: timedatectl set-ntp true";
+    if seconds < HARMFUL_OFFSET_SECONDS { warning(message, fix) } else { failed(message, fix) }
 }
 
 /// Warns in the last fifth of a lifetime, and for 30 days at most. kogge renews its own credentials
 /// before that, when a third remains.
-pub fn expiry(subject: &str, validity: Validity, now: Timestamp, cure: &str) -> Outcome {
+pub fn expiry(subject: &str, validity: Validity, now: Timestamp, fix: &str) -> Outcome {
     let Validity { from, until } = validity;
     let time = |it: Timestamp| it.strftime("%F %R UTC").to_string();
     if let Some(from) = from.filter(|it| now.duration_until(*it).as_mins() > 0) {
-        let cure = "correct the clock of this machine, or that of the issuer";
-        return failed(format!("{subject} is not valid before {}", time(from)), cure);
+        let fix = "correct the clock of this machine, or that of the issuer";
+        return failed(format!("{subject} is not valid before {}", time(from)), fix);
     }
     let notice = until.duration_since(from.unwrap_or(until)) / 5;
     if until <= now {
-        failed(format!("{subject} expired on {}", time(until)), cure)
+        failed(format!("{subject} expired on {}", time(until)), fix)
     } else if now.duration_until(until) < notice.min(LONGEST_NOTICE) {
-        warning(format!("{subject} expires soon, on {}", time(until)), cure)
+        warning(format!("{subject} expires soon, on {}", time(until)), fix)
     } else {
         ok(format!("{subject} is valid until {}", until.strftime("%F")))
     }
@@ -53,7 +53,7 @@ pub fn agent_certificate(validity: Validity, now: Timestamp) -> Outcome {
     if end <= now {
         return expiry(SUBJECT, validity, now, NEW_TOKEN);
     }
-    let cure = "the agent renews it when it reaches the hub. Start the agent, or read its log";
-    let outcome = expiry(SUBJECT, validity, now, cure);
-    if validity.until <= now { warning(outcome.message, cure) } else { outcome }
+    let fix = "the agent renews it when it reaches the hub. Start the agent, or read its log";
+    let outcome = expiry(SUBJECT, validity, now, fix);
+    if validity.until <= now { warning(outcome.message, fix) } else { outcome }
 }

@@ -35,7 +35,8 @@ impl Report {
         assert_eq!(output.status.code(), Some(has_failed.into()), "{:#}", report.0);
         for finding in report.findings() {
             let is_fault = finding["status"] == "failed" || finding["status"] == "warning";
-            assert_eq!(finding["cure"].is_string(), is_fault, "{finding}");
+            assert_eq!(finding["fix"].is_string(), is_fault, "{finding}");
+            assert_eq!(finding["cure"], finding["fix"]);
         }
         report
     }
@@ -60,11 +61,11 @@ impl Report {
         self.findings().iter().find(|it| it["check"] == check && is_there(it))
     }
 
-    /// Checks a status, and a text in the message or the cure.
+    /// Checks a status, and a text in the message or the fix.
     #[track_caller]
     fn has(&self, check: &str, status: &str, text: &str) -> &Self {
         let found = self.find(check).unwrap_or_else(|| panic!("no {check} in {:#}", self.0));
-        let shown = format!("{} {}", found["message"], found["cure"]);
+        let shown = format!("{} {}", found["message"], found["fix"]);
         assert!(found["status"] == status && shown.contains(text), "{check}: {found:#}");
         self
     }

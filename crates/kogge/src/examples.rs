@@ -55,7 +55,7 @@ Examples:
   kogge adopt karmada --karmada-kubeconfig karmada.yaml
                                   Print the plan, change nothing
   kogge adopt karmada --karmada-kubeconfig karmada.yaml --yes
-                                  Take the estate over
+                                  Take the installation over
   kogge adopt karmada --karmada-kubeconfig karmada.yaml --cluster-kubeconfig eu-1=eu-1.yaml
                                   With a cluster in pull mode
   kogge adopt flux --cluster-kubeconfig eu-1=eu-1.yaml --cluster-kubeconfig us-1=us-1.yaml

@@ -115,7 +115,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     }
     let done = Box::pin(carry_out(&takeover, locked_out, out)).await;
     done.context("the takeover is incomplete; run the command again to finish it")?;
-    Ok(writeln!(out, "kogge manages the estate. {next}")?)
+    Ok(writeln!(out, "kogge manages the installation. {next}")?)
 }
 
 async fn carry_out(

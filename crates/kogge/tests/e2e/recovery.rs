@@ -386,8 +386,9 @@ fn renew_certificate(agent: &mut Agent) -> usize {
     agent.restart();
     wait_until(SOON, "it has renewed its certificate", || {
         let member = read();
-        let anew = member["admitted"] != "2020-01-01T00:00:00Z";
-        anew.then(|| member["admission"]["issued"]["trust"]["keys"].as_array().map_or(0, Vec::len))
+        let is_new = member["admitted"] != "2020-01-01T00:00:00Z";
+        is_new
+            .then(|| member["admission"]["issued"]["trust"]["keys"].as_array().map_or(0, Vec::len))
     })
 }
 

@@ -13,12 +13,12 @@ use kogge_testkit::{
 use crate::{
     clusters::{path, sim_nodes},
     common::{Kubectl, SOON},
-    estate::{self, NAMES},
+    karmada_installation::{self, NAMES},
     pulled::{Hub, agent},
 };
 
 #[test]
-fn estate_of_karmada_is_adopted_without_restarts() {
+fn installation_of_karmada_is_adopted_without_restarts() {
     let Some(binary) = kube::or_skip() else { return };
     let dir = tempfile::tempdir().unwrap();
     let Some(hub) = Hub::or_skip(dir.path(), "1h") else { return };
@@ -34,7 +34,7 @@ fn estate_of_karmada_is_adopted_without_restarts() {
     });
     let _nodes = [0, 1].map(|it| sim_nodes(dir.path(), NAMES[it], &real[it + 1]));
     let _agent = agent(&dir.path().join("agent"), real[2].kubeconfig(), &hub.token(&[NAMES[1]]));
-    estate::restore(&karmada, &members);
+    karmada_installation::restore(&karmada, &members);
     let hub = &hub.kubectl;
     hub.shows("get cluster member2", "True");
     let before = wait_until(SOON, "all pods exist", || {

@@ -67,7 +67,7 @@ fn kubectl_mends_each_fixture_with_the_proposed_patch() {
         return;
     };
     let policy = Policy { level: Level::Restricted, version: Version::LATEST };
-    let mut mended = 0;
+    let mut fixed = 0;
     for file in files(&root.join(format!("restricted/{}/fail", policy.version))) {
         let before = pod(&file);
         let template = Template::of(&before).expect("a pod");
@@ -88,7 +88,7 @@ fn kubectl_mends_each_fixture_with_the_proposed_patch() {
         let after = Object::from(serde_json::from_slice::<Value>(&output.stdout).expect("JSON"));
         let left = evaluate(Template::of(&after).expect("a pod"), policy);
         assert!(left.is_empty(), "{}: {left:?}", file.display());
-        mended += 1;
+        fixed += 1;
     }
-    assert!(mended > 50, "only {mended} fixtures have a patch");
+    assert!(fixed > 50, "only {fixed} fixtures have a patch");
 }

@@ -65,7 +65,7 @@ impl Wire {
 }
 
 /// Copies data until either side closes. After a silence it copies nothing more, even if the wire
-/// is mended.
+/// is fixed.
 fn forward(from: &TcpStream, to: &TcpStream, state: &Arc<AtomicU8>) {
     let (Ok(mut from), Ok(mut to)) = (from.try_clone(), to.try_clone()) else { return };
     let state = state.clone();

@@ -93,7 +93,7 @@ impl Registry {
                 Some(next) => response = self.authorized("GET", &next)?.success()?,
             }
         }
-        Err(self.invalid("its list of tags does not end".to_owned()))
+        Err(self.invalid("the registry returned too many pages of tags".to_owned()))
     }
 
     /// Whether a tag or a digest still names the manifest with this digest. Docker Hub counts each

@@ -9,7 +9,7 @@ use kogge_model::{Quantity, duration::parse_flag};
 /// The directory of the archive in the data directory.
 pub const DIR: &str = "hub/events";
 
-/// A smaller archive would have no room for one full file.
+/// A smaller archive would have no space for one full file.
 const MIN_BYTES: u64 = 1 << 20;
 
 #[derive(Clone, Copy, Debug, clap::Args)]

@@ -239,8 +239,8 @@ fn hook_without_a_policy_is_named_and_holds_no_other_release(fleet: &Fleet) {
     it.ready("beside", "InstallSucceeded");
     it.ready("web", "timeout of 5m0s; no policy selects Job/hooks/web-migration");
     it.ready("after", "DependencyNotReady: dependency 'hooks/web' is not ready");
-    it.release("web", "releaseName: mended");
-    it.ready("web", "no policy selects Job/hooks/mended-migration");
+    it.release("web", "releaseName: fixed");
+    it.ready("web", "no policy selects Job/hooks/fixed-migration");
     it.shows("events", "{..message}", "Helm uninstall succeeded for release hooks/web.v1");
     apply(&fleet.hub, &namespace("hooks", &ALL_KINDS));
     it.ready("after", "InstallSucceeded");

@@ -59,11 +59,11 @@ fn replicas_overflow_from_a_full_cluster() {
     let Some(shop) = Shop::or_skip() else { return };
     let hub = &shop.hub;
     hub.line("delete clusterautoscalers --all").ok();
-    // Each node has room for one such pod.
+    // Each node has capacity for one such pod.
     let large = deployment("web", 0).replace("image:", "resources: {requests: {cpu: 3}}, image:");
     hub.send("apply", &(policy("web").to_string().replace("placement: {}", PLACEMENT) + &large));
     let nodes = |cluster| hub.member(cluster).line("get nodes -o name").ok().lines().count();
-    // The hub counts the autoscaler's nodes as room until the agents report again.
+    // The hub counts the autoscaler's nodes as capacity until the agents report again.
     hub.line("-n shop scale deploy/web --replicas=1000").ok();
     shop.reports(&format!("have capacity for {},", nodes("member1") + nodes("member2")));
     hub.line(&format!("-n shop scale deploy/web --replicas={}", nodes("member1") + 1)).ok();

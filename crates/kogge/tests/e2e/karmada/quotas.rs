@@ -68,7 +68,7 @@ fn full_quota_blocks_neither_failover_nor_scaling_down() {
     shop.runs("member2", 6);
     assert_eq!(hub.member("member2").line(CPU).ok(), "<>");
 
-    // Each of these needs two pods, and all of them compete for the freed room at once.
+    // Each of these needs two pods, and all of them compete for the freed capacity at once.
     hub.send("apply", &(0..12).map(|it| deployment(&format!("w{it}"), 1)).collect::<String>());
     hub.shows("-n shop get resourcebinding w11-deployment -o yaml", "QuotaExceeded");
     hub.line("-n shop scale deploy/web --replicas=1").ok();

@@ -121,8 +121,8 @@ pub fn release_deletes_no_object_of_another_owner(fleet: &Fleet) {
     let fails = r#"{"spec":{"values":{"web":false,"bad":true},"upgrade":null}}"#;
     fleet.hub.line(&format!("patch hr/drops -n kogge-system --type=merge -p {fails}")).ok();
     fleet.shows("hr/drops", "Ready=False UpgradeFailed");
-    let mended = r#"{"spec":{"values":{"bad":false}}}"#;
-    fleet.hub.line(&format!("patch hr/drops -n kogge-system --type=merge -p {mended}")).ok();
+    let fixed = r#"{"spec":{"values":{"bad":false}}}"#;
+    fleet.hub.line(&format!("patch hr/drops -n kogge-system --type=merge -p {fixed}")).ok();
     fleet.shows("hr/drops", "Ready=True UpgradeSucceeded");
     assert_eq!(uid(), before);
     fleet.repository("tunes", &[("tunes/a.yaml", &web)]);

@@ -14,7 +14,7 @@ use crate::{
     pulled::{self, Hub, Member, POLICY},
 };
 
-/// Two nodes of 4 CPU have room for two of the three pods.
+/// Two nodes of 4 CPU have capacity for two of the three pods.
 const OBJECTS: &str = r"
 apiVersion: apps/v1
 kind: Deployment

@@ -1,4 +1,4 @@
-//! A cluster of the estate, and its join to the fleet.
+//! A cluster of the installation, and its join to the fleet.
 
 use kogge_api::{
     Object, condition,

@@ -24,11 +24,11 @@ use super::{
 pub async fn steps(
     tool: &Tool,
     cluster: &Client,
-    rehearsal: &Sandbox,
+    sandbox: &Sandbox,
     name: &str,
     sent: &Objects,
 ) -> Result<Vec<Step>, Error> {
-    let works = rehearsal.works(name);
+    let works = sandbox.works(name);
     let mut keys: BTreeMap<&ObjectKey, Option<&Work>> = sent.keys().map(|it| (it, None)).collect();
     keys.extend(works.iter().map(|it| (&it.key, Some(it.as_ref()))));
     let steps = keys.into_iter().map(|(key, work)| async move {
@@ -38,10 +38,10 @@ pub async fn steps(
             "metadata": {"namespace": key.namespace, "name": key.name}});
         let live = find(cluster, &name).await?;
         let wanted = match work {
-            Some(work) => Some(wanted(tool, cluster, rehearsal, work, live.as_ref()).await?),
+            Some(work) => Some(wanted(tool, cluster, sandbox, work, live.as_ref()).await?),
             None => None,
         };
-        let sent = sent.is_object().then(|| rehearsal.with_defaults(strip(sent)));
+        let sent = sent.is_object().then(|| sandbox.with_defaults(strip(sent)));
         Ok::<_, Error>(decide(tool, &Observed { name, live, sent, wanted }))
     });
     Ok(all(steps).await?.into_iter().flatten().collect())
@@ -50,7 +50,7 @@ pub async fn steps(
 async fn wanted(
     tool: &Tool,
     cluster: &Client,
-    rehearsal: &Sandbox,
+    sandbox: &Sandbox,
     work: &Work,
     live: Option<&Value>,
 ) -> Result<Wanted, Error> {
@@ -65,7 +65,7 @@ async fn wanted(
         }
         _ => Trial::Skipped,
     };
-    let manifest = rehearsal.with_defaults(manifest);
+    let manifest = sandbox.with_defaults(manifest);
     Ok(Wanted { manifest, mode: work.mode, initial, trial })
 }
 

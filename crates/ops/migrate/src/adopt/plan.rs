@@ -1,4 +1,4 @@
-//! Rehearses the takeover on a hub in memory. Writes nothing to the tool, the hub or a cluster.
+//! Tries the takeover in a sandbox, a hub in memory. Writes nothing to the tool, the hub or a cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,46 +45,45 @@ impl Plan {
     }
 
     /// Starts a hub in memory with the clusters and the objects that the hub will have.
-    pub async fn rehearse(&mut self, Request { hub, now, .. }: &Request) -> Result<Sandbox> {
+    pub async fn start_sandbox(&mut self, Request { hub, now, .. }: &Request) -> Result<Sandbox> {
         let mut others = list(hub, CLUSTER.group, &[CLUSTER.name]).await?;
         others.retain(|it| self.clusters.iter().all(|own| own.name != object::name(it)));
-        let rehearsal =
-            start(self.clusters.iter().map(|it| &it.object).chain(&others), *now).await?;
+        let sandbox = start(self.clusters.iter().map(|it| &it.object).chain(&others), *now).await?;
         self.others = others.iter().map(|it| object::name(it).to_owned()).collect();
-        self.load(hub, &rehearsal).await?;
-        Ok(rehearsal)
+        self.load(hub, &sandbox).await?;
+        Ok(sandbox)
     }
 
-    /// Compares the works of the rehearsal with the clusters. `sent` has the manifests that the
+    /// Compares the works of the sandbox with the clusters. `sent` has the manifests that the
     /// tool has applied, by cluster.
     pub async fn observe(
         &mut self,
-        rehearsal: &Sandbox,
+        sandbox: &Sandbox,
         sent: &BTreeMap<String, Objects>,
     ) -> Result<()> {
         for Cluster { name, client, .. } in &self.clusters {
             let sent = sent.get(name).cloned().unwrap_or_default();
-            let steps = observe::steps(self.tool, client, rehearsal, name, &sent).await;
+            let steps = observe::steps(self.tool, client, sandbox, name, &sent).await;
             let steps = steps.with_context(|| format!("could not check the objects on {name}"))?;
             let risk = |it: &Step| Some(format!("{} on {name}: {}", it.key, it.risk.as_ref()?));
             self.risks.extend(steps.iter().filter_map(risk));
             self.steps.insert(name.clone(), steps);
         }
         for name in &self.others {
-            let new = rehearsal.works(name).into_iter().filter(|it| !self.on_hub.contains(&it.key));
+            let new = sandbox.works(name).into_iter().filter(|it| !self.on_hub.contains(&it.key));
             self.risks.extend(new.map(|it| format!("{} on {name}: kogge would create it", it.key)));
         }
         Ok(())
     }
 
     /// Loads the objects that the hub will have, and waits for their works.
-    async fn load(&mut self, hub: &Client, rehearsal: &Sandbox) -> Result<()> {
+    async fn load(&mut self, hub: &Client, sandbox: &Sandbox) -> Result<()> {
         let expected = self.combine_with_hub(hub).await?;
-        let refused = copy::write(&rehearsal.client(), &expected, true).await?;
-        rehearsal.settled().await;
+        let refused = copy::write(&sandbox.client(), &expected, true).await?;
+        sandbox.settled().await;
         for Item { key, .. } in &self.items {
             self.risks.extend(refused.get(key).map(|why| format!("{key} is not copied: {why}")));
-            let fields = rehearsal.unsupported(key).into_iter();
+            let fields = sandbox.unsupported(key).into_iter();
             self.notes.extend(fields.map(|it| format!("{key}: {it} has no effect in kogge")));
         }
         self.items.retain(|it| !refused.contains_key(&it.key));
@@ -109,7 +108,7 @@ impl Plan {
                 continue;
             };
             if item.binding.is_some() && binding.is_none() && key.kind != "Namespace" {
-                self.risks.insert(format!("{key} is on the hub already, so it is placed anew"));
+                self.risks.insert(format!("{key} is on the hub already, so it is placed again"));
             }
             self.on_hub.insert(key.clone());
             expected.push(Item::new(&stored, binding.as_ref()));
@@ -129,19 +128,16 @@ impl Plan {
 }
 
 /// Starts a hub in memory with these Cluster objects.
-async fn start(
-    clusters: impl Iterator<Item = &Value>,
-    now: fn() -> Timestamp,
-) -> Result<Sandbox> {
-    let rehearsal = Sandbox::start(now).await.map_err(|it| CommandError::refused(chain(&it)))?;
-    let client = rehearsal.client();
+async fn start(clusters: impl Iterator<Item = &Value>, now: fn() -> Timestamp) -> Result<Sandbox> {
+    let sandbox = Sandbox::start(now).await.map_err(|it| CommandError::refused(chain(&it)))?;
+    let client = sandbox.client();
     for cluster in clusters {
         let resource = resource_of(&client, cluster).await?;
         client.create(&resource, &strip(cluster.clone())).await?;
         let status = json!({"status": cluster["status"]});
         client.merge(&resource, "", object::name(cluster), Some("status"), &status).await?;
     }
-    Ok(rehearsal)
+    Ok(sandbox)
 }
 
 async fn list(hub: &Client, group: &str, kinds: &[&str]) -> Result<Vec<Value>> {

@@ -98,10 +98,12 @@ impl Takeover {
         // The tool could change the clusters until its lockout.
         let (plan, _, start) = self.request.plan().await?;
         if let Some(risk) = plan.risks.difference(&printed.risks).next() {
-            return refuse(format!("the estate has changed since the plan: {risk}"));
+            return refuse(format!("the installation has changed since the plan: {risk}"));
         }
         if let Some(name) = plan.steps.keys().find(|it| !printed.steps.contains_key(*it)) {
-            return refuse(format!("the estate has changed since the plan: cluster {name} is new"));
+            return refuse(format!(
+                "the installation has changed since the plan: cluster {name} is new"
+            ));
         }
         // The agents find no conflict if the objects are theirs before the hub has the templates.
         for cluster in &plan.clusters {

@@ -125,14 +125,14 @@ impl Catalog {
         if key.is_set() || !backup.is_encrypted() {
             return key.keys();
         }
-        let cure =
+        let fix =
             format!("backup {} is encrypted; set its private key with --key-file", backup.name());
         match self {
             Self::Hub(hub) => {
                 let keys = hub.keys(&backup.spec.storage_location).await;
-                keys.map_err(|error| anyhow!("{cure} ({error:#})"))
+                keys.map_err(|error| anyhow!("{fix} ({error:#})"))
             }
-            Self::Store(_) => bail!(cure),
+            Self::Store(_) => bail!(fix),
         }
     }
 

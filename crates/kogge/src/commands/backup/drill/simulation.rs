@@ -24,7 +24,7 @@ const DEFINITIONS: &str = "customresourcedefinitions.apiextensions.k8s.io";
 /// Each node costs memory, and a pod of each DaemonSet.
 const MOST_NODES: usize = 50;
 
-/// A drill does not test capacity, so a node has room for every pod.
+/// A drill does not test capacity, so every pod fits on a node.
 const CAPACITY: [(&str, &str); 4] =
     [("cpu", "100000"), ("memory", "1Pi"), ("ephemeral-storage", "1Pi"), ("pods", "100000")];
 

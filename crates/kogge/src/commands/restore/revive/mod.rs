@@ -162,8 +162,8 @@ fn hub_flags(saved: &SavedHub, encryption: &EncryptionArgs) -> anyhow::Result<Ve
         saved.flags.iter().cloned().partition(|it| it.starts_with(EncryptionArgs::FLAG));
     if let (Some(old), None) = (old.first(), encryption.flag()) {
         bail!(
-            "the hub was started with {}, and could not read a store with other keys; set that \
-             flag here too. The file may have new keys",
+            "the hub was started with {}; pass that flag here too, so that it can read the restored \
+             store. The flag's file may have new keys",
             printable(old)
         );
     }
@@ -193,7 +193,7 @@ impl NewHub<'_> {
         let id = self.saved.id.parse().context("the id of the backup's hub is not a UUID")?;
         let first = entries::first_revision(self.saved.revision, now)?;
         let mut store = staging.create_hub(id, self.identity, encryption, first)?;
-        // The disk of the store has room for the objects, and /tmp may have none.
+        // The disk of the store has space for the objects, and /tmp may have none.
         let limits = Limits { spool_dir: Some(staging.path().to_owned()), ..Limits::default() };
         let objects = stored.objects(&limits).await?;
         let totals = entries::read(&objects, |key, value| Ok(store.add(key.into(), value)?))?;

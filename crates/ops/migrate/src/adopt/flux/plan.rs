@@ -10,7 +10,7 @@ use kogge_sync::diff::changed_fields;
 use serde_json::json;
 
 use super::{
-    estate::Estate,
+    combined::Combined,
     installation::Installation,
     marks::{self, FLUX, RELEASE},
     start::{self, Start},
@@ -36,7 +36,7 @@ pub async fn new(request: &Request) -> Result<(Plan, Start)> {
         found.insert(name, installation);
         clusters.push(cluster);
     }
-    let Estate { items, start, notes, risks, conflicts, .. } = Estate::of(&found);
+    let Combined { items, start, notes, risks, conflicts, .. } = Combined::of(&found);
     require(
         conflicts.is_empty(),
         format!(
@@ -53,11 +53,11 @@ pub async fn new(request: &Request) -> Result<(Plan, Start)> {
             "{name} has no controller of Flux with its usual labels; stop it yourself"
         ));
     }
-    let rehearsal = plan.rehearse(request).await?;
-    start.apply(&rehearsal.client()).await?;
-    plan.risks.extend(apply_git(&rehearsal).await?);
+    let sandbox = plan.start_sandbox(request).await?;
+    start.apply(&sandbox.client()).await?;
+    plan.risks.extend(apply_git(&sandbox).await?);
     let sent = found.into_iter().map(|(name, it)| (name, it.manifests)).collect();
-    plan.observe(&rehearsal, &sent).await?;
+    plan.observe(&sandbox, &sent).await?;
     Ok((plan, start))
 }
 
@@ -82,11 +82,11 @@ async fn reach(
     Ok((Cluster { lockout: stop::describe(&found), ..cluster }, uid, found))
 }
 
-/// Applies the present revision of each source to the rehearsal. Returns the risks, except for
-/// changed templates: their works show those. The rehearsal runs no Helm.
-async fn apply_git(rehearsal: &Sandbox) -> Result<Vec<String>> {
+/// Applies the present revision of each source to the sandbox. Returns the risks, except for
+/// changed templates: their works show those. The sandbox runs no Helm.
+async fn apply_git(sandbox: &Sandbox) -> Result<Vec<String>> {
     let releases = async || {
-        let all = start::owners(&rehearsal.client()).await?.into_iter();
+        let all = start::owners(&sandbox.client()).await?.into_iter();
         let specs = all.filter(|it| it["kind"] == RELEASE).map(|mut it| {
             // The start removes this field, and Git may set it to false.
             it["spec"]["suspend"] = (it["spec"]["suspend"] == true).into();
@@ -95,8 +95,10 @@ async fn apply_git(rehearsal: &Sandbox) -> Result<Vec<String>> {
         Ok::<_, CommandError>(specs.collect::<Objects>())
     };
     let mut before = releases().await?;
-    let failed =
-        rehearsal.apply_sources().await.context("could not rehearse the Kustomizations")?;
+    let failed = sandbox
+        .apply_sources()
+        .await
+        .context("could not apply the Kustomizations in the sandbox")?;
     let mut risks: Vec<String> = failed.iter().map(|(key, why)| format!("{key}: {why}")).collect();
     for (key, after) in releases().await? {
         match before.remove(&key).map(|it| changed_fields(&it, &after).join(", ")) {

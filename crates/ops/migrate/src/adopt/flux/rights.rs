@@ -3,19 +3,21 @@
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
 use serde_json::{Value, json};
 
-use super::{edits::Edits, estate::Estate, marks, risks::chart_source};
+use super::{combined::Combined, edits::Edits, marks, risks::chart_source};
 
-pub fn add(estate: &mut Estate, edits: &Edits<'_>) {
+pub fn add(combined: &mut Combined, edits: &Edits<'_>) {
     for (key, it) in edits.kept().filter(|it| marks::is_owner(it.0)) {
         let namespace = key.namespace.as_str();
         let named = it["spec"]["serviceAccountName"].as_str().filter(|it| !it.is_empty());
         let default = edits.found.flag(&key.kind, "--default-service-account").pop();
         let Some(name) = named.or(default.filter(|it| !it.is_empty())) else {
-            trust(estate, namespace);
+            trust(combined, namespace);
             continue;
         };
         if chart_source(it)["namespace"].as_str().is_some_and(|it| it != namespace) {
-            estate.risks.insert(format!("{key} needs a hub with --no-cross-namespace-refs=false"));
+            combined
+                .risks
+                .insert(format!("{key} needs a hub with --no-cross-namespace-refs=false"));
         }
         let account = ObjectKey::new("", "ServiceAccount", namespace, name);
         let is_controllers = |it: &Value| {
@@ -23,14 +25,16 @@ pub fn add(estate: &mut Estate, edits: &Edits<'_>) {
             (object::namespace(it), own) == (namespace, name)
         };
         if named.is_none() && name != "default" {
-            estate.risks.insert(format!("the hub must run with --default-service-account={name}"));
+            combined
+                .risks
+                .insert(format!("the hub must run with --default-service-account={name}"));
         } else if edits.found.controllers.iter().any(is_controllers) {
             for it in administrator(namespace, name) {
-                estate.add_new(&it);
+                combined.add_new(&it);
             }
-            estate.notes.insert(format!("{account} becomes cluster-admin of the hub"));
+            combined.notes.insert(format!("{account} becomes cluster-admin of the hub"));
         } else if name != "default" && !edits.found.manifests.contains_key(&account) {
-            estate.risks.insert(format!(
+            combined.risks.insert(format!(
                 "{account} is not from Flux; create it and its role bindings on the hub"
             ));
         }
@@ -38,19 +42,19 @@ pub fn add(estate: &mut Estate, edits: &Edits<'_>) {
 }
 
 /// Flux gave such a namespace one cluster. The hub gives it the whole fleet.
-fn trust(estate: &mut Estate, namespace: &str) {
-    if !estate.start.trusted.insert(namespace.to_owned()) {
+fn trust(combined: &mut Combined, namespace: &str) {
+    if !combined.start.trusted.insert(namespace.to_owned()) {
         return;
     }
-    estate.notes.insert(format!(
+    combined.notes.insert(format!(
         "namespace {namespace} gets the hub's rights, since Flux acts as cluster-admin there"
     ));
-    for (key, (_, it)) in &estate.items {
+    for (key, (_, it)) in &combined.items {
         let mut subjects = object::items(&it.object, "/subjects").iter();
         if (key.kind.as_str(), key.namespace.as_str()) == ("RoleBinding", namespace)
             && subjects.any(|it| it["kind"] != "ServiceAccount")
         {
-            estate.risks.insert(format!(
+            combined.risks.insert(format!(
                 "{key} may let its users control the whole fleet; set serviceAccountName in each \
                  Kustomization and HelmRelease of {namespace}"
             ));

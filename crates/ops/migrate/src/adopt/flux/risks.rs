@@ -1,4 +1,4 @@
-//! Finds the risks that the rehearsal cannot show, since it runs no Helm. Pure.
+//! Finds the risks that the sandbox cannot show, since it runs no Helm. Pure.
 
 use kogge_api::{condition, upstream};
 use kogge_model::{

@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
-use super::{estate::Estate, installation::Installation, manifest, marks};
+use super::{combined::Combined, installation::Installation, manifest, marks};
 
 fn labels(owner: &str) -> Value {
     json!({"kustomize.toolkit.fluxcd.io/name": owner,
@@ -23,20 +23,20 @@ fn config_map(owner: &str, value: &str) -> Value {
 }
 
 /// Each cluster has the root Kustomization, and the given objects.
-fn estate<const N: usize>(clusters: [(&str, Vec<Value>); N]) -> Estate {
+fn combined<const N: usize>(clusters: [(&str, Vec<Value>); N]) -> Combined {
     let installation = |(name, objects): (&str, Vec<Value>)| {
         let (mut flux, others): (Vec<_>, Vec<_>) =
             objects.into_iter().partition(|it| it["kind"] != "ConfigMap");
         flux.push(kustomization("root", &json!({"path": "."})));
         (name.to_owned(), Installation::of(flux, &others))
     };
-    Estate::of(&BTreeMap::from(clusters.map(installation)))
+    Combined::of(&BTreeMap::from(clusters.map(installation)))
 }
 
 #[track_caller]
-fn item<'a>(estate: &'a Estate, name: &str) -> &'a Value {
-    let found = estate.items.iter().find(|it| it.0.name == name && it.0.kind != "ConfigMap");
-    &found.unwrap_or_else(|| panic!("{name} is not in {:?}", estate.items.keys())).1.1.object
+fn item<'a>(combined: &'a Combined, name: &str) -> &'a Value {
+    let found = combined.items.iter().find(|it| it.0.name == name && it.0.kind != "ConfigMap");
+    &found.unwrap_or_else(|| panic!("{name} is not in {:?}", combined.items.keys())).1.1.object
 }
 
 #[test]
@@ -78,12 +78,12 @@ fn new_name_reaches_the_dependents_and_the_parent() {
         let apps = kustomization("apps", &json!({"dependsOn": [{"name": "infra"}]}));
         (name, vec![kustomization("infra", &json!({"path": name})), apps])
     };
-    let estate = estate([cluster("eu"), cluster("us")]);
-    assert!(estate.conflicts.is_empty(), "{:?}", estate.conflicts);
-    let apps = item(&estate, "apps-us");
+    let combined = combined([cluster("eu"), cluster("us")]);
+    assert!(combined.conflicts.is_empty(), "{:?}", combined.conflicts);
+    let apps = item(&combined, "apps-us");
     assert_eq!(apps["spec"]["dependsOn"][0]["name"], "infra-us");
     assert_eq!(marks::owner(apps).unwrap().name, "root-us");
-    let patches = item(&estate, "root-us")["spec"]["patches"].to_string();
+    let patches = item(&combined, "root-us")["spec"]["patches"].to_string();
     assert!(patches.contains("infra-us") && patches.contains("$patch: delete"), "{patches}");
 }
 
@@ -91,8 +91,8 @@ fn new_name_reaches_the_dependents_and_the_parent() {
 fn objects_that_differ_between_clusters_are_conflicts() {
     let cluster =
         |name, color| (name, vec![kustomization("a", &json!({})), config_map("a", color)]);
-    assert!(estate([cluster("eu", "red"), cluster("us", "red")]).conflicts.is_empty());
-    let conflicts = estate([cluster("eu", "red"), cluster("us", "blue")]).conflicts;
+    assert!(combined([cluster("eu", "red"), cluster("us", "red")]).conflicts.is_empty());
+    let conflicts = combined([cluster("eu", "red"), cluster("us", "blue")]).conflicts;
     let want = "configmap/a -n shop differs between eu and us in data.color";
     assert_eq!(Vec::from_iter(conflicts), [want]);
 }
@@ -100,19 +100,21 @@ fn objects_that_differ_between_clusters_are_conflicts() {
 #[test]
 fn object_on_fewer_clusters_than_its_owner_is_placed_by_name() {
     let owner = || kustomization("a", &json!({}));
-    let estate = estate([("eu", vec![owner(), config_map("a", "red")]), ("us", vec![owner()])]);
-    let policy = &item(&estate, "flux-eu-objects")["spec"];
+    let combined = combined([("eu", vec![owner(), config_map("a", "red")]), ("us", vec![owner()])]);
+    let policy = &item(&combined, "flux-eu-objects")["spec"];
     assert_eq!(policy["resourceSelectors"][0]["name"], "a");
-    assert!(policy["priority"].as_i64() > item(&estate, "flux-eu.us")["spec"]["priority"].as_i64());
+    assert!(
+        policy["priority"].as_i64() > item(&combined, "flux-eu.us")["spec"]["priority"].as_i64()
+    );
 }
 
 #[test]
 fn only_the_suspensions_of_the_takeover_end() {
     let mut stopped = kustomization("stopped", &json!({"suspend": true}));
     stopped["metadata"]["labels"][marks::STOPPED] = "true".into();
-    let estate =
-        estate([("eu", vec![stopped, kustomization("paused", &json!({"suspend": true}))])]);
-    let is_held = |name| item(&estate, name)["metadata"]["annotations"].is_object();
+    let combined =
+        combined([("eu", vec![stopped, kustomization("paused", &json!({"suspend": true}))])]);
+    let is_held = |name| item(&combined, name)["metadata"]["annotations"].is_object();
     assert!(is_held("stopped") && !is_held("paused"));
 }
 
@@ -120,10 +122,10 @@ fn only_the_suspensions_of_the_takeover_end() {
 fn tenant_with_a_service_account_gains_no_rights() {
     let mut tenant = kustomization("a", &json!({"serviceAccountName": "deploy"}));
     tenant["metadata"]["namespace"] = "shop".into();
-    let estate = estate([("eu", vec![tenant])]);
-    assert_eq!(Vec::from_iter(&estate.start.trusted), ["flux-system"]);
+    let combined = combined([("eu", vec![tenant])]);
+    assert_eq!(Vec::from_iter(&combined.start.trusted), ["flux-system"]);
     let account = ObjectKey::new("", "ServiceAccount", "shop", "deploy").to_string();
-    assert!(estate.risks.iter().any(|it| it.starts_with(&account)), "{:?}", estate.risks);
+    assert!(combined.risks.iter().any(|it| it.starts_with(&account)), "{:?}", combined.risks);
 }
 
 fn controller(name: &str, arguments: &[&str]) -> Value {
@@ -141,9 +143,9 @@ fn each_controller_has_its_own_flags() {
         "metadata": {"namespace": "shop", "name": "cache"}, "spec": {}});
     let flux = vec![kustomization("a", &json!({"postBuild": {}})), release];
     let found = Installation { controllers: vec![helm, kustomize], ..Installation::of(flux, &[]) };
-    let estate = Estate::of(&[("eu".to_owned(), found)].into());
-    assert_eq!(Vec::from_iter(&estate.start.trusted), ["shop"]);
-    assert!(!item(&estate, "a").to_string().contains("strict-substitute"));
+    let combined = Combined::of(&[("eu".to_owned(), found)].into());
+    assert_eq!(Vec::from_iter(&combined.start.trusted), ["shop"]);
+    assert!(!item(&combined, "a").to_string().contains("strict-substitute"));
 }
 
 #[test]
@@ -162,7 +164,7 @@ fn users_of_a_namespace_with_the_hubs_rights_are_a_risk() {
             "metadata": {"namespace": "flux-system", "name": "team", "labels": labels("a")},
             "subjects": [{"kind": subject, "name": "team"}]});
         found.manifests.insert(ObjectKey::of(&binding), binding);
-        Vec::from_iter(Estate::of(&[("eu".to_owned(), found)].into()).risks).concat()
+        Vec::from_iter(Combined::of(&[("eu".to_owned(), found)].into()).risks).concat()
     };
     assert!(risks("Group").contains("control the whole fleet"));
     assert_eq!(risks("ServiceAccount"), "");

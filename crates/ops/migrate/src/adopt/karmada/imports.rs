@@ -1,6 +1,6 @@
 //! Finds imported EndpointSlices that the hub would never update. Pure.
 //!
-//! The rehearsal reads no cluster, so it has no works for slices.
+//! The sandbox reads no cluster, so it has no works for slices.
 
 use kogge_api::{
     read,

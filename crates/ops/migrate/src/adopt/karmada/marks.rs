@@ -45,7 +45,7 @@ fn unplaced(live: &Value) -> Unplaced {
         return Unplaced::Foreign;
     }
     // Karmada creates each namespace on all clusters. kogge uses it when a workload arrives.
-    // The hub imports slices under the same names, but the rehearsal cannot read their sources.
+    // The hub imports slices under the same names, but the sandbox cannot read their sources.
     if live["kind"] == "Namespace" || is_imported_slice(live) {
         return Unplaced::NeededLater;
     }

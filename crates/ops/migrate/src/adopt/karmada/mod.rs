@@ -1,13 +1,13 @@
-//! Moves an estate from Karmada to the hub while its pods keep running.
+//! Moves an installation from Karmada to the hub while its pods keep running.
 //!
-//! Reading order: `estate` reads Karmada, `clusters` reaches its clusters, and `plan` combines
+//! Reading order: `installation` reads Karmada, `clusters` reaches its clusters, and `plan` combines
 //! them. `marks` lists Karmada's labels and annotations.
 //!
 //! The takeover never writes to Karmada's API server. Each write can be repeated.
 
 pub mod clusters;
-mod estate;
 mod imports;
+mod installation;
 mod marks;
 pub mod plan;
 #[cfg(test)]

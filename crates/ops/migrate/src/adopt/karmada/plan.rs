@@ -1,4 +1,4 @@
-//! Plans the takeover of Karmada's estate.
+//! Plans the takeover of Karmada's installation.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use kogge_client::{
 use kogge_model::object;
 use serde_json::Value;
 
-use super::{clusters::Access, estate::Estate, imports, marks::KARMADA};
+use super::{clusters::Access, imports, installation::Installation, marks::KARMADA};
 use crate::adopt::{
     Request,
     cluster::{Cluster, spec},
@@ -18,14 +18,14 @@ use crate::adopt::{
 };
 
 pub async fn new(karmada: &Client, request: &Request) -> Result<(Plan, Vec<Access>)> {
-    let Estate { clusters, items, sent, notes } = Estate::read(karmada).await?;
+    let Installation { clusters, items, sent, notes } = Installation::read(karmada).await?;
     let reached = reach_all((karmada, &request.hub), &clusters, &request.files).await?;
     let (clusters, access): (_, Vec<_>) = reached.into_iter().unzip();
     let mut plan = Plan::new(&KARMADA, clusters, items);
     plan.notes = notes;
     check_clusters(&mut plan, &access)?;
-    let rehearsal = plan.rehearse(request).await?;
-    plan.observe(&rehearsal, &sent).await?;
+    let sandbox = plan.start_sandbox(request).await?;
+    plan.observe(&sandbox, &sent).await?;
     for (name, sent) in sent.iter().filter(|it| plan.steps.contains_key(it.0)) {
         plan.risks.extend(imports::risks(name, sent, &plan.items));
     }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{
     clusters::missing_role,
-    estate::{Estate, Selection, select},
+    installation::{Installation, Selection, select},
     marks::{KARMADA, MANAGED},
 };
 use crate::adopt::{
@@ -136,8 +136,8 @@ fn tokens_for_clusters_are_not_copied() {
     cluster["spec"] = json!({"secretRef": {"namespace": "ops", "name": "eu"},
         "impersonatorSecretRef": {"namespace": "ops", "name": "proxy"}});
     let secrets = ["eu", "login", "proxy"].map(|it| named("v1", "Secret", "ops", it));
-    let estate = Estate::of(secrets.into_iter().chain([cluster])).unwrap();
-    let copied: Vec<_> = estate.items.iter().map(|it| it.key.name.as_str()).collect();
+    let installation = Installation::of(secrets.into_iter().chain([cluster])).unwrap();
+    let copied: Vec<_> = installation.items.iter().map(|it| it.key.name.as_str()).collect();
     assert_eq!(copied, ["login"]);
 }
 
@@ -160,9 +160,9 @@ fn namespace_keeps_its_policies_and_gains_no_rights() {
     let mut namespace = named("v1", "Namespace", "", "velero");
     namespace["metadata"]["annotations"]["kogge.dev/allow-overwrite"] = "true".into();
     let policy = named("policy.karmada.io/v1alpha1", "PropagationPolicy", "velero", "all");
-    let estate = Estate::of([namespace, policy].into_iter()).unwrap();
+    let installation = Installation::of([namespace, policy].into_iter()).unwrap();
     assert_eq!(
-        estate.items[0].object["metadata"]["annotations"],
+        installation.items[0].object["metadata"]["annotations"],
         json!({"kogge.dev/reserved": "false"})
     );
 }
@@ -179,13 +179,13 @@ async fn helm_releases_stay_templates_even_if_the_hub_has_their_definition() {
                 "schema": {"openAPIV3Schema": {"type": "object"}}}]},
     });
     let release = kogge_model::ObjectKey::new("helm.toolkit.fluxcd.io", "HelmRelease", "a", "b");
-    let estate = Estate::of([definition.clone()].into_iter()).unwrap();
+    let installation = Installation::of([definition.clone()].into_iter()).unwrap();
     for present in [vec![], vec![copy::Item::new(&definition, None)]] {
         let hub = Sandbox::start(|| jiff::Timestamp::UNIX_EPOCH).await.unwrap();
         let client = hub.client();
         assert!(copy::write(&client, &present, false).await.unwrap().is_empty());
         assert!(kogge_hub::is_run_by_hub(&client, &release).await);
-        assert!(copy::write(&client, &estate.items, false).await.unwrap().is_empty());
+        assert!(copy::write(&client, &installation.items, false).await.unwrap().is_empty());
         assert!(!kogge_hub::is_run_by_hub(&client, &release).await);
     }
 }

@@ -25,7 +25,7 @@ use crate::adopt::{
 };
 
 #[derive(Default)]
-pub struct Estate {
+pub struct Installation {
     pub clusters: Vec<Value>,
     pub items: Vec<Item>,
     /// The manifests of Karmada's works, by cluster.
@@ -42,7 +42,7 @@ pub enum Selection {
     Ignore,
 }
 
-impl Estate {
+impl Installation {
     pub async fn read(karmada: &Client) -> Result<Self> {
         let kinds = stored_kinds(karmada)
             .await
@@ -58,34 +58,34 @@ impl Estate {
     }
 
     pub fn of(objects: impl Iterator<Item = Value>) -> Result<Self> {
-        let (mut estate, mut bindings, mut others) =
+        let (mut installation, mut bindings, mut others) =
             (Self::default(), Objects::new(), Objects::new());
         for it in objects {
             let key = ObjectKey::of(&it);
             match key {
-                _ if WORK.matches(&key) => estate.add_work(&it),
+                _ if WORK.matches(&key) => installation.add_work(&it),
                 _ if object::is_deleting(&it) => {}
                 _ if key.group == BINDING.group => {
                     bindings.extend(kogge_hub::template_of(&it).zip(Some(it)));
                 }
-                _ if CLUSTER.matches(&key) => estate.clusters.push(it),
+                _ if CLUSTER.matches(&key) => installation.clusters.push(it),
                 _ => drop(others.insert(key, it)),
             }
         }
-        let specs = estate.clusters.iter().map(spec).collect::<Result<Vec<_>>>()?;
+        let specs = installation.clusters.iter().map(spec).collect::<Result<Vec<_>>>()?;
         let credentials: BTreeSet<_> = specs.into_iter().flat_map(credentials).collect();
         others.retain(|key, _| !credentials.contains(key) || bindings.contains_key(key));
         for (key, it) in others.iter().filter(|it| !is_derived(it.0, &others)) {
             match select(it, bindings.contains_key(key)) {
-                Selection::Copy => estate.add_item(it, bindings.get(key))?,
+                Selection::Copy => installation.add_item(it, bindings.get(key))?,
                 Selection::Report(why) => {
-                    estate.notes.insert(format!("{key} is not copied: {why}"));
+                    installation.notes.insert(format!("{key} is not copied: {why}"));
                 }
                 Selection::Ignore => {}
             }
         }
-        estate.open_reserved_namespaces();
-        Ok(estate)
+        installation.open_reserved_namespaces();
+        Ok(installation)
     }
 
     fn add_work(&mut self, work: &Value) {

@@ -20,7 +20,7 @@ use crate::adopt::{copy::Item, requests::MANAGER, tool::without};
 const NAMED_FIELDS: usize = 3;
 
 #[derive(Default)]
-pub struct Estate {
+pub struct Combined {
     /// Each item with the first cluster that has it.
     pub items: BTreeMap<ObjectKey, (String, Item)>,
     pub start: Start,
@@ -31,25 +31,25 @@ pub struct Estate {
     placements: Placements,
 }
 
-impl Estate {
+impl Combined {
     pub fn of(clusters: &BTreeMap<String, Installation>) -> Self {
-        let (mut estate, renamed) = (Self::default(), edits::renamed(clusters));
+        let (mut combined, renamed) = (Self::default(), edits::renamed(clusters));
         let all =
             || clusters.iter().map(|(cluster, found)| Edits { cluster, found, renamed: &renamed });
         for edits in all() {
-            estate.add_manifests(&edits);
+            combined.add_manifests(&edits);
         }
         for edits in all() {
-            estate.add_needed(&edits);
-            estate.add_flux(&edits);
-            rights::add(&mut estate, &edits);
+            combined.add_needed(&edits);
+            combined.add_flux(&edits);
+            rights::add(&mut combined, &edits);
         }
-        estate.add_namespaces();
-        estate.notes.extend(estate.placements.notes());
-        for policy in estate.placements.policies() {
-            estate.add_new(&policy);
+        combined.add_namespaces();
+        combined.notes.extend(combined.placements.notes());
+        for policy in combined.placements.policies() {
+            combined.add_new(&policy);
         }
-        estate
+        combined
     }
 
     /// Adds an object that the takeover itself creates.

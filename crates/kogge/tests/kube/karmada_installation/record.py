@@ -1,4 +1,4 @@
-"""Records an estate as Karmada's controllers left it: record.py KARMADA MEMBER1 MEMBER2 (kubeconfigs).
+"""Records an installation as Karmada's controllers left it: record.py KARMADA MEMBER1 MEMBER2 (kubeconfigs).
 
 The recording is from Karmada's controller manager, scheduler, webhook and aggregated API server.
 These steps give it decisions that a new placement would not repeat:
@@ -6,7 +6,7 @@ These steps give it decisions that a new placement would not repeat:
 1. Join member1 (region eu, tier=gold) and member2 (region us, tier=silver) in push mode. Give
    member1 three times the nodes of member2, so that `api` is divided 3 to 1.
 2. Create the ConfigMap `local` in namespace `shop` on member2, without Karmada.
-3. Apply estate.yaml, and the ConfigMap `settings` again with --server-side.
+3. Apply installation.yaml, and the ConfigMap `settings` again with --server-side.
 4. Label member1 disks=fast. `db` stays in its group `backup`.
 5. Add the policy `later` with priority 10, which selects `cache` for member1. `cache` stays.
 6. Taint member2 with maintenance:NoSchedule.

@@ -1,4 +1,4 @@
-//! Restores a recorded estate of Karmada on real control planes. `record.py` describes it.
+//! Restores a recorded installation of Karmada on real control planes. `record.py` describes it.
 
 use std::{collections::BTreeSet, fs};
 

@@ -28,7 +28,7 @@ pub const PORT: u16 = 6442;
 
 /// A console on loopback. It stops when it is dropped.
 pub struct Local {
-    /// It contains the one-time key.
+    /// The address of the console, with the one-time key.
     pub url: String,
     _task: JoinSet<()>,
 }

@@ -45,7 +45,7 @@ pub struct HubIdentity {
     /// The certificate authority of servers and agents, PEM.
     ca_certificate: String,
     ca_key: String,
-    /// The whole CA, once it was rotated.
+    /// The whole CA. Only a rotated CA has this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     rotated_ca: Option<Authority>,
     /// The file with the fleet's signing keys, base64. They sign members and fences.

@@ -58,7 +58,7 @@ pub async fn bind(flag: &str, address: SocketAddr) -> anyhow::Result<TcpListener
     listener.with_context(|| format!("could not listen on {flag} {address}"))
 }
 
-/// Serves until it is dropped. A connection beyond `connections` ends the oldest one, so idle ones
+/// Serves until the future is dropped. A connection beyond `connections` ends the oldest one, so idle ones
 /// lock nobody out.
 pub async fn serve<A, F, B>(listener: TcpListener, connections: usize, answer: A)
 where

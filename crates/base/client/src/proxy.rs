@@ -97,7 +97,7 @@ impl Proxy {
         Ok(Self { address: address.dial, authorization, protocol, setting })
     }
 
-    /// Also accepts a certificate from the proxy that its cluster could show, as kubectl does.
+    /// Trusts the cluster's CA for the proxy's certificate too, as kubectl does.
     #[must_use]
     pub fn trusting(self, config: &Config) -> Self {
         let authorities = config.root_cert.clone();

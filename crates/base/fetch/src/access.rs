@@ -66,7 +66,7 @@ impl Access {
             let found = receive.recv_timeout(LOOKUP_BEFORE_PROXY);
             addresses.extend(found.into_iter().flatten().flatten());
         }
-        // The proxy may take any of them.
+        // The proxy may connect to any of the addresses.
         addresses.into_iter().try_for_each(|it| self.open_ones(vec![it]).map(drop))
     }
 

@@ -22,7 +22,7 @@ const FIRST_UNIX_TIME: i64 = 1_000_000_000;
 pub enum Retry {
     #[default]
     Soon,
-    /// The server counts such requests against the client, as it does with refused logins.
+    /// The server counts the failed request against the client, as it does a refused login.
     Late,
     /// The server asked for this wait.
     After(Duration),

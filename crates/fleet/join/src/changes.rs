@@ -32,7 +32,7 @@ impl Changes {
         resource: &Resource,
         object: &Value,
     ) -> Result<(), Error> {
-        // Recorded first: if the response to the write is lost, the write may have happened.
+        // The record precedes the write, since a write without a response may have happened.
         self.record(on, resource, object::namespace(object), object::name(object)).await?;
         on.apply(resource, object, APPLY).await.map(drop)
     }

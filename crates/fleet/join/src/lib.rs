@@ -141,7 +141,7 @@ impl Join {
         let (secrets, clusters) = (Resource::secrets(), clusters(hub).await?);
         let readiness = Readiness::before(hub, &clusters, &self.name).await;
         let failed = "could not write the cluster to the hub";
-        // Not recorded: other joins keep their Secrets in this namespace.
+        // A failed join leaves this namespace, since other joins keep their Secrets there.
         hub.apply(&Resource::namespaces(), &namespace_object(), APPLY).await.context(failed)?;
         // The proxy may serve only the user's machine, so the hub first tries without it.
         let direct = Credentials { proxy_url: None, ..credentials.clone() };

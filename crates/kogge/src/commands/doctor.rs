@@ -84,7 +84,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Output::Json => report::json(&findings),
     };
     let written = out.write_all(text.as_bytes());
-    // This comes first, so that a closed pipe does not hide a failure.
+    // A failed check is reported before a failed write, so that a closed pipe does not hide it.
     let failed = report::count(&findings, Status::Failed);
     ensure!(failed == 0, "{failed} of {} checks failed", findings.len());
     Ok(written?)

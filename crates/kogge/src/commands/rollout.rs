@@ -180,7 +180,7 @@ async fn send(
     Ok(())
 }
 
-/// A final phase counts only when it comes twice, since a change may be about to end it.
+/// A final phase counts only in two reads in a row, since the hub may not have seen a change yet.
 async fn watch(rollout: &RolloutName, out: &mut dyn Write) -> anyhow::Result<()> {
     let (client, mut last) = (rollout.target.client().await?, String::new());
     loop {

@@ -15,7 +15,7 @@ use crate::{
     kubeconfig::{CLUSTERS, CONTEXTS, ORIGIN, USERS},
 };
 
-/// It has no `Debug`, since it holds credentials.
+/// The entries of one context. The type has no `Debug`, since it holds credentials.
 #[derive(Clone)]
 pub struct Access {
     /// The fields of the hub's entry in `clusters`.

@@ -29,7 +29,7 @@ const PATHS: [&str; 6] = [
 #[derive(Clone)]
 pub struct Loaded {
     files: Vec<PathBuf>,
-    /// Its paths are absolute.
+    /// The merged entries, with absolute paths.
     pub config: Value,
 }
 

@@ -112,7 +112,7 @@ pub fn forget(dir: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Gossips the announcements from `announcements` until it is dropped. Logs failures and starts
+/// Gossips the announcements from `announcements` until the task ends. Logs failures and starts
 /// again, since the agent can repair and scale its cluster without gossip.
 pub async fn run(
     args: &GossipArgs,

@@ -97,9 +97,9 @@ pub(super) async fn renew_for_ever(
                 tracing::warn!(error = format!("{error:#}"), "could not renew the certificate");
             }
         }
-        // Also after a success: if this clock is far ahead of the hub's, the next renewal is due at
-        // once. The random factor spreads the requests of agents that lost their hub at the same
-        // time.
+        // The agent also pauses after a success. If its clock is far ahead of the hub's, the next
+        // renewal is due at once. The random factor spreads the requests of agents that lost their
+        // hub at the same time.
         sleep(pause.mul_f64(0.5 + request::random() / 2.0)).await;
     }
 }

@@ -52,7 +52,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
 }
 
 impl Description {
-    /// These files are not encrypted.
+    /// Reads the files of the backup that are not encrypted.
     async fn read_files(&mut self, catalog: &Catalog) -> anyhow::Result<()> {
         if self.backup.status.phase.is_restorable() {
             let stored = catalog.open(&self.backup, Keys::default()).await?;

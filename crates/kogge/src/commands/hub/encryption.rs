@@ -64,7 +64,7 @@ impl EncryptionArgs {
         let keys = |found: Found| {
             let is_new = !dir.join(ENCRYPTION_FILE).exists();
             let keys = self.keys(dir, found.is_encrypted)?;
-            // Also true if an earlier start created the key but did not encrypt the store.
+            // An earlier start may have created the key without encrypting the store.
             let is_due = if found.is_empty { is_new && id.is_some() } else { !found.is_encrypted };
             outdates_exports = is_own_file && is_due && keys.encrypts(SECRETS);
             if outdates_exports {

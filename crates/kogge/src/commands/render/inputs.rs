@@ -36,7 +36,7 @@ pub struct Inputs {
 struct Input {
     /// A ConfigMap or a Secret.
     object: Value,
-    /// It was made from lines, and is named after its file.
+    /// Whether the object was made from the lines of a file, and so has the name of that file.
     is_lines: bool,
 }
 

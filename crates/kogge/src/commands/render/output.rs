@@ -10,7 +10,7 @@ pub enum Format {
     Json,
 }
 
-/// These come first, so that `kubectl apply` accepts the output.
+/// These kinds come first, so that `kubectl apply` accepts the output.
 const FIRST: [(&str, &str); 2] =
     [(DEFINITION_GROUP, "CustomResourceDefinition"), ("", "Namespace")];
 

@@ -106,7 +106,7 @@ struct Destination {
     /// A client with the caller's rights. One that leads through the hub can only read.
     client: Client,
     target: Source,
-    /// Its name for the user.
+    /// The name of the target in messages.
     place: String,
 }
 
@@ -151,7 +151,7 @@ impl Args {
         let client = match &target {
             Source::Hub => hub.client.clone(),
             Source::Cluster(name) => {
-                // The hub reports a missing cluster too, to a user who may not list them.
+                // A user who may not list clusters gets this error from the hub later.
                 let known = cluster_names(&hub.client).await;
                 ensure!(
                     known.map_or(true, |it| it.contains(name)),

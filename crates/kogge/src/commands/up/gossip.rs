@@ -29,7 +29,7 @@ pub(super) fn participants(members: usize) -> usize {
     if members <= 100 { members } else { 50 }
 }
 
-/// Gossips for one member, until it is dropped.
+/// Gossips for one member, until the future is dropped.
 pub(super) async fn run(hub: Arc<Hub>, fleet: Arc<FleetGossip>, name: String, dir: PathBuf) {
     let mut member: Option<(Gossip, Announcement, Identity)> = None;
     loop {

@@ -136,7 +136,7 @@ struct Fleet {
     endpoint: serving::Endpoint,
     members: Vec<Member>,
     gossip: JoinSet<()>,
-    /// It exists only in this process. A certificate would end with its CA.
+    /// The console's token exists only in this process. A certificate would end with its CA.
     console_token: String,
 }
 

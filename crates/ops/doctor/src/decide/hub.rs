@@ -20,7 +20,7 @@ use crate::{
 /// The oldest kubectl that the hub is tested with.
 const OLDEST_KUBECTL: (u32, u32) = (1, 33);
 
-/// Returns the hub, if its answers about the fleet mean anything.
+/// Returns the facts of the hub. They are unknown if the login failed or the server is no hub.
 pub fn usable(user: &User) -> Fact<&Hub> {
     let hub = user.hub.as_ref().map_err(Clone::clone)?;
     if !matches!(hub.server.login, Login::As { .. }) {

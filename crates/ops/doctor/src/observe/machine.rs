@@ -120,7 +120,7 @@ fn unwritable(path: &Path) -> Option<String> {
     Some(format!("this user cannot write {}: {error}", path.display()))
 }
 
-/// A start with sudo leaves such files. Root can write them, so `unwritable` may miss this.
+/// Reports a file that a start with sudo has left. `unwritable` misses it if the doctor runs as root.
 fn left_by_root(file: &Path, dir: &Path) -> Option<String> {
     let is_roots = |it: &Path| fs::metadata(it).is_ok_and(|it| it.uid() == 0);
     let fault = format!("{} belongs to root, and its directory does not", file.display());

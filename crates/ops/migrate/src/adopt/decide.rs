@@ -20,7 +20,7 @@ pub struct Observed {
 
 /// kogge's work for the object.
 pub struct Wanted {
-    /// With defaults.
+    /// The manifest of the work, with defaults.
     pub manifest: Value,
     pub mode: Mode,
     /// Fields of `spec` that keep their value on the cluster.

@@ -22,12 +22,12 @@ pub struct Tool {
 
 /// The meaning of an object of the tool for which the hub has no work.
 pub enum Unplaced {
-    /// It only has the tool's label.
+    /// The object only has the tool's label.
     Foreign,
-    /// The hub will have a work for it, so kogge takes it.
+    /// The hub will have a work for the object, so kogge takes it.
     NeededLater,
     Unneeded,
-    /// It would get no more changes.
+    /// The object would get no more changes.
     Needed,
 }
 

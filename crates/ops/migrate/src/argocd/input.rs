@@ -22,7 +22,7 @@ pub const IN_CLUSTER: (&str, &str) = ("https://kubernetes.default.svc", "in-clus
 /// The files of a repository by their path. Only YAML and JSON files have their content.
 pub type Checkout = BTreeMap<String, String>;
 
-/// It has no `Debug`, since it contains Secrets.
+/// Argo CD's objects and the user's settings. The type has no `Debug`, since it contains Secrets.
 pub struct Input {
     pub objects: Vec<Value>,
     /// By [`normalized`] URL.

@@ -21,7 +21,7 @@ use crate::adopt::{
     requests::{all, find, stored_kinds},
 };
 
-/// It has no `Debug`, since it contains Secrets.
+/// The Flux of one cluster. The type has no `Debug`, since it contains Secrets.
 #[derive(Default)]
 pub struct Installation {
     /// The objects of Flux's kinds, as they were before [`super::stop`].

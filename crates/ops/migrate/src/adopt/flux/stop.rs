@@ -29,7 +29,7 @@ pub fn describe(found: &Installation) -> Vec<String> {
 
 pub async fn apply(Cluster { name, client, .. }: &Cluster) -> Result<()> {
     let stopped = async {
-        // First, since a Kustomization may apply the controllers' replicas.
+        // The suspension comes first, since a Kustomization may apply the controllers' replicas.
         suspend(client, false).await?;
         for it in controllers(client).await? {
             scale_down(client, &it).await?;

@@ -122,7 +122,7 @@ pub fn missing_role(cluster: &str, mode: SyncMode, found: &[Value]) -> Option<St
 
 async fn roles(cluster: &Client, names: Vec<String>) -> Result<Vec<Value>> {
     let mut found = Vec::new();
-    // The client may have its own rights from the last one.
+    // The order matters for the lockout: the last role may give the client its own rights.
     for name in names {
         let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
             "metadata": {"name": name}});

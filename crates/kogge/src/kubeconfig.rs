@@ -40,13 +40,13 @@ impl fmt::Debug for Entry {
 /// Returns a kubeconfig with these contexts. The first one is the current context.
 pub fn build(entries: &[Entry]) -> Value {
     let b64 = |pem: &str| STANDARD.encode(pem);
-    let clusters = entries.iter().map(|it| {
-        json!({"name": it.context, "cluster": {
-            "server": it.server, "certificate-authority-data": b64(&it.ca)}})
+    let clusters = entries.iter().map(|entry| {
+        json!({"name": entry.context, "cluster": {
+            "server": entry.server, "certificate-authority-data": b64(&entry.ca)}})
     });
-    let users = entries.iter().map(|it| {
-        json!({"name": it.context, "user": {
-            "client-certificate-data": b64(&it.certificate), "client-key-data": b64(&it.key)}})
+    let users = entries.iter().map(|entry| {
+        json!({"name": entry.context, "user": {
+            "client-certificate-data": b64(&entry.certificate), "client-key-data": b64(&entry.key)}})
     });
     let contexts = entries.iter().map(
         |it| json!({"name": it.context, "context": {"cluster": it.context, "user": it.context}}),

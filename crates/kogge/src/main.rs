@@ -1,6 +1,7 @@
 //! The `kogge` binary: parses the command line and runs one command.
 
-/// Replaces the macro of the standard library in all modules below, since messages quote users' text.
+/// Replaces the macro of the standard library in all modules below, since messages quote users'
+/// text.
 macro_rules! eprint {
     ($($argument:tt)*) => {
         std::eprint!("{}", kogge_model::terminal::filtered(&format!($($argument)*)))

@@ -58,8 +58,8 @@ pub async fn bind(flag: &str, address: SocketAddr) -> anyhow::Result<TcpListener
     listener.with_context(|| format!("could not listen on {flag} {address}"))
 }
 
-/// Serves until the future is dropped. A connection beyond `connections` ends the oldest one, so idle ones
-/// lock nobody out.
+/// Serves until the future is dropped. A connection beyond `connections` ends the oldest one, so
+/// idle ones lock nobody out.
 pub async fn serve<A, F, B>(listener: TcpListener, connections: usize, answer: A)
 where
     A: Fn(Request<Incoming>) -> F + Clone + Send + Sync + 'static,

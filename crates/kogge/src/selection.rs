@@ -19,8 +19,8 @@ pub async fn check_namespace(hub: &Client, namespace: &str) -> anyhow::Result<()
         return Ok(());
     }
     let Ok(clusters) = cluster_names(hub).await else { return Ok(()) };
-    let has = clusters.iter().map(async |it| {
-        let path = format!("/clusters/{it}{path}");
+    let has = clusters.iter().map(async |cluster| {
+        let path = format!("/clusters/{cluster}{path}");
         matches!(tokio::time::timeout(TIMEOUT, hub.raw(&path)).await, Ok(Ok(_)))
     });
     if stream::iter(has).buffer_unordered(CONCURRENCY).any(std::future::ready).await {

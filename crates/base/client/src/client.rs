@@ -301,7 +301,8 @@ impl Client {
         self.send(verb, path, request(Method::PATCH, path, content_type, Some(body))).await
     }
 
-    /// The future is boxed. Every caller's future would otherwise contain it, and be slow to compile.
+    /// The future is boxed. Every caller's future would otherwise contain it, and be slow to
+    /// compile.
     fn send<'a>(
         &'a self,
         verb: &'static str,

@@ -90,11 +90,11 @@ struct Row {
 /// a group after a dot.
 fn find_by_name(rows: &[Row], name: &str) -> Option<Resource> {
     let (name, group) = name.split_once('.').unwrap_or((name, ""));
-    let matches = |it: &&Row| {
-        let resource = &it.resource;
-        let has_name = [resource.plural.as_str(), &it.singular].contains(&name)
+    let matches = |row: &&Row| {
+        let resource = &row.resource;
+        let has_name = [resource.plural.as_str(), &row.singular].contains(&name)
             || resource.kind.to_lowercase() == name
-            || it.short_names.iter().any(|short| short == name);
+            || row.short_names.iter().any(|short| short == name);
         has_name && (group.is_empty() || resource.group == group)
     };
     rows.iter().find(matches).map(|it| it.resource.clone())

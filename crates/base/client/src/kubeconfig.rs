@@ -85,8 +85,8 @@ impl Settings {
         let proxy_url = cluster["proxy-url"].take().as_str().unwrap_or_default().to_owned();
         let kubeconfig = single("it", &cluster, &user);
         let kubeconfig: Kubeconfig =
-            serde_path_to_error::deserialize(kubeconfig).map_err(|it| {
-                let field = it.path().to_string().replace("[0]", "[]");
+            serde_path_to_error::deserialize(kubeconfig).map_err(|error| {
+                let field = error.path().to_string().replace("[0]", "[]");
                 ConnectError::Kubeconfig(format!("{field} has the wrong type"))
             })?;
         let config =
@@ -128,7 +128,8 @@ fn normalize(value: &mut Value) {
     }
 }
 
-/// Returns the content of `FIELD-data`, which may have line breaks, or of the file that `FIELD` names.
+/// Returns the content of `FIELD-data`, which may have line breaks, or of the file that `FIELD`
+/// names.
 pub fn file_or_data(entry: &Value, field: &str) -> Result<Option<Vec<u8>>, String> {
     if let Some(data) = entry[format!("{field}-data")].as_str() {
         let data: String = data.split_ascii_whitespace().collect();

@@ -177,9 +177,9 @@ async fn run(plugin: &ExecConfig) -> Result<Value, String> {
     let mut command = Command::new(plugin.command.as_deref().unwrap_or_default());
     command
         .args(plugin.args.iter().flatten())
-        .envs(
-            variables.filter_map(|it| Some((it.get("name")?, it.get("value").map_or("", |it| it)))),
-        )
+        .envs(variables.filter_map(|variable| {
+            Some((variable.get("name")?, variable.get("value").map_or("", |it| it)))
+        }))
         .env("KUBERNETES_EXEC_INFO", request.to_string())
         .stdin(if is_interactive { Stdio::inherit() } else { Stdio::null() })
         .stdout(Stdio::piped())

@@ -238,7 +238,8 @@ fn with_redirects(
     follows: impl Fn(u16, bool) -> bool,
 ) -> Result<Response> {
     let (home, mut at) = (Host::of(url), url.to_owned());
-    let is_home = |it: &str| home.as_ref().zip(Host::of(it)).is_some_and(|(it, to)| it.trusts(&to));
+    let is_home =
+        |target: &str| home.as_ref().zip(Host::of(target)).is_some_and(|(it, to)| it.trusts(&to));
     for _ in 0..=MAX_REDIRECTS {
         let response = send(&at, is_home(&at))?;
         let next = response.header("location").and_then(|it| redirected(&at, it));

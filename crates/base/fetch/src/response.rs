@@ -111,9 +111,9 @@ impl Response {
         let (url, mut body) = (self.url.clone(), self.body());
         let (mut hash, mut size, mut buffer) = (Sha256::new(), 0, vec![0; 64 * 1024]);
         loop {
-            let count = body.read(&mut buffer).map_err(|it| Error::Unreachable {
+            let count = body.read(&mut buffer).map_err(|error| Error::Unreachable {
                 url: redacted(&url),
-                reason: format!("the response ended early: {it}"),
+                reason: format!("the response ended early: {error}"),
             })?;
             size += count as u64;
             if count == 0 {

@@ -1,4 +1,5 @@
-//! The error of this crate's readers, except those of quantities and YAML, and the text of any error.
+//! The error of this crate's readers, except those of quantities and YAML, and the text of any
+//! error.
 
 /// A part of an object or a string that could not be read. `field` is a path such as
 /// `spec.containers[0].resources`.

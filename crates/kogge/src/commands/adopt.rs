@@ -1,4 +1,5 @@
-//! `kogge adopt`: takes over the running objects of another tool. The crate `migrate` has the steps.
+//! `kogge adopt`: takes over the running objects of another tool. The crate `migrate` has the
+//! steps.
 
 use std::{io::Write, path::PathBuf};
 
@@ -53,8 +54,8 @@ struct KarmadaArgs {
 /// Take over the clusters and workloads of Flux, without restarting a pod
 ///
 /// Without --yes the command prints its plan and changes nothing. With --yes it joins the clusters,
-/// stops Flux on each, and moves sources, Kustomizations, HelmReleases and notifications to the hub.
-/// New policies keep each object on its clusters. Nothing is deleted.
+/// stops Flux on each, and moves sources, Kustomizations, HelmReleases and notifications to the
+/// hub. New policies keep each object on its clusters. Nothing is deleted.
 ///
 /// If the plan has risks, such as an object that would change on a cluster, the command lists them
 /// and exits with 1. An interrupted run can be repeated.

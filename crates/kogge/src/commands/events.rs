@@ -122,7 +122,8 @@ async fn search(hub: &Client, query: &Query) -> anyhow::Result<Found> {
     serde_json::from_str(&json).context("could not read the hub's response")
 }
 
-/// Fails for a cluster or a namespace that does not exist, and that the archive does not know either.
+/// Fails for a cluster or a namespace that does not exist, and that the archive does not know
+/// either.
 async fn check_names(hub: &Client, query: &Query, found: &Found) -> anyhow::Result<()> {
     let is_archived = async |clusters: Vec<String>, namespace: &str| {
         let any =
@@ -158,9 +159,11 @@ fn warn(found: &Found) {
 
 fn table(items: &[Item], namespaces: bool, wide: bool, now: Timestamp) -> String {
     let ago = |time: Timestamp| text::age_of(&time.to_string(), now);
-    let seen = |it: &Item| match it.count {
-        ..=1 => ago(it.last_timestamp),
-        count => format!("{} (x{count} over {})", ago(it.last_timestamp), ago(it.first_timestamp)),
+    let seen = |event: &Item| match event.count {
+        ..=1 => ago(event.last_timestamp),
+        count => {
+            format!("{} (x{count} over {})", ago(event.last_timestamp), ago(event.first_timestamp))
+        }
     };
     type Cell<'a> = &'a dyn Fn(&Item) -> String;
     let columns: [(bool, &str, Cell); 11] = [

@@ -40,9 +40,9 @@ impl DryRun {
 }
 
 pub async fn plan(hub: &Client, request: &Request) -> anyhow::Result<Plan> {
-    let answer = hub.post_bytes(PATH, serde_json::to_vec(request)?).await.map_err(|it| {
-        let is_older = it.is_not_found() || it.fault.to_string().contains("unknown variant");
-        if is_older { anyhow!("the hub is of an earlier release") } else { anyhow!(it.fault) }
+    let answer = hub.post_bytes(PATH, serde_json::to_vec(request)?).await.map_err(|error| {
+        let is_older = error.is_not_found() || error.fault.to_string().contains("unknown variant");
+        if is_older { anyhow!("the hub is of an earlier release") } else { anyhow!(error.fault) }
     });
     let failed = "could not list the changes";
     serde_json::from_str(&answer.context(failed)?).context(failed)

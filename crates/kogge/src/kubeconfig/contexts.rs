@@ -127,9 +127,9 @@ impl Contexts<'_> {
     /// context uses it.
     fn remove_departed(&self, config: &mut Value, entries: &[NamedEntry]) {
         let mark = self.mark();
-        let stays = |section: Section, it: &Value| {
-            document::mark(&it[section.item]) != Some(&mark)
-                || entries.iter().any(|entry| it["name"] == entry.name)
+        let stays = |section: Section, stored: &Value| {
+            document::mark(&stored[section.item]) != Some(&mark)
+                || entries.iter().any(|entry| stored["name"] == entry.name)
         };
         let (contexts, removed): (Vec<Value>, Vec<Value>) =
             CONTEXTS.entries(config).iter().cloned().partition(|it| stays(CONTEXTS, it));

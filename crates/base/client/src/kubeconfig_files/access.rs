@@ -62,7 +62,8 @@ impl Access {
         Ok(self)
     }
 
-    /// Takes the tokens of an `auth-provider` from its file again. A client may have refreshed them.
+    /// Takes the tokens of an `auth-provider` from its file again. A client may have refreshed
+    /// them.
     pub fn reload_tokens(&mut self) -> Result<()> {
         let origin = &self.user[ORIGIN];
         let file = Path::new(object::text(origin, "/file"));

@@ -34,9 +34,10 @@ fn read_as(path: &Path, reading: Reading) -> Result<Value> {
 }
 
 fn parse(text: &str, reading: Reading) -> Result<Value> {
-    let documents = yaml::documents(text, reading).map_err(|it| {
-        let fault = if it.reason.contains("duplicate") { "repeats a key" } else { "is not valid" };
-        CommandError::refused(format!("line {} {fault}", it.line))
+    let documents = yaml::documents(text, reading).map_err(|error| {
+        let fault =
+            if error.reason.contains("duplicate") { "repeats a key" } else { "is not valid" };
+        CommandError::refused(format!("line {} {fault}", error.line))
     })?;
     let is_whole = documents.len() <= 1 || reading == Reading::Kubeconfig;
     require(is_whole, "it has more than one YAML document")?;

@@ -38,8 +38,8 @@ impl Loaded {
         Self::merge(vec![path.to_owned()])
     }
 
-    /// Loads `flag`, or else the files in `KUBECONFIG`. Without both, loads the first that exists of
-    /// `other` and `~/.kube/config`.
+    /// Loads `flag`, or else the files in `KUBECONFIG`. Without both, loads the first that exists
+    /// of `other` and `~/.kube/config`.
     pub fn find(flag: Option<&Path>, other: Option<PathBuf>) -> Result<Option<Self>> {
         if let Some(path) = flag {
             return Self::file(path).map(Some);
@@ -94,8 +94,8 @@ impl Loaded {
     }
 
     /// Returns the kubeconfig in which a context reaches its cluster without a hub. That is this
-    /// one, or for a context of `kogge up` the simulated cluster's own. Other contexts through a hub
-    /// are errors.
+    /// one, or for a context of `kogge up` the simulated cluster's own. Other contexts through a
+    /// hub are errors.
     pub fn direct(self, context: Option<&str>) -> Result<Self> {
         let name = context.unwrap_or_else(|| text(&self.config, "/current-context"));
         let Some((hub, cluster)) = self.cluster(name).and_then(document::proxied) else {

@@ -134,7 +134,8 @@ pub async fn enroll(
 }
 
 /// Gets a certificate for a new key, with the present certificate. The new identity is on disk when
-/// this returns. It has the hub's present CA, for which the agent's own CA vouches in the handshake.
+/// this returns. It has the hub's present CA, for which the agent's own CA vouches in the
+/// handshake.
 pub async fn renew(dir: &Path, identity: &Identity, proxy: &HubProxy) -> anyhow::Result<Identity> {
     let failed = "could not get the hub's CA";
     let hub = hub_client::certified(identity, proxy).await?;

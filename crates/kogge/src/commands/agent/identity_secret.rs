@@ -50,8 +50,8 @@ pub struct IdentitySecret {
 }
 
 impl IdentitySecret {
-    /// Copies the Secret's identity to the data directory, unless that has a newer one. Fails if the
-    /// Secret cannot be written, so that no token is spent on an identity that would be lost.
+    /// Copies the Secret's identity to the data directory, unless that has a newer one. Fails if
+    /// the Secret cannot be written, so that no token is spent on an identity that would be lost.
     pub async fn restore(cluster: &Client, name: &ObjectName, dir: &Path) -> anyhow::Result<Self> {
         let failed = || format!("could not use Secret {}/{}", name.namespace, name.name);
         let found = match cluster.get(&Resource::secrets(), &name.namespace, &name.name).await {

@@ -4,7 +4,8 @@
 //! Reading order: this file starts and stops the agent, `startup` finds its identity, `enroll` gets
 //! certificates with a `request` each, `identity_secret` keeps a copy of them, `cluster`,
 //! `hub_client` and `hub_proxy` connect to both ends. `upkeep` has the loops beside the agent.
-//! `status` serves health checks and `metrics`. `standby` waits while another agent serves the cluster.
+//! `status` serves health checks and `metrics`. `standby` waits while another agent serves the
+//! cluster.
 
 pub mod cluster;
 mod enroll;
@@ -53,8 +54,9 @@ use crate::{clock, data_dir, flags, stop::Stop};
 /// The agent connects to the hub, applies the objects that the hub places on this cluster, and
 /// deletes those that the hub no longer places there. Use it where the hub cannot reach the
 /// cluster. The first start needs --hub and a token; `kogge token create` prints the complete
-/// command. The agent keeps both for later starts. The token sets the cluster's labels, region, zone
-/// and provider. The flags here count only with a token from `kogge token create --any-labels`.
+/// command. The agent keeps both for later starts. The token sets the cluster's labels, region,
+/// zone and provider. The flags here count only with a token from `kogge token create
+/// --any-labels`.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Address of the hub

@@ -33,7 +33,8 @@ pub struct StandbyArgs {
     #[arg(long, requires = "lease", requires = "pod")]
     label_leader: bool,
     /// URL at which other members reach the cluster's API server. While it answers, the cluster is
-    /// not dead. Can be repeated [default: the kubeconfig's, and the endpoints of default/kubernetes]
+    /// not dead. Can be repeated [default: the kubeconfig's, and the endpoints of
+    /// default/kubernetes]
     #[arg(long, value_name = "URL")]
     api_advertise: Vec<Address>,
 }

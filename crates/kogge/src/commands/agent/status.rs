@@ -1,4 +1,5 @@
-//! The agent's status server, plain HTTP: health checks, metrics, and the agent's view of the fleet.
+//! The agent's status server, plain HTTP: health checks, metrics, and the agent's view of the
+//! fleet.
 //!
 //! It answers from the start of the process, before the agent has joined and without a hub.
 

@@ -97,9 +97,9 @@ pub fn objects(bytes: &[u8], path: &Path) -> Result<Vec<Manifest>, String> {
         }
         error.to_string()
     })?;
-    let manifest = |it: yaml::Document| Manifest {
-        value: it.value,
-        place: format!("{}:{}", shown(path), it.line),
+    let manifest = |parsed: yaml::Document| Manifest {
+        value: parsed.value,
+        place: format!("{}:{}", shown(path), parsed.line),
     };
     Ok(found.into_iter().map(manifest).collect())
 }

@@ -1,6 +1,6 @@
 //! Applies objects in rounds: the policies, the CustomResourceDefinitions, then the others, ordered
-//! by kind. Further rounds retry refused objects, which may depend on objects that were applied after
-//! them.
+//! by kind. Further rounds retry refused objects, which may depend on objects that were applied
+//! after them.
 
 use std::{io::Write, time::Duration};
 

@@ -90,7 +90,7 @@ impl Description {
 
 fn facts(backup: &Backup) -> String {
     let (summary, status) = (BackupSummary::of(backup), &backup.status);
-    let time = |it: Option<Timestamp>| it.map(|it| format!("{it:.0}"));
+    let time = |when: Option<Timestamp>| when.map(|it| format!("{it:.0}"));
     let annotation = |key| backup.annotation(key).map(str::to_owned);
     let source =
         if summary.foreign { "another installation".into() } else { backup.source().to_string() };

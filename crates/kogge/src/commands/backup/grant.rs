@@ -100,8 +100,8 @@ async fn covers(hub: &Client, named: &[String], patterns: &[String]) -> bool {
     wanted.iter().all(|name| named.contains(name))
 }
 
-/// Adds clusters to the `old` ones of the policy, writes `rbac`, and waits for the clusters. Returns the
-/// sentence for the user.
+/// Adds clusters to the `old` ones of the policy, writes `rbac`, and waits for the clusters.
+/// Returns the sentence for the user.
 async fn grant(
     hub: &Client,
     right: Right,

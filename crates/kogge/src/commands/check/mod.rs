@@ -180,7 +180,7 @@ async fn read_fleet(args: &Args, rules: &[&Rule]) -> anyhow::Result<(Client, Sna
 
 /// Returns the selected rules. Refuses flags that would have no effect on them.
 fn select(args: &Args, all: &[&'static Rule]) -> anyhow::Result<Vec<&'static Rule>> {
-    let group = |it: &GroupName| match it {
+    let group = |name: &GroupName| match name {
         GroupName::Health => Group::Health,
         GroupName::Performance => Group::Performance,
         GroupName::Security => Group::Security,

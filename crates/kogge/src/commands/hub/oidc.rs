@@ -89,10 +89,10 @@ impl OidcArgs {
     /// Returns the console's sign-in with the issuer that [`Self::start`] has returned.
     pub fn sign_in(&self, oidc: Option<&Arc<Oidc>>) -> anyhow::Result<Option<kogge_web::Oidc>> {
         let (Some(oidc), Some(id)) = (oidc, &self.client_id) else { return Ok(None) };
-        let read = |it: &PathBuf| {
-            let failed = || format!("could not read --oidc-client-secret-file {}", it.display());
-            let secret = crate::text::read_file(it).with_context(failed)?.trim().to_owned();
-            ensure!(!secret.is_empty(), "--oidc-client-secret-file {} is empty", it.display());
+        let read = |file: &PathBuf| {
+            let failed = || format!("could not read --oidc-client-secret-file {}", file.display());
+            let secret = crate::text::read_file(file).with_context(failed)?.trim().to_owned();
+            ensure!(!secret.is_empty(), "--oidc-client-secret-file {} is empty", file.display());
             Ok(secret)
         };
         let secret = self.client_secret_file.as_ref().map(read).transpose()?;
@@ -119,7 +119,8 @@ impl kogge_web::Provider for OidcClient {
         Box::pin(async move {
             let token =
                 self.oidc.issuer().redeem(form, self.id.clone(), self.secret.clone()).await?;
-            // The API answers only 401. This user has signed in at the issuer, and may see the reason.
+            // The API answers only 401. This user has signed in at the issuer, and may see the
+            // reason.
             if let Some(reason) = self.oidc.refusal(&token, crate::clock::now()).await {
                 return Err(format!("the hub does not accept the issuer's token: {reason}"));
             }

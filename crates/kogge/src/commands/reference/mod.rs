@@ -1,8 +1,8 @@
 //! `kogge reference`: prints docs/reference.md, the list of all ports, files, variables and flags.
 //!
 //! The flags come from the command line's definition. Ports, files and variables have a table in
-//! their module. Tests compare the page with this output, and the tables with the code and with real
-//! data directories.
+//! their module. Tests compare the page with this output, and the tables with the code and with
+//! real data directories.
 
 mod files;
 mod flags;

@@ -1,4 +1,5 @@
-//! Compares the page with the code. `tests/e2e/watch/doctor` compares it with real data directories.
+//! Compares the page with the code. `tests/e2e/watch/doctor` compares it with real data
+//! directories.
 
 use std::{
     collections::BTreeSet,
@@ -63,8 +64,8 @@ fn scan_finds_direct_and_indirect_reads() {
     assert_eq!(reads(r#"["A_B", "text"].map(env::var); env!("C_D")"#), ["A_B"]);
 }
 
-/// Returns the variables that a file reads. If it reads one by a name that is computed, every string
-/// in upper case counts.
+/// Returns the variables that a file reads. If it reads one by a name that is computed, every
+/// string in upper case counts.
 fn reads(code: &str) -> Vec<&str> {
     let calls = code.split("env::var").skip(1);
     let is_computed = calls.into_iter().any(|it| !it.trim_start_matches("_os").starts_with("(\""));

@@ -99,10 +99,10 @@ impl Fields {
 }
 
 /// Adds fields to the spec. Lists and maps grow, and null changes nothing.
-pub fn extend_spec(it: &mut Kustomization, fields: Value) -> anyhow::Result<()> {
-    let mut spec = json!(it.spec);
+pub fn extend_spec(kustomization: &mut Kustomization, fields: Value) -> anyhow::Result<()> {
+    let mut spec = json!(kustomization.spec);
     extend(&mut spec, fields);
-    it.spec = serde_json::from_value(spec)?;
+    kustomization.spec = serde_json::from_value(spec)?;
     Ok(())
 }
 
@@ -127,9 +127,9 @@ fn extend(target: &mut Value, added: Value) {
 /// Reads a Kustomization, and `spec.ignore` of its source if that is in the same file.
 pub fn read(file: &Path, name: Option<&str>) -> anyhow::Result<(Kustomization, Option<String>)> {
     let (all, file) = (documents(file)?, file.display());
-    let is_wanted = |it: &&Value| {
-        object::group(it) == KUSTOMIZATION.group
-            && name.is_none_or(|name| it["metadata"]["name"] == name)
+    let is_wanted = |object: &&Value| {
+        object::group(object) == KUSTOMIZATION.group
+            && name.is_none_or(|name| object["metadata"]["name"] == name)
     };
     let found = match all.iter().filter(is_wanted).collect::<Vec<_>>()[..] {
         [one] => one,

@@ -16,8 +16,8 @@ use crate::text;
 pub struct Flags {
     /// File with ConfigMaps and Secrets, or with NAME=VALUE on each line (postBuild.substituteFrom)
     ///
-    /// Later files override earlier ones. If the Kustomization has substituteFrom, that list selects
-    /// and orders the ConfigMaps and Secrets. A file may be encrypted with SOPS.
+    /// Later files override earlier ones. If the Kustomization has substituteFrom, that list
+    /// selects and orders the ConfigMaps and Secrets. A file may be encrypted with SOPS.
     #[arg(long, value_name = "FILE")]
     substitute_from: Vec<PathBuf>,
     /// File with age keys for SOPS, or with a Secret that holds them (decryption.secretRef)

@@ -22,8 +22,8 @@ use self::{fields::Fields, inputs::Inputs, output::Format};
 /// fields of a Kustomization. They add to the lists and maps of --kustomization-file, and replace
 /// its other fields.
 ///
-/// CustomResourceDefinitions come first, then Namespaces, then all other objects by API group, kind,
-/// namespace and name. Keys are sorted. Secrets are printed with their values.
+/// CustomResourceDefinitions come first, then Namespaces, then all other objects by API group,
+/// kind, namespace and name. Keys are sorted. Secrets are printed with their values.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Directory to render [default: spec.path of --kustomization-file, or the current directory]

@@ -16,8 +16,8 @@ const FIRST: [(&str, &str); 2] =
 
 pub fn text(objects: Vec<RenderedObject>, format: Format) -> String {
     let mut objects: Vec<Value> = objects.into_iter().map(|it| it.value).collect();
-    objects.sort_by_cached_key(|it| {
-        let key = ObjectKey::of(it);
+    objects.sort_by_cached_key(|object| {
+        let key = ObjectKey::of(object);
         let rank = FIRST.iter().position(|(group, kind)| key.group == *group && key.kind == *kind);
         (rank.unwrap_or(FIRST.len()), key.group, key.kind, key.namespace, key.name)
     });

@@ -105,38 +105,38 @@ fn millionths(share: f64) -> u64 {
     (share * 1e6).round() as u64
 }
 
-fn json(it: &Figures) -> serde_json::Value {
+fn json(figures: &Figures) -> serde_json::Value {
     json!({
-        "timeToAllSeconds": it.time_to_all_seconds,
-        "copiesPerMember": it.copies_per_member,
-        "missed": it.missed,
-        "idleBytesPerSecond": it.idle_bytes_per_second,
-        "firstDetectionSeconds": it.first_detection_seconds,
-        "allKnowSeconds": it.all_know_seconds,
-        "falseDeaths": it.false_deaths,
-        "joinSeconds": it.join_seconds,
-        "healMembers": it.heal_members,
-        "healSeconds": it.heal_seconds,
+        "timeToAllSeconds": figures.time_to_all_seconds,
+        "copiesPerMember": figures.copies_per_member,
+        "missed": figures.missed,
+        "idleBytesPerSecond": figures.idle_bytes_per_second,
+        "firstDetectionSeconds": figures.first_detection_seconds,
+        "allKnowSeconds": figures.all_know_seconds,
+        "falseDeaths": figures.false_deaths,
+        "joinSeconds": figures.join_seconds,
+        "healMembers": figures.heal_members,
+        "healSeconds": figures.heal_seconds,
     })
 }
 
-fn text(it: &Figures, members: usize) -> String {
+fn text(figures: &Figures, members: usize) -> String {
     let seconds = |time: Option<f64>| time.map_or("never".to_owned(), |it| format!("{it:.2} s"));
-    let healed = seconds(it.heal_seconds);
-    let healed = if it.heal_members == members {
+    let healed = seconds(figures.heal_seconds);
+    let healed = if figures.heal_members == members {
         healed
     } else {
-        format!("{healed} (a fleet of {})", it.heal_members)
+        format!("{healed} (a fleet of {})", figures.heal_members)
     };
     let lines = [
-        ("update received by all after", seconds(it.time_to_all_seconds)),
-        ("copies of it for each member", format!("{:.2}", it.copies_per_member)),
-        ("members that miss it", it.missed.to_string()),
-        ("traffic of an idle member", format!("{:.0} B/s", it.idle_bytes_per_second)),
-        ("failure first detected after", seconds(it.first_detection_seconds)),
-        ("failure known to all after", seconds(it.all_know_seconds)),
-        ("live members declared dead", it.false_deaths.to_string()),
-        ("all members joined after", seconds(it.join_seconds)),
+        ("update received by all after", seconds(figures.time_to_all_seconds)),
+        ("copies of it for each member", format!("{:.2}", figures.copies_per_member)),
+        ("members that miss it", figures.missed.to_string()),
+        ("traffic of an idle member", format!("{:.0} B/s", figures.idle_bytes_per_second)),
+        ("failure first detected after", seconds(figures.first_detection_seconds)),
+        ("failure known to all after", seconds(figures.all_know_seconds)),
+        ("live members declared dead", figures.false_deaths.to_string()),
+        ("all members joined after", seconds(figures.join_seconds)),
         ("split of 30 to 70 healed after", healed),
     ];
     lines.map(|(label, figure)| format!("{label:34}{figure}\n")).concat()

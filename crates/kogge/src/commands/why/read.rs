@@ -165,8 +165,8 @@ async fn events(client: &Client, key: &ObjectKey) -> Result<Vec<Value>, Error> {
     let resource = Resource::events();
     let namespace = if key.namespace.is_empty() { "default" } else { &key.namespace };
     let mut events = stored(client, &resource, namespace).await?;
-    events.retain(|it| {
-        let involved = &it["involvedObject"];
+    events.retain(|event| {
+        let involved = &event["involvedObject"];
         involved["kind"] == key.kind.as_str() && involved["name"] == key.name.as_str()
     });
     // Timestamps have a resolution of one second, so the resource version decides between equal

@@ -122,9 +122,12 @@ fn cluster(peer: &Peer<Cluster>, identity: Option<&Identity>, now: Timestamp) ->
         ("identity", given(answers, |it| given(&it.id, same))),
         (
             "kubernetes",
-            given(answers, |it| given(&it.server.version, |it| clusters::kubernetes(it))),
+            given(answers, |cluster| given(&cluster.server.version, |it| clusters::kubernetes(it))),
         ),
-        ("rights", given(answers, |it| given(&it.rights, |it| clusters::rights(it, GRANT)))),
+        (
+            "rights",
+            given(answers, |cluster| given(&cluster.rights, |it| clusters::rights(it, GRANT))),
+        ),
     ]);
     checks
 }

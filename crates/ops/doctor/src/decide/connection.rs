@@ -61,9 +61,9 @@ pub fn checks(connection: &Fact<Connection>, side: Side, now: Timestamp) -> Vec<
     let [dns, tcp, tls] = steps(connection, side, now);
     let authority = connection.authority.as_ref().map_or_else(
         || skipped("the kubeconfig names no CA"),
-        |it| {
+        |authority| {
             let fix = if side == Side::Cluster { side.new_credentials() } else { NEW_AUTHORITY };
-            time::expiry("the CA", it.validity, now, fix)
+            time::expiry("the CA", authority.validity, now, fix)
         },
     );
     vec![

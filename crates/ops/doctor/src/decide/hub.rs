@@ -40,11 +40,11 @@ pub fn checks(user: &User, hub: &Fact<&Hub>) -> Vec<Check> {
     let server = user.hub.as_ref().map(|it| &it.server).map_err(Clone::clone);
     let mut checks = connection::server(&server, user.connection.as_ref().ok(), Side::User);
     checks.extend([
-        ("api", given(&server, |it| given(&it.version, |it| api(it)))),
-        ("rights", given(hub, |it| given(&it.missing_rights, |it| rights(it)))),
-        ("recovery", given(hub, |it| given(&it.recovery, |it| recovery(it.as_ref())))),
+        ("api", given(&server, |server| given(&server.version, |it| api(it)))),
+        ("rights", given(hub, |hub| given(&hub.missing_rights, |it| rights(it)))),
+        ("recovery", given(hub, |hub| given(&hub.recovery, |it| recovery(it.as_ref())))),
         ("gossip", given(hub, |it| given(&it.gossip, gossip))),
-        ("kogge", given(hub, |it| given(&it.gossip, |it| kogge("this command", VERSION, it)))),
+        ("kogge", given(hub, |hub| given(&hub.gossip, |it| kogge("this command", VERSION, it)))),
         ("kubectl", kubectl(&user.kubectl)),
     ]);
     checks

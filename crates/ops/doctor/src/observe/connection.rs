@@ -84,7 +84,7 @@ pub async fn open(access: &Access) -> Fact<(Connection, Fact<Client>)> {
     let Address { dial, host } = address.map_err(|_| "the server is not a valid URL")?;
     let name = config.tls_server_name.clone().unwrap_or(host);
     let proxy = Proxy::find(access.server(), object::text(&access.hub, "/proxy-url"));
-    let proxy = proxy.map(|it| it.map(|it| it.trusting(&config)));
+    let proxy = proxy.map(|found| found.map(|it| it.trusting(&config)));
     let progress = match &proxy {
         Ok(proxy) => Box::pin(attempt(&config, proxy.as_ref(), &dial, &name)).await,
         Err(error) => Progress::NoTunnel(error.to_string()),
@@ -124,7 +124,8 @@ async fn reach(dial: &str) -> Result<SocketAddr, Progress> {
         return Err(Progress::NoDns("the name has no address".to_owned()));
     }
     let connections = select_ok(addresses.iter().map(|it| Box::pin(TcpStream::connect(*it))));
-    let connected = limited(connections.map(|it| Ok(it.and_then(|it| it.0.peer_addr())))).await;
+    let connected =
+        limited(connections.map(|result| Ok(result.and_then(|it| it.0.peer_addr())))).await;
     connected.map_err(Progress::NoTcp)?.map_err(|error| match error.kind() {
         io::ErrorKind::ConnectionRefused => Progress::Refused,
         _ => Progress::NoTcp(error.to_string()),

@@ -74,7 +74,9 @@ pub async fn machine(setup: &HubSetup<'_>, now: Clock) -> Machine {
     };
     let kustomize = async {
         match version("kustomize", &["version"]).await {
-            None => kubectl("/kustomizeVersion").await.map(|it| it.map(|it| it + " in kubectl")),
+            None => {
+                kubectl("/kustomizeVersion").await.map(|found| found.map(|it| it + " in kubectl"))
+            }
             found => found,
         }
     };
@@ -105,7 +107,7 @@ pub fn directory(path: &Path, lock: &str, private: &[&str]) -> Directory {
         Some(format!("{} is not a directory", nearest.display()))
     };
     let has =
-        |it: &Path, bits| fs::metadata(it).is_ok_and(|it| it.permissions().mode() & bits != 0);
+        |file: &Path, bits| fs::metadata(file).is_ok_and(|it| it.permissions().mode() & bits != 0);
     // Kubernetes gives a pod's group access to the files of a volume.
     let exposed = files.into_iter().filter(|it| has(it, 0o007));
     let exposed = has(&path, 0o077).then(|| path.clone()).into_iter().chain(exposed).collect();
@@ -120,9 +122,10 @@ fn unwritable(path: &Path) -> Option<String> {
     Some(format!("this user cannot write {}: {error}", path.display()))
 }
 
-/// Reports a file that a start with sudo has left. `unwritable` misses it if the doctor runs as root.
+/// Reports a file that a start with sudo has left. `unwritable` misses it if the doctor runs as
+/// root.
 fn left_by_root(file: &Path, dir: &Path) -> Option<String> {
-    let is_roots = |it: &Path| fs::metadata(it).is_ok_and(|it| it.uid() == 0);
+    let is_roots = |path: &Path| fs::metadata(path).is_ok_and(|it| it.uid() == 0);
     let fault = format!("{} belongs to root, and its directory does not", file.display());
     (is_roots(file) && !is_roots(dir)).then_some(fault)
 }
@@ -148,7 +151,8 @@ fn ports(api: SocketAddr, gossip: SocketAddr) -> [Port; 2] {
 /// Returns one of the versions that kubectl prints.
 pub async fn kubectl(pointer: &str) -> Program {
     let text = version("kubectl", &["version", "--client", "--output=json"]).await?;
-    let versions = text.and_then(|it| serde_json::from_str(&it).map_err(|it| it.to_string()));
+    let versions =
+        text.and_then(|printed| serde_json::from_str(&printed).map_err(|it| it.to_string()));
     Some(versions.map(|it| object::text(&it, pointer).to_owned()))
 }
 

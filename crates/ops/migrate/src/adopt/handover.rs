@@ -24,10 +24,10 @@ const ATTEMPTS: u32 = 10;
 
 pub async fn apply(tool: &Tool, cluster: &Client, steps: &[Step]) -> Result<()> {
     let writes = steps.iter().filter(|it| matches!(it.action, Action::Take(_) | Action::Release));
-    let writes = writes.map(|it| async move {
-        let written = write(tool, cluster, it).await;
+    let writes = writes.map(|step| async move {
+        let written = write(tool, cluster, step).await;
         written.map_err(|error| {
-            CommandError::refused(kogge_agent::without_values(&it.key, error.chain()))
+            CommandError::refused(kogge_agent::without_values(&step.key, error.chain()))
         })
     });
     all(writes).await.map(drop)
@@ -67,10 +67,10 @@ fn owners(tool: &Tool, live: &Value, fields: Option<&Value>) -> Vec<Value> {
     // The API server drops a manager without fields.
     fields["f:metadata"]["f:labels"][format!("f:{MANAGED_LABEL}")] = json!({});
     let own_paths = paths(&fields);
-    let stays = |it: &&Value| {
-        let shares = own_paths.iter().any(|path| owns(&it["fieldsV1"], path));
-        it["subresource"].is_string()
-            || !(shares || (tool.is_manager)(it) || it["manager"] == FIELD_MANAGER)
+    let stays = |entry: &&Value| {
+        let shares = own_paths.iter().any(|path| owns(&entry["fieldsV1"], path));
+        entry["subresource"].is_string()
+            || !(shares || (tool.is_manager)(entry) || entry["manager"] == FIELD_MANAGER)
     };
     let own = json!({"manager": FIELD_MANAGER, "operation": "Apply",
         "apiVersion": live["apiVersion"], "fieldsType": "FieldsV1", "fieldsV1": fields});
@@ -88,7 +88,7 @@ pub async fn wait_for_agent(cluster: &Cluster, steps: &[Step]) -> Result<()> {
         );
         // The hub may delete a finished Job meanwhile.
         let is_done =
-            |it: Option<Value>| it.is_none_or(|it| object::label(&it, MANAGED_LABEL).is_some());
+            |live: Option<Value>| live.is_none_or(|it| object::label(&it, MANAGED_LABEL).is_some());
         wait(&failure, async || find(&cluster.client, name).await.map(is_done)).await
     });
     all(waits).await.map(drop)

@@ -1,9 +1,10 @@
 //! Takes over the running objects of another tool.
 //!
-//! `karmada` and `flux` read an installation and lock their `tool` out. The other modules are shared.
-//! `plan` loads the installation into a hub in memory. `observe` tries that hub's works on the clusters
-//! with dry runs, and `decide` chooses an action for each object. `report` describes the plan. Then
-//! `takeover` joins each `cluster`, `handover` writes to the clusters and `copy` to the hub.
+//! `karmada` and `flux` read an installation and lock their `tool` out. The other modules are
+//! shared. `plan` loads the installation into a hub in memory. `observe` tries that hub's works on
+//! the clusters with dry runs, and `decide` chooses an action for each object. `report` describes
+//! the plan. Then `takeover` joins each `cluster`, `handover` writes to the clusters and `copy` to
+//! the hub.
 
 mod cluster;
 mod copy;

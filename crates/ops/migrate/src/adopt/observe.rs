@@ -20,7 +20,8 @@ use super::{
     tool::Tool,
 };
 
-/// Returns a step for each object that the tool has `sent` to the cluster, or that kogge would send.
+/// Returns a step for each object that the tool has `sent` to the cluster, or that kogge would
+/// send.
 pub async fn steps(
     tool: &Tool,
     cluster: &Client,

@@ -1,4 +1,5 @@
-//! Tries the takeover in a sandbox, a hub in memory. Writes nothing to the tool, the hub or a cluster.
+//! Tries the takeover in a sandbox, a hub in memory. Writes nothing to the tool, the hub or a
+//! cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 

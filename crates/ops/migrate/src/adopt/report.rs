@@ -27,12 +27,12 @@ pub fn text(plan: &Plan) -> String {
     text
 }
 
-fn cluster(it: &Cluster) -> String {
-    let mut line = match &it.joining {
-        Some((join, _)) => format!("{} joins at {}", it.name, join.address.server),
-        None => format!("{} is in the fleet", it.name),
+fn cluster(cluster: &Cluster) -> String {
+    let mut line = match &cluster.joining {
+        Some((join, _)) => format!("{} joins at {}", cluster.name, join.address.server),
+        None => format!("{} is in the fleet", cluster.name),
     };
-    for change in &it.lockout {
+    for change in &cluster.lockout {
         line += &format!("; {change}");
     }
     line

@@ -68,32 +68,35 @@ pub struct Context<'a> {
 }
 
 /// Returns the Application and the notes about it, or the reason why it is left out.
-pub fn convert(it: &Application, input: &Input) -> Result<(App, BTreeSet<String>), String> {
-    let mut spec = Fields::new("spec", it.object["spec"].clone());
-    let name = sanitized(object::name(&it.object));
+pub fn convert(
+    application: &Application,
+    input: &Input,
+) -> Result<(App, BTreeSet<String>), String> {
+    let mut spec = Fields::new("spec", application.object["spec"].clone());
+    let name = sanitized(object::name(&application.object));
     if name.is_empty() {
         return Err("metadata.name: it is empty".to_owned());
     }
     let project = spec.text("project");
     let cluster = destination(&mut spec, input);
-    let cluster = if it.selector.is_some() { None } else { Some(cluster?) };
+    let cluster = if application.selector.is_some() { None } else { Some(cluster?) };
     let clusters = match &cluster {
         Some(cluster) => Clusters::Named([fleet_name(cluster, &mut spec, input)?].into()),
-        None => Clusters::Selected(it.selector.clone().unwrap_or_default()),
+        None => Clusters::Selected(application.selector.clone().unwrap_or_default()),
     };
     let context = Context {
         input,
         name: name.clone(),
         namespace: spec.text("destination.namespace"),
-        is_for_any_cluster: it.selector.is_some(),
-        sync: SyncPolicy::take(&mut spec, &it.object, it.is_staged),
-        references: references(&it.object, input),
+        is_for_any_cluster: application.selector.is_some(),
+        sync: SyncPolicy::take(&mut spec, &application.object, application.is_staged),
+        references: references(&application.object, input),
     };
     let mut parts = parts(&mut spec, &context)?;
     // A source may replace the destination's namespace. The project gets roles in each of them.
     let used = parts.iter().map(|it| object::text(&it.spec, "/targetNamespace"));
     for namespace in used.chain([context.namespace.as_str()]) {
-        project::check(input, &it.object, cluster.as_ref(), namespace)?;
+        project::check(input, &application.object, cluster.as_ref(), namespace)?;
         if !kogge_hub::may_run(&ObjectKey::new("", "Pod", namespace, &name)) {
             return Err(spec.about("destination", &format!("kogge places nothing in {namespace}")));
         }
@@ -106,9 +109,9 @@ pub fn convert(it: &Application, input: &Input) -> Result<(App, BTreeSet<String>
         let field = format!("syncPolicy.managedNamespaceMetadata.{map}");
         put(&mut namespace_metadata, map, spec.take(&field));
     }
-    let labels = it.object["metadata"]["labels"].clone();
+    let labels = application.object["metadata"]["labels"].clone();
     let mut notes = spec.finish();
-    notes.extend(annotation_notes(&it.object));
+    notes.extend(annotation_notes(&application.object));
     Ok((App { name, project, labels, clusters, namespace_metadata, parts }, notes))
 }
 

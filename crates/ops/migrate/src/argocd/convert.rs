@@ -174,9 +174,9 @@ fn merged(apps: Vec<App>, set: &str) -> Vec<App> {
 /// The hub has one object of each name, so variants for different clusters would overwrite each
 /// other. Without a render, only equal releases and equal repositories point to such variants.
 fn suspend_collisions(groups: &mut [Group]) {
-    let identity = |it: &Part| {
-        let name = it.spec.get("releaseName").unwrap_or(&it.source.spec["url"]);
-        format!("{} {name}", it.spec["targetNamespace"])
+    let identity = |part: &Part| {
+        let name = part.spec.get("releaseName").unwrap_or(&part.source.spec["url"]);
+        format!("{} {name}", part.spec["targetNamespace"])
     };
     let mut clusters: BTreeMap<String, Vec<Clusters>> = BTreeMap::new();
     for app in groups.iter().flat_map(|it| &it.apps) {

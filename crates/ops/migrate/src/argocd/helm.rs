@@ -82,16 +82,16 @@ fn all_values(
     let (text, object) = (source.text("helm.values"), source.take("helm.valuesObject"));
     let inline = if object.is_object() { Ok(object) } else { parse(&text) };
     merge(&mut values, inline.map_err(|why| source.about("helm.values", &why))?);
-    let results = source.each("helm.parameters", |it| {
-        let text = it.text("value").replace("$ARGOCD_APP_NAMESPACE", &app.namespace);
+    let results = source.each("helm.parameters", |parameter| {
+        let text = parameter.text("value").replace("$ARGOCD_APP_NAMESPACE", &app.namespace);
         let text = text.replace("$ARGOCD_APP_NAME", &app.name);
         if text.replace("$$", "").contains('$') {
-            it.note("value", "kogge does not replace its variables");
+            parameter.note("value", "kogge does not replace its variables");
             part.obstacles.insert(MISSING_VALUES);
         }
-        let (name, is_string) = (it.text("name"), it.flag("forceString"));
+        let (name, is_string) = (parameter.text("name"), parameter.flag("forceString"));
         let done = values::set(&mut values, &name, &text.replace("$$", "$"), is_string);
-        done.map_err(|why| it.about("name", &why))
+        done.map_err(|why| parameter.about("name", &why))
     });
     results.into_iter().collect::<Result<(), _>>()?;
     if is_set(source.get("helm.fileParameters")) {

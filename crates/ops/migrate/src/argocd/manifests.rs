@@ -38,9 +38,9 @@ fn kustomize(source: &mut Fields, part: &mut Part) {
     put(spec, "targetNamespace", source.take("kustomize.namespace"));
     let images = source.list("kustomize.images");
     put(spec, "images", images.iter().filter_map(Value::as_str).map(image).collect::<Value>());
-    let mut patches = source.each("kustomize.patches", |it| {
-        let mut patch = json!({"patch": it.take("patch")});
-        put(&mut patch, "target", it.take("target"));
+    let mut patches = source.each("kustomize.patches", |given| {
+        let mut patch = json!({"patch": given.take("patch")});
+        put(&mut patch, "target", given.take("target"));
         patch
     });
     if patches.iter().any(|it| it["patch"].is_null()) {

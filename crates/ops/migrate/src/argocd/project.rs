@@ -118,8 +118,8 @@ pub fn rights(project: &Value, used: &BTreeSet<String>, home: &str) -> Rights {
 }
 
 fn role(name: &str, kinds: &[Value]) -> Value {
-    let rule = |it: &Value| {
-        json!({"apiGroups": [text(it, "/group")], "resources": [plural(text(it, "/kind"))],
+    let rule = |limit: &Value| {
+        json!({"apiGroups": [text(limit, "/group")], "resources": [plural(text(limit, "/kind"))],
             "verbs": ["*"]})
     };
     json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "ClusterRole", "metadata": {"name": name},

@@ -174,7 +174,7 @@ impl Catalog {
         names.retain(|it| it.starts_with(prefix));
         let read = stream::iter(&names).map(|it| described(location, it)).buffered(PARALLEL_READS);
         // A list goes on after a damaged backup. A test of a fleet backup must not miss a part.
-        let read = read.map(|it| match it {
+        let read = read.map(|result| match result {
             Err(error) if prefix.is_empty() => {
                 eprintln!("warning: {}", kogge_model::terminal::printable(&format!("{error:#}")));
                 Ok(None)

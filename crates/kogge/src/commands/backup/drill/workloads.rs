@@ -59,9 +59,9 @@ fn ready_pods(workload: &Value) -> i64 {
 /// The state of a waiting pod explains more than the counts of its workload.
 fn reason(workload: &Value, waiting_pods: &[Value]) -> String {
     let selector = Selector::from_value(&workload["spec"]["selector"]).unwrap_or_default();
-    let pod = waiting_pods.iter().find(|it| {
-        object::namespace(it) == object::namespace(workload)
-            && selector.matches(&labels_of(&it["metadata"]["labels"]))
+    let pod = waiting_pods.iter().find(|waiting| {
+        object::namespace(waiting) == object::namespace(workload)
+            && selector.matches(&labels_of(&waiting["metadata"]["labels"]))
     });
     let scheduled = pod.and_then(|it| object::condition(it, "PodScheduled")?["message"].as_str());
     let message = scheduled.filter(|it| !it.is_empty()).map(str::to_owned);

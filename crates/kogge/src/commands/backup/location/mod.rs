@@ -77,9 +77,10 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
 pub async fn for_url(hub: &Hub, url: &str, settings: &Settings) -> anyhow::Result<String> {
     let all = hub.list(Kind::Location, "").await?;
     let spec = settings.store.spec(url)?;
-    let is_same = |it: &&Value| {
-        let (server, own) = (&spec["config"]["s3Url"], &it["spec"]["config"]["s3Url"]);
-        store::url_of(&it["spec"]) == store::url_of(&spec) && (server.is_null() || server == own)
+    let is_same = |location: &&Value| {
+        let (server, own) = (&spec["config"]["s3Url"], &location["spec"]["config"]["s3Url"]);
+        store::url_of(&location["spec"]) == store::url_of(&spec)
+            && (server.is_null() || server == own)
     };
     if let Some(found) = all.iter().find(is_same) {
         let name = object::name(found);

@@ -78,7 +78,8 @@ impl Totals {
     fn record(&mut self, at: ObjectRef, object: &Value) {
         self.objects += 1;
         if at.resource == CLUSTER.qualified_plural() {
-            // The restore keeps a Cluster that cannot be read. The report lists it with the default mode.
+            // The restore keeps a Cluster that cannot be read. The report lists it with the default
+            // mode.
             let cluster: Cluster = kogge_api::read(object).unwrap_or_default();
             let is_pulled = cluster.spec.sync_mode == SyncMode::Pull;
             if is_pulled { &mut self.pulled } else { &mut self.pushed }.push(at.name);

@@ -68,9 +68,9 @@ impl Combined {
     /// Describes how an item differs from that of an earlier cluster, without values.
     fn difference(&self, cluster: &str, item: &Item) -> Option<String> {
         let (first, known) = self.items.get(&item.key).filter(|it| it.0 != cluster)?;
-        let content = |it: &Item| {
-            let is_configuration = marks::is_fluxs_group(&it.key.group);
-            strip(without(it.object.clone(), |it| is_configuration || marks::is_owner_label(it)))
+        let content = |item: &Item| {
+            let is_configuration = marks::is_fluxs_group(&item.key.group);
+            strip(without(item.object.clone(), |it| is_configuration || marks::is_owner_label(it)))
         };
         let mut fields = changed_fields(&content(known), &content(item));
         fields.truncate(NAMED_FIELDS);

@@ -50,8 +50,9 @@ pub fn renamed(clusters: &BTreeMap<String, Installation>) -> BTreeSet<ObjectKey>
         for (cluster, found) in clusters {
             let edits = Edits { cluster, found, renamed: &renamed };
             // A HelmRelease's name is in the labels of its stored release. Helm applies no patch.
-            let is_fixed = |it: &Value| {
-                it["kind"] == RELEASE || marks::owner(it).is_some_and(|it| it.kind == RELEASE)
+            let is_fixed = |object: &Value| {
+                object["kind"] == RELEASE
+                    || marks::owner(object).is_some_and(|it| it.kind == RELEASE)
             };
             for (key, it) in edits.kept().filter(|it| !is_fixed(it.1)) {
                 let spec = edits.edited(it, 0).0["spec"].take();
@@ -163,15 +164,15 @@ impl<'a> Edits<'a> {
 
     /// Returns the entries of a Kustomization's inventory for the objects that the hub gets.
     pub fn inventory(&self, kustomization: &Value) -> Vec<Value> {
-        let entry = |it: &Value| {
-            let id = Id::parse(text(it, "/id"))?;
+        let entry = |listed: &Value| {
+            let id = Id::parse(text(listed, "/id"))?;
             let key = ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name);
             let is_child =
                 self.found.flux.contains_key(&key) && key != ObjectKey::of(kustomization);
             let is_kept =
                 self.found.manifests.contains_key(&key) || is_child && !self.is_omitted(&key);
             let id = Id { name: self.key(&key).name, ..id };
-            is_kept.then(|| json!({"id": id.to_string(), "v": it["v"]}))
+            is_kept.then(|| json!({"id": id.to_string(), "v": listed["v"]}))
         };
         items(kustomization, "/status/inventory/entries").iter().filter_map(entry).collect()
     }

@@ -166,16 +166,17 @@ fn before_stop(mut object: Value) -> Value {
 }
 
 /// Names the Secrets and ConfigMaps that an object of Flux reads.
-fn references(it: &Value) -> Vec<Value> {
+fn references(flux_object: &Value) -> Vec<Value> {
     let secrets =
         ["", "/decryption", "/verify", "/chart/spec/verify"].map(|at| format!("{at}/secretRef"));
     let secrets = secrets.iter().map(String::as_str).chain(["/certSecretRef", "/proxySecretRef"]);
-    let secrets = secrets.filter_map(|at| Some(("Secret", it["spec"].pointer(at)?)));
-    let listed = ["/spec/postBuild/substituteFrom", "/spec/valuesFrom"].map(|at| items(it, at));
+    let secrets = secrets.filter_map(|at| Some(("Secret", flux_object["spec"].pointer(at)?)));
+    let listed =
+        ["/spec/postBuild/substituteFrom", "/spec/valuesFrom"].map(|at| items(flux_object, at));
     let listed = listed.into_iter().flatten().map(|it| (text(it, "/kind"), it));
     let name = |(kind, reference): (&str, &Value)| {
         json!({"apiVersion": "v1", "kind": kind,
-            "metadata": {"namespace": object::namespace(it), "name": reference["name"]}})
+            "metadata": {"namespace": object::namespace(flux_object), "name": reference["name"]}})
     };
     secrets.chain(listed).map(name).collect()
 }

@@ -3,9 +3,9 @@
 //! The hub first gets the objects as they run. Its Kustomizations and HelmReleases start last, and
 //! find nothing to change. The plan proves that: its hub in memory also fetches and applies Git.
 //!
-//! Reading order: `installation` reads one cluster, and `marks` and `manifest` one object. `combined`
-//! merges the clusters, with `edits`, `policies`, `rights` and `risks`. `stop` ends Flux's work
-//! on a cluster, and `start` begins that of a hub.
+//! Reading order: `installation` reads one cluster, and `marks` and `manifest` one object.
+//! `combined` merges the clusters, with `edits`, `policies`, `rights` and `risks`. `stop` ends
+//! Flux's work on a cluster, and `start` begins that of a hub.
 
 mod combined;
 mod edits;

@@ -87,10 +87,10 @@ async fn reach(
 async fn apply_git(sandbox: &Sandbox) -> Result<Vec<String>> {
     let releases = async || {
         let all = start::owners(&sandbox.client()).await?.into_iter();
-        let specs = all.filter(|it| it["kind"] == RELEASE).map(|mut it| {
+        let specs = all.filter(|it| it["kind"] == RELEASE).map(|mut release| {
             // The start removes this field, and Git may set it to false.
-            it["spec"]["suspend"] = (it["spec"]["suspend"] == true).into();
-            (ObjectKey::of(&it), json!({"spec": it["spec"]}))
+            release["spec"]["suspend"] = (release["spec"]["suspend"] == true).into();
+            (ObjectKey::of(&release), json!({"spec": release["spec"]}))
         });
         Ok::<_, CommandError>(specs.collect::<Objects>())
     };

@@ -20,9 +20,9 @@ pub fn add(combined: &mut Combined, edits: &Edits<'_>) {
                 .insert(format!("{key} needs a hub with --no-cross-namespace-refs=false"));
         }
         let account = ObjectKey::new("", "ServiceAccount", namespace, name);
-        let is_controllers = |it: &Value| {
-            let own = object::text(it, "/spec/template/spec/serviceAccountName");
-            (object::namespace(it), own) == (namespace, name)
+        let is_controllers = |controller: &Value| {
+            let own = object::text(controller, "/spec/template/spec/serviceAccountName");
+            (object::namespace(controller), own) == (namespace, name)
         };
         if named.is_none() && name != "default" {
             combined

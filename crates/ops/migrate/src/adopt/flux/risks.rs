@@ -14,22 +14,22 @@ use super::{
 };
 
 /// Returns the risks of one object of Flux.
-pub fn of(it: &Value, found: &Installation) -> Vec<String> {
-    let fields = upstream::unsupported(text(it, "/kind"), it).into_iter();
-    let used =
-        fields.filter(|field| *field != "spec.provider" || it["spec"]["provider"] != "generic");
+pub fn of(flux_object: &Value, found: &Installation) -> Vec<String> {
+    let fields = upstream::unsupported(text(flux_object, "/kind"), flux_object).into_iter();
+    let used = fields
+        .filter(|field| *field != "spec.provider" || flux_object["spec"]["provider"] != "generic");
     let mut risks: Vec<String> = used.map(|it| format!("kogge does not support {it}")).collect();
-    if it["kind"] != RELEASE || it["spec"]["suspend"] == true {
+    if flux_object["kind"] != RELEASE || flux_object["spec"]["suspend"] == true {
         return risks;
     }
-    let source = text(chart_source(it), "/kind");
+    let source = text(chart_source(flux_object), "/kind");
     if marks::key(source, "", "").is_none() {
         risks.push(format!("kogge does not support charts from a {source}"));
     }
-    if object::condition(it, condition::READY).is_none_or(|it| it["status"] != "True") {
+    if object::condition(flux_object, condition::READY).is_none_or(|it| it["status"] != "True") {
         risks.push("it is not ready, so the hub may upgrade it".to_owned());
     }
-    risks.extend(missing_objects(&ObjectKey::of(it), found));
+    risks.extend(missing_objects(&ObjectKey::of(flux_object), found));
     risks
 }
 

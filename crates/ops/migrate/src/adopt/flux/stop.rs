@@ -43,17 +43,17 @@ pub async fn apply(Cluster { name, client, .. }: &Cluster) -> Result<()> {
 /// Without controllers, Flux's finalizer would block the deletion of a namespace.
 async fn suspend(cluster: &Client, removes_finalizer: bool) -> Result<()> {
     let owners = owners(cluster).await?;
-    let patches = owners.iter().map(|it| {
+    let patches = owners.iter().map(|owner| {
         let mut patch = json!({"spec": {"suspend": true}, "metadata": {}});
-        if it["spec"]["suspend"] != true {
+        if owner["spec"]["suspend"] != true {
             patch["metadata"]["labels"][STOPPED] = "true".into();
         }
         if removes_finalizer {
-            let all = object::items(it, "/metadata/finalizers").iter();
+            let all = object::items(owner, "/metadata/finalizers").iter();
             patch["metadata"]["finalizers"] =
                 all.filter(|it| *it != FLUX_FINALIZER).cloned().collect();
         }
-        merge(cluster, it, patch)
+        merge(cluster, owner, patch)
     });
     Ok(all(patches).await.map(drop)?)
 }
@@ -63,8 +63,8 @@ async fn scale_down(cluster: &Client, controller: &Value) -> Result<()> {
         let patch = json!({"metadata": {"labels": {STOPPED: "true"}}, "spec": {"replicas": 0}});
         merge(cluster, controller, patch).await?;
     }
-    let has_no_pods = |it: Value| {
-        let count = |field| object::number(&it["status"], field).unwrap_or_default();
+    let has_no_pods = |deployment: Value| {
+        let count = |field| object::number(&deployment["status"], field).unwrap_or_default();
         count("/replicas") + count("/terminatingReplicas") == 0
     };
     let failure = format!("{} still has pods", object::name(controller));

@@ -23,7 +23,7 @@ fn config_map(owner: &str, value: &str) -> Value {
 }
 
 /// Each cluster has the root Kustomization, and the given objects.
-fn combined<const N: usize>(clusters: [(&str, Vec<Value>); N]) -> Combined {
+fn combine<const N: usize>(clusters: [(&str, Vec<Value>); N]) -> Combined {
     let installation = |(name, objects): (&str, Vec<Value>)| {
         let (mut flux, others): (Vec<_>, Vec<_>) =
             objects.into_iter().partition(|it| it["kind"] != "ConfigMap");
@@ -78,7 +78,7 @@ fn new_name_reaches_the_dependents_and_the_parent() {
         let apps = kustomization("apps", &json!({"dependsOn": [{"name": "infra"}]}));
         (name, vec![kustomization("infra", &json!({"path": name})), apps])
     };
-    let combined = combined([cluster("eu"), cluster("us")]);
+    let combined = combine([cluster("eu"), cluster("us")]);
     assert!(combined.conflicts.is_empty(), "{:?}", combined.conflicts);
     let apps = item(&combined, "apps-us");
     assert_eq!(apps["spec"]["dependsOn"][0]["name"], "infra-us");
@@ -91,8 +91,8 @@ fn new_name_reaches_the_dependents_and_the_parent() {
 fn objects_that_differ_between_clusters_are_conflicts() {
     let cluster =
         |name, color| (name, vec![kustomization("a", &json!({})), config_map("a", color)]);
-    assert!(combined([cluster("eu", "red"), cluster("us", "red")]).conflicts.is_empty());
-    let conflicts = combined([cluster("eu", "red"), cluster("us", "blue")]).conflicts;
+    assert!(combine([cluster("eu", "red"), cluster("us", "red")]).conflicts.is_empty());
+    let conflicts = combine([cluster("eu", "red"), cluster("us", "blue")]).conflicts;
     let want = "configmap/a -n shop differs between eu and us in data.color";
     assert_eq!(Vec::from_iter(conflicts), [want]);
 }
@@ -100,7 +100,7 @@ fn objects_that_differ_between_clusters_are_conflicts() {
 #[test]
 fn object_on_fewer_clusters_than_its_owner_is_placed_by_name() {
     let owner = || kustomization("a", &json!({}));
-    let combined = combined([("eu", vec![owner(), config_map("a", "red")]), ("us", vec![owner()])]);
+    let combined = combine([("eu", vec![owner(), config_map("a", "red")]), ("us", vec![owner()])]);
     let policy = &item(&combined, "flux-eu-objects")["spec"];
     assert_eq!(policy["resourceSelectors"][0]["name"], "a");
     assert!(
@@ -113,7 +113,7 @@ fn only_the_suspensions_of_the_takeover_end() {
     let mut stopped = kustomization("stopped", &json!({"suspend": true}));
     stopped["metadata"]["labels"][marks::STOPPED] = "true".into();
     let combined =
-        combined([("eu", vec![stopped, kustomization("paused", &json!({"suspend": true}))])]);
+        combine([("eu", vec![stopped, kustomization("paused", &json!({"suspend": true}))])]);
     let is_held = |name| item(&combined, name)["metadata"]["annotations"].is_object();
     assert!(is_held("stopped") && !is_held("paused"));
 }
@@ -122,7 +122,7 @@ fn only_the_suspensions_of_the_takeover_end() {
 fn tenant_with_a_service_account_gains_no_rights() {
     let mut tenant = kustomization("a", &json!({"serviceAccountName": "deploy"}));
     tenant["metadata"]["namespace"] = "shop".into();
-    let combined = combined([("eu", vec![tenant])]);
+    let combined = combine([("eu", vec![tenant])]);
     assert_eq!(Vec::from_iter(&combined.start.trusted), ["flux-system"]);
     let account = ObjectKey::new("", "ServiceAccount", "shop", "deploy").to_string();
     assert!(combined.risks.iter().any(|it| it.starts_with(&account)), "{:?}", combined.risks);

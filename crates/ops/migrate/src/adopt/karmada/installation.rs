@@ -138,8 +138,8 @@ fn is_derived(key: &ObjectKey, all: &Objects) -> bool {
 }
 
 /// `is_bound`: Karmada has a binding for the object.
-pub fn select(it: &Value, is_bound: bool) -> Selection {
-    let key = ObjectKey::of(it);
+pub fn select(stored: &Value, is_bound: bool) -> Selection {
+    let key = ObjectKey::of(stored);
     let kind = key.kind.as_str();
     let namespace = if key.is_namespace() { &key.name } else { &key.namespace };
     let is_own_namespace = ["karmada-system", "karmada-cluster", well_known::SYSTEM_NAMESPACE]
@@ -149,7 +149,7 @@ pub fn select(it: &Value, is_bound: bool) -> Selection {
     let defines_own_kind =
         [".karmada.io", ".multicluster.x-k8s.io"].iter().any(|it| key.name.ends_with(it));
     match kind {
-        _ if is_own_namespace || marks::is_imported_slice(it) => Selection::Ignore,
+        _ if is_own_namespace || marks::is_imported_slice(stored) => Selection::Ignore,
         "WorkloadRebalancer" => Selection::Report("it would move its workloads again"),
         _ if key.group.ends_with(".karmada.io") || is_release => Selection::Copy,
         _ if key.group.ends_with(".fluxcd.io") && !kogge_hub::may_run(&key) => {
@@ -157,7 +157,7 @@ pub fn select(it: &Value, is_bound: bool) -> Selection {
         }
         _ if !kogge_hub::may_run(&key) => Selection::Ignore,
         _ if is_bound => Selection::Copy,
-        _ if marks::is_system(it) => Selection::Ignore,
+        _ if marks::is_system(stored) => Selection::Ignore,
         "CustomResourceDefinition" if defines_own_kind => Selection::Ignore,
         // Karmada collects EndpointSlices from the clusters. Its API server creates the others.
         "EndpointSlice"

@@ -41,12 +41,12 @@ impl Generators<'_> {
             return Err(generator.about("", &known));
         };
         let own = generator.take(kind);
-        let mut all = generator.nested(kind, own, |it| match kind {
-            "list" => list(it).map(|all| all.into_iter().map(|it| self.of(&it)).collect()),
-            "clusters" => self.clusters(it),
-            "git" => self.with_values(git::params(it, self.input, self.style)?, it),
-            "matrix" => self.matrix(it),
-            _ => self.merged(it),
+        let mut all = generator.nested(kind, own, |fields| match kind {
+            "list" => list(fields).map(|all| all.into_iter().map(|it| self.of(&it)).collect()),
+            "clusters" => self.clusters(fields),
+            "git" => self.with_values(git::params(fields, self.input, self.style)?, fields),
+            "matrix" => self.matrix(fields),
+            _ => self.merged(fields),
         })?;
         all.retain(|it| filter.matches(&labels_of(&flat(&it.values))));
         Ok(all)
@@ -61,12 +61,12 @@ impl Generators<'_> {
     /// Adds the generator's `values`, which are templates themselves.
     fn with_values(&self, all: Vec<Value>, generator: &mut Fields) -> Result<Vec<Params>, String> {
         let values = generator.take("values");
-        let extended = all.into_iter().map(|mut it| {
+        let extended = all.into_iter().map(|mut params| {
             if values.is_object() {
-                let rendered = self.style.render_all(&values, &self.of(&it).values);
-                it["values"] = rendered.map_err(|why| generator.about("values", &why))?;
+                let rendered = self.style.render_all(&values, &self.of(&params).values);
+                params["values"] = rendered.map_err(|why| generator.about("values", &why))?;
             }
-            Ok(self.of(&it))
+            Ok(self.of(&params))
         });
         extended.collect()
     }

@@ -53,10 +53,10 @@ pub fn expand(set: &Value, input: &Input) -> Result<Expanded, String> {
     let keeps_selector = is_equal_on_all_clusters(set)
         && strategy.as_ref().is_none_or(Strategy::selects_cluster_labels);
     let generators = Generators { input, style, keeps_selector };
-    let generated = spec.each("generators", |it| {
-        let template = with_own_template(it, &template);
+    let generated = spec.each("generators", |generator| {
+        let template = with_own_template(generator, &template);
         let render = |params| application(set, &template, &params, style, strategy.is_some());
-        generators.params(it)?.into_iter().map(render).collect::<Result<Vec<_>, _>>()
+        generators.params(generator)?.into_iter().map(render).collect::<Result<Vec<_>, _>>()
     });
     let applications: Vec<Vec<_>> = generated.into_iter().collect::<Result<_, _>>()?;
     let mut notes = spec.finish();

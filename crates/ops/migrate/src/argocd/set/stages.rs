@@ -35,13 +35,13 @@ impl Strategy {
         if spec.text("strategy.type") != "RollingSync" {
             return None;
         }
-        let steps = spec.each("strategy.rollingSync.steps", |it| {
-            let limit = it.text("maxUpdate");
+        let steps = spec.each("strategy.rollingSync.steps", |step| {
+            let limit = step.text("maxUpdate");
             let needs_approval = ["0", "0%"].contains(&limit.as_str());
             if !needs_approval && !["", "100%"].contains(&limit.as_str()) {
-                it.note("maxUpdate", "not carried over; all clusters of a stage change together");
+                step.note("maxUpdate", "not carried over; all clusters of a stage change together");
             }
-            Step { expressions: it.list("matchExpressions"), needs_approval }
+            Step { expressions: step.list("matchExpressions"), needs_approval }
         });
         let labels = labels_of(&template["metadata"]["labels"]).into_iter();
         let copied = labels.filter_map(|(name, text)| Some((name, cluster_label(&text)?)));

@@ -3,19 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail};
+use kogge_api::{
+    kind::{BINDING, CLUSTER, KUSTOMIZATION},
+    work::{ObjectReference, ResourceBinding},
+};
 use kogge_client::{Client, Error};
 use kogge_model::{
     ObjectKey, Resource, command, object,
     well_known::{CLUSTER_LABEL, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use kogge_why::{Observed, VolumeClaim, volume_claims};
+use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::kinds::resource_named;
-
-const CLUSTER_VERSION: &str = "cluster.karmada.io/v1alpha1";
-const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
-const SOURCE_VERSION: &str = "kustomize.toolkit.fluxcd.io/v1";
+use crate::kinds::{readable, resource_named, served};
 
 /// The kinds that are placed together with the workloads that refer to them.
 const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim"];
@@ -98,24 +99,22 @@ async fn missing(client: &Client, resource: &Resource, namespace: &str, name: &s
 /// Returns the binding of an object, or null if no policy selects it.
 async fn binding(client: &Client, key: &ObjectKey) -> Result<Value, Error> {
     let binding = kogge_hub::binding_of(key);
-    let resource = client.resource(BINDING_VERSION, &binding.kind).await?;
+    let resource = client.resource(&BINDING.api_version(), &binding.kind).await?;
     or_null(client.get(&resource, &binding.namespace, &binding.name).await)
 }
 
 /// Returns the workloads that need an object on their clusters, each with the clusters.
 async fn needed_by(client: &Client, key: &ObjectKey) -> Result<Vec<String>, Error> {
-    let bindings = client.resource(BINDING_VERSION, "ResourceBinding").await?;
+    let bindings = served(client, BINDING).await?;
     let bindings = match client.list(&bindings, &key.namespace, "").await {
         Err(error) if error.is_forbidden() => return Ok(Vec::new()),
-        bindings => bindings?,
+        bindings => readable::<ResourceBinding>(&bindings?),
     };
     let mut placed: BTreeMap<(&str, &str), BTreeMap<&str, Vec<&str>>> = BTreeMap::new();
-    for it in bindings.iter().filter(|it| it["spec"]["propagateDeps"] == true) {
-        let text = |pointer| object::text(it, pointer);
-        let clusters = it["spec"]["clusters"].as_array().into_iter().flatten();
-        let clusters: Vec<&str> = clusters.map(|it| object::text(it, "/name")).collect();
-        let kind = (text("/spec/resource/apiVersion"), text("/spec/resource/kind"));
-        placed.entry(kind).or_default().insert(text("/spec/resource/name"), clusters);
+    for spec in bindings.iter().map(|it| &it.spec).filter(|it| it.propagate_deps) {
+        let ObjectReference { api_version, kind, name, .. } = &spec.resource;
+        let clusters = spec.clusters.iter().map(|it| it.name.as_str()).collect();
+        placed.entry((api_version, kind)).or_default().insert(name, clusters);
     }
     let mut found = BTreeSet::new();
     for ((version, kind), placed) in placed {
@@ -134,11 +133,12 @@ async fn needed_by(client: &Client, key: &ObjectKey) -> Result<Vec<String>, Erro
 
 /// Returns the Clusters where an object runs. For a Cluster, returns the object itself.
 async fn clusters(client: &Client, found: &Value, binding: &Value) -> Result<Vec<Value>, Error> {
-    let resource = client.resource(CLUSTER_VERSION, "Cluster").await?;
-    let items = binding.pointer("/status/aggregatedStatus").and_then(Value::as_array);
+    let resource = served(client, CLUSTER).await?;
+    // The explanation reports a binding that cannot be read.
+    let binding = ResourceBinding::deserialize(binding).unwrap_or_default();
     let mut clusters = Vec::new();
-    for name in items.into_iter().flatten().map(|it| object::text(it, "/clusterName")) {
-        let cluster = client.get(&resource, "", name).await;
+    for share in &binding.status.aggregated_status {
+        let cluster = client.get(&resource, "", &share.cluster_name).await;
         // A user with the right to read the object may have no right to read Clusters.
         let is_forbidden = matches!(&cluster, Err(error) if error.is_forbidden());
         clusters.push(if is_forbidden { Value::Null } else { or_null(cluster)? });
@@ -156,7 +156,7 @@ async fn source(client: &Client, found: &Value) -> Result<Value, Error> {
     else {
         return Ok(Value::Null);
     };
-    let resource = client.resource(SOURCE_VERSION, "Kustomization").await?;
+    let resource = served(client, KUSTOMIZATION).await?;
     or_null(client.get(&resource, namespace, name).await)
 }
 

@@ -16,6 +16,7 @@ pub mod flux;
 pub mod gossip;
 pub mod kind;
 pub mod nodes;
+pub mod placing;
 pub mod policy;
 pub mod reason;
 pub mod rebalancer;

@@ -5,7 +5,6 @@
 
 mod marks;
 mod overrides;
-pub mod placing;
 mod propagation;
 mod quota;
 mod selector;

@@ -4,10 +4,7 @@ use std::{collections::BTreeSet, io::Write, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use kogge_api::{
-    kind::CLUSTER_POLICY,
-    policy::{PropagationPolicy, placing},
-    read,
-    work::ResourceBinding,
+    kind::CLUSTER_POLICY, placing, policy::PropagationPolicy, read, work::ResourceBinding,
 };
 use kogge_client::{Apply, Client};
 use kogge_model::{

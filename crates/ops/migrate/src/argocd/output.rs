@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_api::{
     kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION},
-    policy::placing::{owner_selector, policy},
+    placing::{owner_selector, policy},
 };
 use kogge_model::object::text;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::policy::placing::owner_labels;
+use kogge_api::placing::owner_labels;
 use kogge_model::{
     ObjectKey,
     object::{self, items, text},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::policy::placing::owner_labels;
+use kogge_api::placing::owner_labels;
 use kogge_client::{Client, Error};
 use kogge_model::{
     ObjectKey, Resource,

@@ -1,6 +1,6 @@
 //! Flux's kinds, labels and field managers. Pure.
 
-use kogge_api::policy::placing::owner_labels;
+use kogge_api::placing::owner_labels;
 use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
 use serde_json::Value;
 

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::policy::placing::{PRIORITY, owner_labels, owner_selector, policy};
+use kogge_api::placing::{PRIORITY, owner_labels, owner_selector, policy};
 use kogge_model::ObjectKey;
 use kogge_sync::canonical::hash;
 use serde_json::{Value, json};

@@ -15,6 +15,8 @@ use crate::clock;
 /// The size of one file in megabytes, if the flag is 0.
 const DEFAULT_MAX_SIZE: u64 = 100;
 
+const MIB: u64 = 1 << 20;
+
 #[derive(Debug, Default, clap::Args)]
 #[command(next_help_heading = "Audit log")]
 pub struct AuditArgs {
@@ -65,7 +67,7 @@ impl AuditArgs {
         let size = if self.log_maxsize == 0 { DEFAULT_MAX_SIZE } else { self.log_maxsize };
         let age = Duration::from_hours(24).saturating_mul(self.log_maxage);
         Limits {
-            size: size.saturating_mul(1 << 20),
+            size: size.saturating_mul(MIB),
             backups: Some(self.log_maxbackup).filter(|it| *it > 0),
             age: Some(age).filter(|it| !it.is_zero()),
         }

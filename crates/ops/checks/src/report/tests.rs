@@ -1,5 +1,5 @@
 use insta::assert_snapshot;
-use kogge_model::{ObjectKey, json::text};
+use kogge_model::json::text;
 use serde_json::{Value, json};
 
 use super::*;

@@ -1,4 +1,3 @@
-use kogge_model::ObjectKey;
 use serde_json::json;
 
 use super::*;

@@ -104,7 +104,7 @@ fn holds(node: &Object, (name, request): (&str, Quantity)) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use kogge_model::ObjectKey;
+
     use serde_json::{Value, json};
 
     use super::*;

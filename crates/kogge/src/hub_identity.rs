@@ -14,7 +14,7 @@ use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_apiserver::pki::{self, Authority};
-use kogge_hub::Recovering;
+use kogge_engine::recovery::Recovering;
 use kogge_net::{check_keys, compare_keys, keys_file};
 use kogge_store::encryption::Keys;
 use serde::{Deserialize, Serialize};
@@ -283,7 +283,8 @@ pub fn mark_lost(dir: &Path, now: Timestamp) -> anyhow::Result<()> {
         return Ok(());
     }
     let why = "the hub started with its identity and an empty store".to_owned();
-    let marked = kogge_hub::mark(&dir.join("hub"), &Recovering { since: now, why, epoch: 0 });
+    let marked =
+        kogge_engine::recovery::mark(&dir.join("hub"), &Recovering { since: now, why, epoch: 0 });
     marked.context("could not record that the hub is in recovery")
 }
 

@@ -4,8 +4,9 @@
 use std::net::SocketAddr;
 
 use kogge_fetch::{Gate, Network};
-use kogge_hub::{PolicyRights, Tenancy};
+use kogge_flux::Tenancy;
 use kogge_model::Quantity;
+use kogge_placement::reserved::PolicyRights;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct TenancyArgs {

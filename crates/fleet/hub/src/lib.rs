@@ -33,29 +33,6 @@ pub use controllers::{
 };
 pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
 pub use hub::{Hub, Options, StartError, sandbox::Sandbox};
-pub use kogge_backup_controllers::{Host, SavedHub};
-pub use kogge_engine::bindings::template_of;
-pub use kogge_engine::recovery::{COMMAND as RECOVERED, Recovering, mark};
-pub use kogge_flux::Tenancy;
-pub use kogge_flux::Webhooks;
-pub use kogge_flux::kinds::{ON_CLUSTERS, is_run_by_hub, leave_to_clusters};
-pub use kogge_placement::reserved::{PolicyRights, RESERVED};
 pub use metrics::SERIES_LIMIT;
 pub use reports::peer_health::{FleetHealth, PeerHealth};
 pub use routes::table::all as routes;
-
-/// Whether an object may run on clusters. Objects that configure the hub never do.
-pub fn may_run(object: &kogge_model::ObjectKey) -> bool {
-    kogge_engine::bindings::may_be_template(object)
-}
-
-/// The objects that a template's pods refer to. With `propagateDeps` they are placed with the
-/// template.
-pub fn dependencies_of(template: &serde_json::Value) -> Vec<kogge_model::ObjectKey> {
-    state::templates::dependencies(template)
-}
-
-/// The key of a template's binding.
-pub fn binding_of(template: &kogge_model::ObjectKey) -> kogge_model::ObjectKey {
-    kogge_engine::bindings::key_for(template)
-}

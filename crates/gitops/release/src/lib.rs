@@ -18,5 +18,5 @@ pub use decide::{
     next_check, record, timeout,
 };
 pub use stored::{InstallHook, Storage, Stored, StoredError};
-pub use target::{GROUP, REVISION_PREFIX, Target, origin, origin_labels};
+pub use target::{GROUP, Target, origin, origin_labels};
 pub use wanted::{ChartVersion, Wanted};

@@ -5,14 +5,11 @@ use std::collections::BTreeMap;
 use kogge_api::flux::HelmRelease;
 use kogge_model::{
     object,
-    well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE},
+    well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, HELM_REVISION_PREFIX},
 };
 use serde_json::Value;
 
 pub const GROUP: &str = "helm.toolkit.fluxcd.io";
-
-/// The start of the name of each object in which Helm stores a revision.
-pub const REVISION_PREFIX: &str = kogge_model::well_known::HELM_REVISION_PREFIX;
 
 /// Helm's limit for the name of a release.
 const LONGEST_NAME: usize = 53;
@@ -41,7 +38,7 @@ impl Target {
 
     /// The name of each of the release's Secrets, up to the number of the revision.
     pub fn revision_prefix(&self) -> String {
-        format!("{REVISION_PREFIX}{}.v", self.name)
+        format!("{HELM_REVISION_PREFIX}{}.v", self.name)
     }
 
     /// The release that the status names, or else the wanted one.

@@ -17,7 +17,9 @@ use std::{
 
 use anyhow::Context as _;
 use kogge_apiserver::{audit::Audit, serve::Extensions};
-use kogge_hub::{FleetGossip, GossipOptions, Host, Hub, Options, Tenancy, pull::AgentCertificates};
+use kogge_backup_controllers::Host;
+use kogge_flux::Tenancy;
+use kogge_hub::{FleetGossip, GossipOptions, Hub, Options, pull::AgentCertificates};
 use kogge_model::duration::parse_flag;
 use kogge_store::{Embedded, Store as _};
 

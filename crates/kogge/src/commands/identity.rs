@@ -10,10 +10,8 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use kogge_hub::{
-    Recovering,
-    pull::{FLEET_KEY_PATH, RECOVERY_PATH},
-};
+use kogge_engine::recovery::Recovering;
+use kogge_hub::pull::{FLEET_KEY_PATH, RECOVERY_PATH};
 use kogge_net::KeyReport;
 
 use super::preview::DryRun;

@@ -23,7 +23,7 @@ const FILE: &str = "recovering.json";
 const EPOCH: &str = "epoch";
 
 /// The command that confirms the hub's state and ends the recovery.
-pub const COMMAND: &str = "kogge identity recovered";
+pub const RECOVERED: &str = "kogge identity recovered";
 
 /// The begin and the cause of a recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ impl Recovering {
     pub fn message(&self) -> String {
         format!(
             "{}; the hub has placed, moved and deleted nothing since {:.0}; apply the objects that \
-             it lacks, then run: {COMMAND}",
+             it lacks, then run: {RECOVERED}",
             self.why, self.since
         )
     }

@@ -78,7 +78,7 @@ fn message(
             "clusters would delete workloads that the hub lacks. {} \
              To end the recovery anyway, run: {} --force",
             reasons.join(" "),
-            recovery::COMMAND
+            recovery::RECOVERED
         )
     })
 }

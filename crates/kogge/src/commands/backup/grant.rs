@@ -128,7 +128,7 @@ async fn grant(
 async fn lacking(hub: &Client, right: Right, clusters: &[String]) -> anyhow::Result<Vec<String>> {
     let mut lacking = BTreeSet::new();
     for object in right.rbac() {
-        let key = kogge_hub::binding_of(&ObjectKey::of(&object));
+        let key = kogge_engine::bindings::key_for(&ObjectKey::of(&object));
         let resource = hub.resource_of_kind(&key.group, &key.kind).await?;
         let binding = match hub.get(&resource, "", &key.name).await {
             Err(error) if error.is_not_found() => ResourceBinding::default(),

@@ -10,7 +10,8 @@ use std::{
 use anyhow::{Context as _, bail};
 use clap::ValueEnum;
 use kogge_api::gossip::FleetReport;
-use kogge_hub::{Recovering, pull::RECOVERY_PATH};
+use kogge_engine::recovery::Recovering;
+use kogge_hub::pull::RECOVERY_PATH;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     time::{sleep, timeout},

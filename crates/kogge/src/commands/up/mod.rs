@@ -21,7 +21,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use kogge_apiserver::{User, authn::StaticTokens, user::ADMIN};
 use kogge_client::kubeconfig_files::{Access, Loaded};
-use kogge_hub::Tenancy;
+use kogge_flux::Tenancy;
 use kogge_model::well_known::CLUSTER_ADMINS;
 use kogge_store::Embedded;
 use serde_json::json;

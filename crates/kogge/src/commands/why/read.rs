@@ -57,8 +57,8 @@ pub(super) async fn read(
     let binding = binding(client, &key).await?;
     let is_dependency = binding.is_null() && DEPENDENCIES.contains(&key.kind.as_str());
     Ok(Observed {
-        may_run: kogge_hub::may_run(&key)
-            && !(binding.is_null() && kogge_hub::is_run_by_hub(client, &key).await),
+        may_run: kogge_engine::bindings::may_be_template(&key)
+            && !(binding.is_null() && kogge_flux::kinds::is_run_by_hub(client, &key).await),
         source: source(client, &found).await?,
         clusters: clusters(client, &found, &binding).await?,
         needed_by: if is_dependency { needed_by(client, &key).await? } else { Vec::new() },
@@ -98,7 +98,7 @@ async fn missing(client: &Client, resource: &Resource, namespace: &str, name: &s
 
 /// Returns the binding of an object, or null if no policy selects it.
 async fn binding(client: &Client, key: &ObjectKey) -> Result<Value, Error> {
-    let binding = kogge_hub::binding_of(key);
+    let binding = kogge_engine::bindings::key_for(key);
     let resource = client.resource(&BINDING.api_version(), &binding.kind).await?;
     or_null(client.get(&resource, &binding.namespace, &binding.name).await)
 }
@@ -121,7 +121,7 @@ async fn needed_by(client: &Client, key: &ObjectKey) -> Result<Vec<String>, Erro
         let resource = client.resource(version, kind).await?;
         for template in stored(client, &resource, &key.namespace).await? {
             let Some(clusters) = placed.get(object::name(&template)) else { continue };
-            if !clusters.is_empty() && kogge_hub::dependencies_of(&template).contains(key) {
+            if !clusters.is_empty() && kogge_placement::dependencies::of(&template).contains(key) {
                 let mut template = ObjectKey::of(&template);
                 template.namespace.clear();
                 found.insert(format!("{template} on {}", clusters.join(", ")));

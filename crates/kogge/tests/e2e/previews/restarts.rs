@@ -34,8 +34,12 @@ fn end_of_a_recovery_is_listed_by_cluster() {
     running.kill().unwrap();
     fs::remove_dir_all(&own).unwrap();
     fs::rename(&old, &own).unwrap();
-    let mark = kogge_hub::Recovering { since: now(), why: "the hub was restored".into(), epoch: 0 };
-    kogge_hub::mark(&own, &mark).unwrap();
+    let mark = kogge_engine::recovery::Recovering {
+        since: now(),
+        why: "the hub was restored".into(),
+        epoch: 0,
+    };
+    kogge_engine::recovery::mark(&own, &mark).unwrap();
     let _running = start();
 
     hub.shows("get cluster member1", "HubRecovering");

@@ -1,7 +1,7 @@
 //! The rules for a hub, as a user sees it.
 
 use kogge_api::gossip::{FleetReport, MIN_DIALABLE};
-use kogge_hub::{RECOVERED, Recovering};
+use kogge_engine::recovery::{RECOVERED, Recovering};
 
 use super::{
     VERSION,

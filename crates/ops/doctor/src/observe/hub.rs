@@ -10,8 +10,8 @@ use kogge_api::{
     kind::{CLUSTER, POLICY},
 };
 use kogge_client::{Client, Error, Fault, encode};
+use kogge_engine::recovery::Recovering;
 use kogge_hub::{
-    Recovering,
     diagnosis::{self, Diagnosis},
     pull::{GOSSIP_PATH, RECOVERY_PATH},
 };

@@ -7,7 +7,9 @@ use kogge_client::{
     Apply, Client, DeleteOptions, Error, Fault,
     command_error::{Context as _, Result, require},
 };
-use kogge_hub::{ON_CLUSTERS, RECOVERED, handed_over, pull::RECOVERY_PATH};
+use kogge_engine::recovery::RECOVERED;
+use kogge_flux::kinds::ON_CLUSTERS;
+use kogge_hub::{handed_over, pull::RECOVERY_PATH};
 use kogge_model::{ObjectKey, object, well_known::LAST_APPLIED};
 use kogge_sync::{fields::entries, order, strip::strip};
 use serde_json::{Value, json};

@@ -95,8 +95,9 @@ impl Plan {
     async fn combine_with_hub(&mut self, hub: &Client) -> Result<Vec<Item>> {
         let kinds = [BINDING.name, CLUSTER_BINDING.name];
         let bindings = list(hub, BINDING.group, &kinds).await?.into_iter();
-        let mut bindings: Objects =
-            bindings.filter_map(|it| Some((kogge_hub::template_of(&it)?, it))).collect();
+        let mut bindings: Objects = bindings
+            .filter_map(|it| Some((kogge_engine::bindings::template_of(&it)?, it)))
+            .collect();
         let may_spread =
             !bindings.is_empty() && self.clusters.iter().any(|it| it.joining.is_some());
         let stored = all(self.items.iter().map(|it| find(hub, &it.object))).await?;

@@ -97,7 +97,7 @@ pub fn convert(
     let used = parts.iter().map(|it| object::text(&it.spec, "/targetNamespace"));
     for namespace in used.chain([context.namespace.as_str()]) {
         project::check(input, &application.object, cluster.as_ref(), namespace)?;
-        if !kogge_hub::may_run(&ObjectKey::new("", "Pod", namespace, &name)) {
+        if !kogge_engine::bindings::may_be_template(&ObjectKey::new("", "Pod", namespace, &name)) {
             return Err(spec.about("destination", &format!("kogge places nothing in {namespace}")));
         }
     }

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use anyhow::{anyhow, bail};
 use kogge_backup::{Backup, BackupPhase, Source};
-use kogge_hub::SavedHub;
+use kogge_backup_controllers::SavedHub;
 use kogge_model::terminal::printable;
 use uuid::Uuid;
 

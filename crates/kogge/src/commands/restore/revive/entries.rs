@@ -8,8 +8,8 @@ use kogge_api::{
     kind::CLUSTER,
 };
 use kogge_backup::ObjectRef;
+use kogge_backup_controllers::SavedHub;
 use kogge_bucket::Objects;
-use kogge_hub::SavedHub;
 use kogge_model::{object, terminal::printable};
 use kogge_store::Revision;
 use serde_json::Value;

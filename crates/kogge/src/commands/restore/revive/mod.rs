@@ -15,8 +15,9 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_backup::Backup;
+use kogge_backup_controllers::SavedHub;
 use kogge_bucket::{File, Limits, Stored};
-use kogge_hub::{Recovering, SavedHub};
+use kogge_engine::recovery::Recovering;
 use kogge_model::terminal::printable;
 
 use self::{

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 use kogge_backup::Backup;
-use kogge_hub::{RECOVERED, SavedHub};
+use kogge_backup_controllers::SavedHub;
+use kogge_engine::recovery::RECOVERED;
 use kogge_model::{
     command,
     shell::Command,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use kogge_hub::Recovering;
+use kogge_engine::recovery::Recovering;
 use kogge_model::command;
 use kogge_store::{Import, Revision};
 use uuid::Uuid;
@@ -85,7 +85,7 @@ impl Staging {
     /// Marks the hub as recovering, and moves it to its place.
     pub fn finish(self, recovering: &Recovering) -> anyhow::Result<()> {
         let (from, to) = (self.staged.join("hub"), self.dir.join("hub"));
-        kogge_hub::mark(&from, recovering)
+        kogge_engine::recovery::mark(&from, recovering)
             .context("could not record that the hub is in recovery")?;
         // The rename fails if a hub has started in the directory meanwhile.
         let moved = fs::rename(&from, &to).and_then(|()| kogge_files::sync_dir(&to));

@@ -11,8 +11,9 @@ use kogge_client::{
     Client,
     command_error::{Context as _, Result, require},
 };
-use kogge_hub::{PolicyRights, RESERVED, pull::IDENTITY_PATH};
+use kogge_hub::pull::IDENTITY_PATH;
 use kogge_model::{ObjectKey, object, well_known};
+use kogge_placement::reserved::{PolicyRights, RESERVED};
 use serde_json::Value;
 
 use super::marks;
@@ -66,7 +67,7 @@ impl Installation {
                 _ if WORK.matches(&key) => installation.add_work(&it),
                 _ if object::is_deleting(&it) => {}
                 _ if key.group == BINDING.group => {
-                    bindings.extend(kogge_hub::template_of(&it).zip(Some(it)));
+                    bindings.extend(kogge_engine::bindings::template_of(&it).zip(Some(it)));
                 }
                 _ if CLUSTER.matches(&key) => installation.clusters.push(it),
                 _ => drop(others.insert(key, it)),
@@ -105,7 +106,7 @@ impl Installation {
         let is_removed = |it: &str| kogge_api::policy::is_record(it) || is_grant(it);
         let mut unmarked = tool::without(object.clone(), is_removed);
         // Karmada places Flux's objects, so the hub must not run them.
-        kogge_hub::leave_to_clusters(&mut unmarked);
+        kogge_flux::kinds::leave_to_clusters(&mut unmarked);
         self.items.push(Item::new(&unmarked, binding.with_context(failed)?.as_ref()));
         Ok(())
     }
@@ -145,17 +146,19 @@ pub fn select(stored: &Value, is_bound: bool) -> Selection {
     let is_own_namespace = ["karmada-system", "karmada-cluster", well_known::SYSTEM_NAMESPACE]
         .contains(&namespace.as_str())
         || ["karmada-es-", "kube-"].iter().any(|prefix| namespace.starts_with(prefix));
-    let is_release = key.group.is_empty() && key.name.starts_with(kogge_release::REVISION_PREFIX);
+    let is_release = key.group.is_empty() && key.name.starts_with(well_known::HELM_REVISION_PREFIX);
     let defines_own_kind =
         [".karmada.io", ".multicluster.x-k8s.io"].iter().any(|it| key.name.ends_with(it));
     match kind {
         _ if is_own_namespace || marks::is_imported_slice(stored) => Selection::Ignore,
         "WorkloadRebalancer" => Selection::Report("it would move its workloads again"),
         _ if key.group.ends_with(".karmada.io") || is_release => Selection::Copy,
-        _ if key.group.ends_with(".fluxcd.io") && !kogge_hub::may_run(&key) => {
+        _ if key.group.ends_with(".fluxcd.io")
+            && !kogge_engine::bindings::may_be_template(&key) =>
+        {
             Selection::Report("the hub would run it instead of placing it")
         }
-        _ if !kogge_hub::may_run(&key) => Selection::Ignore,
+        _ if !kogge_engine::bindings::may_be_template(&key) => Selection::Ignore,
         _ if is_bound => Selection::Copy,
         _ if marks::is_system(stored) => Selection::Ignore,
         "CustomResourceDefinition" if defines_own_kind => Selection::Ignore,

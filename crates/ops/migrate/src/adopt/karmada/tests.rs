@@ -184,9 +184,9 @@ async fn helm_releases_stay_templates_even_if_the_hub_has_their_definition() {
         let hub = Sandbox::start(|| jiff::Timestamp::UNIX_EPOCH).await.unwrap();
         let client = hub.client();
         assert!(copy::write(&client, &present, false).await.unwrap().is_empty());
-        assert!(kogge_hub::is_run_by_hub(&client, &release).await);
+        assert!(kogge_flux::kinds::is_run_by_hub(&client, &release).await);
         assert!(copy::write(&client, &installation.items, false).await.unwrap().is_empty());
-        assert!(!kogge_hub::is_run_by_hub(&client, &release).await);
+        assert!(!kogge_flux::kinds::is_run_by_hub(&client, &release).await);
     }
 }
 

@@ -61,7 +61,7 @@ fn every_verdict_equals_that_of_kubernetes() {
 }
 
 #[test]
-fn kubectl_mends_each_fixture_with_the_proposed_patch() {
+fn kubectl_fixes_each_fixture_with_the_proposed_patch() {
     let (Some(root), Some(kubectl)) = (fixtures(), kubectl::or_skip(kubectl::Version::V1_37))
     else {
         return;

@@ -57,7 +57,7 @@ fn first_broken_step_fails_and_later_ones_are_skipped() {
 }
 
 #[test]
-fn each_fault_of_a_certificate_has_its_own_cure() {
+fn each_fault_of_a_certificate_has_its_own_fix() {
     let (hub, other) = (authority("kogge fleet"), authority("kogge fleet"));
     let at = |it: &Server| check(&cluster(&it.url(), hub.certificate_pem()), &json!({}));
     at(&server(&hub, "hub.example", 0)).has("connection/tls", "failed", "but for hub.example").has(

@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::schema::{HasSchema, conditions};
+use crate::schema::{HasSchema, Schema, list_by};
 
 // Types of conditions of many kinds.
 pub const READY: &str = "Ready";
@@ -133,6 +133,10 @@ pub fn set_condition(all: &mut Vec<Condition>, mut condition: Condition, now: Ti
 /// Rounds a time down, since Kubernetes writes whole seconds.
 pub fn whole_seconds(at: Timestamp) -> Timestamp {
     Timestamp::from_second(at.as_second()).unwrap_or(at)
+}
+
+pub(crate) fn conditions() -> Schema {
+    list_by("Conditions of this object, one for each type.", "type", Condition::schema())
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::schema::HasSchema;
+use crate::schema::{HasSchema, Schema};
 
 /// An object with a spec and a status.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -108,4 +108,8 @@ pub struct LocalReference {
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
 pub(crate) fn is_zero(number: &i64) -> bool {
     *number == 0
+}
+
+pub(crate) fn label_selector(about: &str) -> Schema {
+    LabelSelector::schema().about(about)
 }

@@ -7,8 +7,6 @@ use jiff::Timestamp;
 pub(crate) use kogge_derive::HasSchema;
 use serde_json::{Map, Value, json};
 
-use crate::{Condition, LabelSelector};
-
 /// A type with a schema. The field that has the type gives the description.
 pub(crate) trait HasSchema {
     fn schema() -> Schema;
@@ -214,14 +212,6 @@ pub(crate) fn root<const N: usize>(about: &str, fields: [(&str, Schema); N]) -> 
         ("kind", text("Kind of this object.")),
         ("metadata", Schema(Map::new()).with("type", "object")),
     ])
-}
-
-pub(crate) fn conditions() -> Schema {
-    list_by("Conditions of this object, one for each type.", "type", Condition::schema())
-}
-
-pub(crate) fn label_selector(about: &str) -> Schema {
-    LabelSelector::schema().about(about)
 }
 
 /// A reference to an object by name, in the same namespace.

@@ -4,7 +4,10 @@
 use serde_json::{Value, json};
 
 use crate::row::{Column, Row};
-use crate::schema::{Schema, conditions, count, list, list_by, object, one_of, root, text};
+use crate::{
+    condition::conditions,
+    schema::{Schema, count, list, list_by, object, one_of, root, text},
+};
 
 pub const GROUP: &str = "multicluster.x-k8s.io";
 pub const EXPORT: &str = "ServiceExport";

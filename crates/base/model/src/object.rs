@@ -58,19 +58,19 @@ pub fn group_of(api_version: &str) -> &str {
 }
 
 pub fn name(object: &Value) -> &str {
-    text(object, "/metadata/name")
+    json::text(&object["metadata"]["name"])
 }
 
 pub fn namespace(object: &Value) -> &str {
-    text(object, "/metadata/namespace")
+    json::text(&object["metadata"]["namespace"])
 }
 
 pub fn uid(object: &Value) -> &str {
-    text(object, "/metadata/uid")
+    json::text(&object["metadata"]["uid"])
 }
 
 pub fn resource_version(object: &Value) -> &str {
-    text(object, "/metadata/resourceVersion")
+    json::text(&object["metadata"]["resourceVersion"])
 }
 
 pub fn label<'a>(object: &'a Value, key: &str) -> Option<&'a str> {

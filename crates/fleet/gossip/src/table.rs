@@ -46,6 +46,19 @@ pub enum State {
     Removed,
 }
 
+impl State {
+    /// The state in reports and in the labels of metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Alive => "Alive",
+            Self::Suspect => "Suspect",
+            Self::Dead => "Dead",
+            Self::Left => "Left",
+            Self::Removed => "Removed",
+        }
+    }
+}
+
 /// The vote of an observer about a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ReceivedVote {

@@ -3,7 +3,7 @@
 use kogge_api::gossip::{
     AmountReport, CapacityReport, FleetReport, LinkReport, MemberReport, ServicesReport,
 };
-use kogge_gossip::{Amount, Capacity, Health, MemberView, Micros, Name, State, View, Vote};
+use kogge_gossip::{Amount, Capacity, Health, MemberView, Micros, Name, View, Vote};
 
 pub fn report(view: &View) -> FleetReport {
     FleetReport {
@@ -21,7 +21,7 @@ fn member(view: &MemberView) -> MemberReport {
     };
     MemberReport {
         name: view.name.to_string(),
-        state: state(view.state).to_owned(),
+        state: view.state.name().to_owned(),
         health: health(view.health).to_owned(),
         capacity: (!view.hub).then(|| capacity(&view.capacity)),
         exported_services: ServicesReport {
@@ -52,16 +52,6 @@ fn capacity(reported: &Capacity) -> CapacityReport {
         pods: amount(reported.pods),
         extended: reported.extended.iter().map(|(name, it)| (name.clone(), amount(*it))).collect(),
         largest_fit: reported.largest_fit,
-    }
-}
-
-fn state(state: State) -> &'static str {
-    match state {
-        State::Alive => "Alive",
-        State::Suspect => "Suspect",
-        State::Dead => "Dead",
-        State::Left => "Left",
-        State::Removed => "Removed",
     }
 }
 

@@ -101,7 +101,7 @@ impl Event {
             metadata: [("revision".into(), format!("main@sha1:{}", Self::COMMIT))].into(),
             is_error: true,
             is_commit_status: true,
-            reason: "BuildFailed".into(),
+            reason: kogge_api::reason::BUILD_FAILED.into(),
             message: "no such file".into(),
             ..Self::default()
         }

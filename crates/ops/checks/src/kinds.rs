@@ -1,4 +1,4 @@
-//! The kinds of Kubernetes that rules read. Those of the hub are in [`kogge_api::kind`].
+//! The kinds of Kubernetes that rules read. [`kogge_api::kind`] has the hub's kinds.
 
 use kogge_api::Kind;
 use kogge_model::well_known::{DEFINITION_GROUP, RBAC_GROUP};

@@ -3,6 +3,7 @@
 //! The template follows a new ResourceBinding with the policy and the placement of the saved one.
 //! The earlier clusters are only an annotation: the hub prefers them if the policy still allows them.
 
+use kogge_api::reason;
 use kogge_model::{
     json::{items, text},
     object::{annotation, name, namespace},
@@ -93,7 +94,7 @@ fn is_confined(binding: &Value) -> bool {
     let has_affinity = placement["clusterAffinity"].as_object().is_some_and(|it| !it.is_empty())
         || !items(&placement["clusterAffinities"]).is_empty();
     let conditions = items(&binding["status"]["conditions"]);
-    has_affinity && conditions.iter().all(|it| it["reason"] != "PolicyGone")
+    has_affinity && conditions.iter().all(|it| it["reason"] != reason::POLICY_GONE)
 }
 
 impl EarlierPlacement {

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use kogge_backup::{EarlierPlacement, Prepared, Problem, RestoreRules};
 use kogge_bucket::Objects;
-use kogge_model::{ObjectKey, Resource, object::text};
+use kogge_model::{
+    ObjectKey, Resource,
+    object::{group_of, text},
+};
 use serde_json::Value;
 
 use super::{checkpoint::Retry, failure::Failure, plan::read};
@@ -70,7 +73,7 @@ impl Bindings {
                 }
                 let binding = read(objects, entry)?.unwrap_or_default();
                 let field = |name| text(&binding["spec"]["resource"], name);
-                let group = field("/apiVersion").split_once('/').map_or("", |it| it.0);
+                let group = group_of(field("/apiVersion"));
                 let namespace = rules.target_namespace(entry.namespace());
                 let key = ObjectKey::new(group, field("/kind"), namespace, field("/name"));
                 all.insert(key, (*id, index));

@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Condition,
+    condition::conditions,
     meta::is_zero,
     row::Column,
-    schema::{HasSchema, Schema, conditions, integer, map, object, text, time},
+    schema::{HasSchema, Schema, integer, map, object, text, time},
 };
 
 /// The status of a source. `Observed` has the settings with which the artifact was made.

@@ -26,7 +26,10 @@ pub(crate) use propagation::placement;
 
 use crate::Row;
 use crate::row::Column;
-use crate::schema::{Schema, label_selector, list, object, root, text};
+use crate::{
+    meta::label_selector,
+    schema::{Schema, list, object, root, text},
+};
 
 pub(crate) fn rows() -> Vec<Row> {
     vec![

@@ -1,7 +1,10 @@
 //! `FederatedResourceQuota`: limits of a namespace in the whole fleet and on single clusters.
 
 use crate::row::{Column, Row};
-use crate::schema::{Schema, conditions, list, map, object, quantity, root, text};
+use crate::{
+    condition::conditions,
+    schema::{Schema, list, map, object, quantity, root, text},
+};
 
 pub(super) fn row() -> Row {
     let fields = [("spec", spec()), ("status", status())];

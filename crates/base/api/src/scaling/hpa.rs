@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::{ScaleTarget, positive, segment, target};
 use crate::{
     Condition,
-    meta::Object,
-    schema::{HasSchema, Schema, label_selector, list, object, one_of, quantity, root, text},
+    meta::{Object, label_selector},
+    schema::{HasSchema, Schema, list, object, one_of, quantity, root, text},
 };
 
 pub type FederatedHpa = Object<HpaSpec, HpaStatus>;

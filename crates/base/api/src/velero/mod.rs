@@ -13,8 +13,9 @@ mod schedule;
 use serde_json::Value;
 
 use crate::{
+    meta::label_selector,
     row::{Column, Row},
-    schema::{Schema, anything, boolean, integer, label_selector, list, object, root, text, time},
+    schema::{Schema, anything, boolean, integer, list, object, root, text, time},
 };
 
 pub const GROUP: &str = "velero.io";

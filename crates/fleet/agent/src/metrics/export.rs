@@ -7,11 +7,12 @@ mod families;
 use std::{collections::BTreeMap, fmt};
 
 use kogge_api::condition;
+use kogge_gossip::State;
 use kogge_metrics::DescriptorEncoder;
 
 use self::families::{Families, Series, by, float, one, seconds};
 use super::{
-    gossip::{STATES, state_name},
+    gossip::STATES,
     pods::{PHASES, WAITING},
     sample::{Autoscaler, Results, Sample},
 };
@@ -195,7 +196,7 @@ fn connection(out: &mut Families) -> fmt::Result {
 fn gossip(out: &mut Families) -> fmt::Result {
     let mut out = out.of(|it| it.gossip.as_ref());
     out.gauge("kogge_gossip_members", "Members by the state that this member sees.", |it| {
-        by("state", STATES.map(state_name), it.members)
+        by("state", STATES.map(State::name), it.members)
     })?;
     out.gauge("kogge_gossip_dialable_members", "Live clusters that others can dial.", |it| {
         one(it.dialable)

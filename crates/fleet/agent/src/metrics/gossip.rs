@@ -41,14 +41,3 @@ impl GossipSums {
         }
     }
 }
-
-/// The value of the label `state`, as `kogge gossip` prints it.
-pub fn state_name(state: State) -> &'static str {
-    match state {
-        State::Alive => "Alive",
-        State::Suspect => "Suspect",
-        State::Dead => "Dead",
-        State::Left => "Left",
-        State::Removed => "Removed",
-    }
-}

@@ -14,7 +14,7 @@ mod tests;
 
 pub use self::{
     export::encode,
-    gossip::{GossipSums, state_name},
+    gossip::GossipSums,
     sample::{Connection, SAMPLE_INTERVAL, Sample},
 };
 pub(crate) use self::{

@@ -3,7 +3,10 @@
 use kogge_api::rollout::{Phase, RolloutRequest, RolloutStatus};
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
 use kogge_engine::HUB_USER;
-use kogge_model::{ObjectKey, duration, object};
+use kogge_model::{
+    ObjectKey, duration,
+    object::{self, group_of},
+};
 use kogge_placement::{audit::Finding, stages::RolloutSpec};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -96,7 +99,7 @@ fn warnings(spec: &RolloutSpec, policies: &Policies) -> Vec<String> {
         }
     }
     for (i, it) in spec.resource_selectors.iter().enumerate() {
-        let group = it.api_version.split_once('/').map_or("", |it| it.0);
+        let group = group_of(&it.api_version);
         if !may_be_staged(&ObjectKey::new(group, &it.kind, "", "")) {
             found.push(format!("spec.resourceSelectors[{i}]: a {} is never staged", it.kind));
         }

@@ -4,7 +4,7 @@
 
 use std::{fmt, time::Duration};
 
-use kogge_agent::metrics::{self, GossipSums, SAMPLE_INTERVAL, Sample, state_name};
+use kogge_agent::metrics::{self, GossipSums, SAMPLE_INTERVAL, Sample};
 use kogge_gossip::{MemberView, View};
 use kogge_metrics::{DescriptorEncoder, Encode as _};
 
@@ -45,7 +45,7 @@ fn members(
         view.members.iter().filter(|it| !it.hub && is_member(it.name.as_str())).collect();
     let states = clusters
         .iter()
-        .map(|it| ([("cluster", it.name.as_str()), ("state", state_name(it.state))], 1_u32));
+        .map(|it| ([("cluster", it.name.as_str()), ("state", it.state.name())], 1_u32));
     out.gauges("kogge_gossip_member_state", "The member's state, as the hub sees it.", states)?;
     let broken =
         clusters.iter().map(|it| ([("cluster", it.name.as_str())], it.broken_links().count()));

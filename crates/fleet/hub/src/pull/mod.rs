@@ -20,7 +20,7 @@ use kogge_apiserver::{User, pki::CurrentAuthority};
 use kogge_client::{Apply, Client, Error};
 use kogge_model::{
     Resource,
-    well_known::{CERTIFICATES_GROUP, RBAC_GROUP},
+    well_known::{CERTIFICATES_GROUP, CLUSTER_LABEL, RBAC_GROUP},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -42,7 +42,7 @@ pub(crate) const ADMITTER: &str = "system:kogge:admitter";
 pub const BOOTSTRAPPERS: &str = "system:bootstrappers";
 
 /// The annotation of a certificate request that describes the cluster: an [`Introduction`].
-pub const INTRODUCTION: &str = "kogge.dev/cluster";
+pub const INTRODUCTION: &str = CLUSTER_LABEL;
 
 /// The path of the hub's CA certificate. It needs no authentication, since clients compare the
 /// certificate's hash with the one in their token.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use kogge_agent::link::{Mode, Work};
 use kogge_api::work::{KeptObject, ObjectReference};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object::group_of};
 
 use super::{DesiredObjects, Works, render};
 
@@ -41,7 +41,7 @@ impl Works {
             return;
         }
         for KeptObject { cluster_name, resource } in kept {
-            let group = resource.api_version.split_once('/').map_or("", |it| it.0);
+            let group = group_of(&resource.api_version);
             let key = ObjectKey::new(group, &resource.kind, &resource.namespace, &resource.name);
             if wanted.keeps(cluster_name, &key) {
                 // With this mode, any work of another template is stronger.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use kogge_api::{condition, flux::Kustomization};
 use kogge_health::FleetRules;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object::group_of};
 use kogge_sync::health::{self, State};
 use serde_json::Value;
 
@@ -30,7 +30,7 @@ pub(super) fn listed(kustomization: &Kustomization) -> Vec<ObjectKey> {
         let group = match text("apiVersion") {
             // The default of Flux.
             "" => "apps",
-            version => version.split_once('/').map_or("", |it| it.0),
+            version => group_of(version),
         };
         let namespace = check["namespace"].as_str().filter(|it| !it.is_empty());
         let namespace = namespace.unwrap_or(&kustomization.metadata.namespace);

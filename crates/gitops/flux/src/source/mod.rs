@@ -70,7 +70,7 @@ trait Fetch: Send + Sized + 'static {
     type Settings: Serialize + DeserializeOwned + Clone + Default + PartialEq + Send + Sync;
 
     /// Reads all that the fetch needs from the hub.
-    fn prepare(inputs: &Inputs<'_>, it: &Source<Self>) -> Result<Self, Failure>;
+    fn prepare(inputs: &Inputs<'_>, source: &Source<Self>) -> Result<Self, Failure>;
 
     /// Blocks.
     fn run(self, git: &Git, account: &Arc<Account>) -> Result<Fetched<Self::Settings>, Failure>;

@@ -3,6 +3,7 @@
 use kogge_api::gossip::{
     AmountReport, CapacityReport, FleetReport, MIN_DIALABLE, MemberReport, ServicesReport,
 };
+use kogge_gossip::State;
 use kogge_model::{
     names::is_hub,
     text::{self, count},
@@ -23,7 +24,7 @@ pub(super) fn table(report: &FleetReport, wide: bool) -> String {
 
 /// Returns the notes below the table, or an empty text.
 pub(super) fn advice(report: &FleetReport) -> String {
-    let is_lost = |it: &MemberReport| !it.hub && it.state == "Dead";
+    let is_lost = |it: &MemberReport| !it.hub && it.state == State::Dead.name();
     let lost = if report.members.iter().any(is_lost) {
         "\nThe states are those of the agents. A cluster can outlive its agent, and the hub's vote \
          alone moves no workload.\nTo see which clusters have failed: kogge failover status\n"
@@ -55,7 +56,11 @@ fn port_advice(report: &FleetReport) -> String {
 fn state(member: &MemberReport) -> &str {
     let mut voters = member.links.iter().filter(|it| it.vote == "Down");
     let is_by_hub_alone = voters.clone().next().is_some() && voters.all(|it| is_hub(&it.from));
-    if member.state == "Dead" && is_by_hub_alone { "Unreachable" } else { &member.state }
+    if member.state == State::Dead.name() && is_by_hub_alone {
+        "Unreachable"
+    } else {
+        &member.state
+    }
 }
 
 fn row(member: &MemberReport, report: &FleetReport, wide: bool) -> Vec<String> {

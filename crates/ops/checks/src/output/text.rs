@@ -3,7 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::{terminal::printable, text::list};
+use kogge_model::{
+    terminal::printable,
+    text::{list, table},
+};
 
 use crate::finding::Severity;
 use crate::report::{ExceptionUse, Gap, Problem, Report};
@@ -119,13 +122,10 @@ fn manual_checks(gaps: &[&Gap]) -> Vec<String> {
 
 /// Returns a table of rules.
 pub fn rules_text(rules: &[&Rule]) -> String {
-    let width = rules.iter().map(|it| it.id.len()).max().unwrap_or(0).max("RULE".len());
-    let row = |[id, group, severity, files, title]: [&str; 5]| {
-        format!("{id:width$}   {group:8}   {severity:8}   {files:5}   {title}\n")
-    };
     let rows = rules.iter().map(|rule| {
         let files = if rule.targets.contains(&Target::Manifests) { "yes" } else { "no" };
         [rule.id, rule.group.name(), rule.severity.name(), files, rule.title]
     });
-    std::iter::once(["RULE", "GROUP", "SEVERITY", "FILES", "TITLE"]).chain(rows).map(row).collect()
+    let rows = std::iter::once(["RULE", "GROUP", "SEVERITY", "FILES", "TITLE"]).chain(rows);
+    table(&rows.map(|row| row.map(str::to_owned)).collect::<Vec<_>>())
 }

@@ -38,7 +38,7 @@ pub struct Problem {
     pub message: String,
     pub advice: String,
     pub show: Option<String>,
-    #[serde(flatten, serialize_with = "fix_and_mend")]
+    #[serde(flatten, serialize_with = "advice_with_old_key")]
     pub fix: Option<String>,
     /// The clusters with an occurrence, without the hub.
     pub clusters: Vec<String>,
@@ -74,7 +74,7 @@ pub struct Gap {
     /// The names of the clusters. Empty for manifests, and if the clusters are unknown.
     pub clusters: Vec<String>,
     pub reason: String,
-    #[serde(flatten, serialize_with = "fix_and_cure")]
+    #[serde(flatten, serialize_with = "text_with_old_key")]
     pub fix: String,
     /// The API does not show the fact, so no right and no retry helps.
     pub manual: bool,
@@ -101,12 +101,15 @@ fn rule_id<S: Serializer>(rule: &Rule, serializer: S) -> Result<S::Ok, S::Error>
 }
 
 /// Programs that were written for 0.2 read the key `mend`.
-fn fix_and_mend<S: Serializer>(fix: &impl Serialize, serializer: S) -> Result<S::Ok, S::Error> {
+fn advice_with_old_key<S: Serializer>(
+    fix: &impl Serialize,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.collect_map([("fix", fix), ("mend", fix)])
 }
 
 /// Programs that were written for 0.2 read the key `cure`.
-fn fix_and_cure<S: Serializer>(fix: &str, serializer: S) -> Result<S::Ok, S::Error> {
+fn text_with_old_key<S: Serializer>(fix: &str, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_map([("fix", fix), ("cure", fix)])
 }
 

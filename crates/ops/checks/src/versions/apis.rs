@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use kogge_model::object::group_of;
+
 use super::{
     Minor,
     tsv::{self, Row, TableError},
@@ -48,7 +50,7 @@ impl Api {
 
     /// Empty for the core group.
     pub fn group(&self) -> &str {
-        self.api_version.split_once('/').map_or("", |it| it.0)
+        group_of(&self.api_version)
     }
 
     pub fn is_alpha(&self) -> bool {

@@ -6,7 +6,7 @@ use kogge_model::{
     ObjectKey, command,
     glob::matches,
     json::{items, text},
-    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED},
+    well_known::{HELM_REVISION_PREFIX, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED},
 };
 
 use kogge_api::kind;
@@ -172,7 +172,7 @@ fn requested_api(apis: &Apis, labels: &str) -> Option<Api> {
 impl ApiUse {
     /// The name of the Helm release. Its Secret is named `sh.helm.release.v1.NAME.v3`.
     fn release(secret: &ObjectKey) -> &str {
-        let name = secret.name.trim_start_matches("sh.helm.release.v1.");
+        let name = secret.name.trim_start_matches(HELM_REVISION_PREFIX);
         name.rsplit_once(".v").map_or(name, |it| it.0)
     }
 

@@ -150,7 +150,7 @@ fn pin(placement: &mut Value, chosen: &BTreeSet<&str>, present: &BTreeSet<&str>)
         fields.remove("clusterAffinities");
         fields.remove("spreadConstraints");
     }
-    // A cluster without a weight would get no replicas. Of several weights, the largest counts.
+    // A cluster without a weight would get no replicas. The largest weight counts.
     let added: Vec<_> = chosen.difference(present).collect();
     let rule = json!({"targetCluster": {"clusterNames": added}, "weight": 1});
     if let Some(Value::Array(weights)) =

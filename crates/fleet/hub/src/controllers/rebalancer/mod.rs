@@ -15,7 +15,7 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object::group_of};
 use serde_json::json;
 
 use self::decide::{Effect, Observed, decide};
@@ -94,6 +94,6 @@ impl Controller for RebalancerController {
 }
 
 fn binding_key(workload: &ObjectReference) -> ObjectKey {
-    let group = workload.api_version.split_once('/').map_or("", |(group, _)| group);
+    let group = group_of(&workload.api_version);
     bindings::key_for(&ObjectKey::new(group, &workload.kind, &workload.namespace, &workload.name))
 }

@@ -15,7 +15,10 @@ use kogge_engine::{
     links::Links,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, locks, object};
+use kogge_model::{
+    ObjectKey, locks,
+    object::{self, group_of},
+};
 use serde_json::Value;
 
 use self::frozen::Freezer;
@@ -156,7 +159,7 @@ fn is_default(key: &ObjectKey) -> bool {
 fn scale_target(autoscaler: &Value) -> Option<ObjectKey> {
     let target = autoscaler.pointer("/spec/scaleTargetRef")?;
     let text = |name: &str| target.get(name).and_then(Value::as_str).unwrap_or("");
-    let group = text("apiVersion").split_once('/').map_or("", |(group, _)| group);
+    let group = group_of(text("apiVersion"));
     Some(ObjectKey::new(group, text("kind"), object::namespace(autoscaler), text("name")))
 }
 

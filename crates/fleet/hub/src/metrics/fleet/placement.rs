@@ -8,7 +8,7 @@ use kogge_api::{
     condition, reason,
     work::{ResourceBinding, TargetCluster},
 };
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object::group_of};
 
 use super::{
     objects::UNSUPPORTED,
@@ -60,7 +60,7 @@ impl BindingSummary {
         desired: impl Fn(&ObjectKey, &TargetCluster) -> Option<u32>,
     ) -> Self {
         let it = &binding.spec.resource;
-        let group = it.api_version.split_once('/').map_or("", |(group, _)| group);
+        let group = group_of(&it.api_version);
         let template = ObjectKey::new(group, &it.kind, &it.namespace, &it.name);
         let items = binding.status.aggregated_status.iter();
         let items: BTreeMap<_, _> = items.map(|it| (&it.cluster_name, it)).collect();

@@ -192,9 +192,9 @@ impl BuildFiles {
         let (mut plugins, mut has_changed) =
             (scalars::objects(&content).unwrap_or_default(), false);
         for plugin in &mut plugins {
-            mentions::visit_plugin(&mut plugin.value, &mut |it| {
-                let leaves = it.path.contains("../") || is_url(it.path);
-                let copy = if leaves { self.add(file, it, bases)? } else { None };
+            mentions::visit_plugin(&mut plugin.value, &mut |mention| {
+                let leaves = mention.path.contains("../") || is_url(mention.path);
+                let copy = if leaves { self.add(file, mention, bases)? } else { None };
                 has_changed |= copy.is_some();
                 Ok(copy)
             })?;

@@ -106,12 +106,13 @@ pub fn restores(visit: &Visit, all: &[Restore]) -> Markup {
     table_card("Restores", &page, headings, &rows, &[command])
 }
 
-fn restore_cells(it: &Restore, now: Timestamp) -> [String; 6] {
-    let (spec, status) = (&it.spec, &it.status);
-    let target = it.annotation(well_known::CLUSTER_LABEL).or(it.annotation(names::TARGET));
+fn restore_cells(restore: &Restore, now: Timestamp) -> [String; 6] {
+    let (spec, status) = (&restore.spec, &restore.status);
+    let target =
+        restore.annotation(well_known::CLUSTER_LABEL).or(restore.annotation(names::TARGET));
     let progress = status.progress.unwrap_or_default();
     [
-        it.name().to_owned(),
+        restore.name().to_owned(),
         if spec.backup_name.is_empty() { &spec.schedule_name } else { &spec.backup_name }.clone(),
         target.unwrap_or("-").to_owned(),
         status.phase.to_string(),

@@ -30,8 +30,8 @@ fn is_for_files(info: &RequestInfo) -> bool {
 }
 
 impl Delegate for FilesRoute {
-    fn claims(&self, user: &User, info: &RequestInfo) -> bool {
-        is_for_files(info) || self.next.claims(user, info)
+    fn handles(&self, user: &User, info: &RequestInfo) -> bool {
+        is_for_files(info) || self.next.handles(user, info)
     }
 
     fn answer(

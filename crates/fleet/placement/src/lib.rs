@@ -26,4 +26,4 @@ pub mod workload_affinity;
 
 pub use cluster::Cluster;
 pub use decide::{Decision, Mode, Reason, Request, Target, decide};
-pub use select::{Claim, Policy, PolicyIndex, Template};
+pub use select::{LastPolicy, Policy, PolicyIndex, Template};

@@ -60,7 +60,7 @@ impl Policy {
 
 /// The policy that placed a template last, from the template's binding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Claim<'a> {
+pub struct LastPolicy<'a> {
     /// `None` for a `ClusterPropagationPolicy`.
     pub namespace: Option<&'a str>,
     pub name: &'a str,
@@ -124,27 +124,27 @@ impl PolicyIndex {
         &self.policies
     }
 
-    /// Returns the policy of a template that the policy in `claim` placed last.
+    /// Returns the policy of a template that the policy `last` placed last.
     ///
     /// That policy keeps the template while it selects it and no other takes it over. Otherwise,
-    /// and without a claim, the best match is returned.
-    pub fn follow(&self, template: &Template<'_>, claim: Option<Claim<'_>>) -> Option<&Policy> {
-        let holder = claim.and_then(|it| self.get(it));
+    /// and without such a policy, the best match is returned.
+    pub fn follow(&self, template: &Template<'_>, last: Option<LastPolicy<'_>>) -> Option<&Policy> {
+        let holder = last.and_then(|it| self.get(it));
         if let Some(holder) = holder.filter(|it| it.names_kind_of(template)) {
             return Some(self.preemptor(holder, template, &[template.kind]).unwrap_or(holder));
         }
         let Some(holder) = holder.filter(|it| selects(it, template, ANY)) else {
             return self.select(template);
         };
-        let is_kept = claim.is_some_and(|it| it.is_of_earlier_release);
+        let is_kept = last.is_some_and(|it| it.is_of_earlier_release);
         self.best(template, template.kind)
             .filter(|it| !is_kept || it.spec.takes_over)
             .or_else(|| self.preemptor(holder, template, &[template.kind, ANY]))
             .or(Some(holder))
     }
 
-    fn get(&self, claim: Claim<'_>) -> Option<&Policy> {
-        let key = (claim.namespace.map(str::to_owned), claim.name.to_owned());
+    fn get(&self, last: LastPolicy<'_>) -> Option<&Policy> {
+        let key = (last.namespace.map(str::to_owned), last.name.to_owned());
         self.by_name.get(&key).map(|&i| &self.policies[i])
     }
 

@@ -32,8 +32,8 @@ pub struct Party<'a> {
     pub votes: u64,
 }
 
-/// A party's claim to the next seat.
-struct Claim<'a> {
+/// A party's bid for the next seat.
+struct Bid<'a> {
     strength: f64,
     seats: u64,
     name: &'a str,
@@ -41,7 +41,7 @@ struct Claim<'a> {
     index: usize,
 }
 
-impl Ord for Claim<'_> {
+impl Ord for Bid<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
         let by_name = || match self.tie {
             Tie::Ascending => other.name.cmp(self.name),
@@ -52,36 +52,36 @@ impl Ord for Claim<'_> {
     }
 }
 
-impl PartialOrd for Claim<'_> {
+impl PartialOrd for Bid<'_> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Claim<'_> {
+impl PartialEq for Bid<'_> {
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other) == Ordering::Equal
     }
 }
 
-impl Eq for Claim<'_> {}
+impl Eq for Bid<'_> {}
 
 /// Returns the seats of each party, in the given order. All seats are assigned unless there is no
 /// party. If no party has votes, all count alike.
 pub fn divide(seats: u64, parties: &[Party<'_>], tie: Tie) -> Vec<u64> {
     let mut given = head_start(seats, parties);
     let mut remaining = seats - given.iter().sum::<u64>();
-    let claim = |index: usize, seats: u64| {
+    let bid = |index: usize, seats: u64| {
         let Party { name, votes } = parties[index];
-        Claim { strength: strength(votes, seats), seats, name, tie, index }
+        Bid { strength: strength(votes, seats), seats, name, tie, index }
     };
-    let mut claims: BinaryHeap<Claim<'_>> =
-        given.iter().enumerate().map(|(index, seats)| claim(index, *seats)).collect();
+    let mut bids: BinaryHeap<Bid<'_>> =
+        given.iter().enumerate().map(|(index, seats)| bid(index, *seats)).collect();
     while 0 < remaining {
-        let Some(best) = claims.pop() else { break };
+        let Some(best) = bids.pop() else { break };
         given[best.index] += 1;
         remaining -= 1;
-        claims.push(claim(best.index, given[best.index]));
+        bids.push(bid(best.index, given[best.index]));
     }
     given
 }
@@ -96,7 +96,7 @@ fn strength(votes: u64, seats: u64) -> f64 {
 /// Returns seats that each party certainly gets.
 ///
 /// With the divisor d = votes / (seats - parties / 2), rounding votes / d half up assigns at most
-/// all seats. These are exactly the claims stronger than d / 2, so a prefix of the sequence. Each
+/// all seats. These are exactly the bids stronger than d / 2, so a prefix of the sequence. Each
 /// party then gets one seat less, to allow for rounding errors. The remaining seats complete the
 /// same division from any such start.
 fn head_start(seats: u64, parties: &[Party<'_>]) -> Vec<u64> {
@@ -156,14 +156,14 @@ mod tests {
         let mut given = vec![0; parties.len()];
         for _ in 0..seats {
             let best = (0..parties.len()).max_by(|&i, &j| {
-                let claim = |k: usize| Claim {
+                let bid = |k: usize| Bid {
                     strength: strength(parties[k].votes, given[k]),
                     seats: given[k],
                     name: parties[k].name,
                     tie,
                     index: k,
                 };
-                claim(i).cmp(&claim(j))
+                bid(i).cmp(&bid(j))
             });
             given[best.unwrap()] += 1;
         }

@@ -10,9 +10,9 @@ use crate::{body::Body, request::RequestInfo, status::Failure, user::User};
 
 /// Answers some requests to resources in place of the server, after their authorization.
 pub trait Delegate: Send + Sync {
-    fn claims(&self, user: &User, info: &RequestInfo) -> bool;
+    fn handles(&self, user: &User, info: &RequestInfo) -> bool;
 
-    /// Answers a claimed request. `hyper::upgrade::on` takes over its connection after a response
+    /// Answers a request that it handles. `hyper::upgrade::on` takes over its connection after a response
     /// with status 101. The server's limit of concurrent requests does not apply.
     fn answer(
         &self,

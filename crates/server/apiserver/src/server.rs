@@ -64,7 +64,7 @@ impl ApiServer {
         let _ = self.state.views.set(views);
     }
 
-    /// Passes the requests that `delegate` claims to it. Only the first call has an effect.
+    /// Passes the requests that `delegate` handles to it. Only the first call has an effect.
     pub fn delegate_to(&self, delegate: Arc<dyn Delegate>) {
         let _ = self.state.delegate.set(delegate);
     }
@@ -223,7 +223,7 @@ impl ApiServer {
             return Ok(with_permit(response, permit));
         }
         let permit = self.admit(&user, &info, parts)?;
-        if let Some(delegate) = self.state.delegate.get().filter(|it| it.claims(&user, &info)) {
+        if let Some(delegate) = self.state.delegate.get().filter(|it| it.handles(&user, &info)) {
             let mut request = read_request(parts, body).await?;
             if let Some(draining) = request.extensions_mut().get_mut::<Draining>() {
                 draining.right = Some(Right::new(&self.state, caller, &info, parts));

@@ -12,7 +12,7 @@ use kogge_api::{
 use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, locks};
 use kogge_placement::{
-    Claim, Cluster, Policy, PolicyIndex, Template,
+    Cluster, LastPolicy, Policy, PolicyIndex, Template,
     changes::is_affected_by_labels,
     cluster::Taint,
     reserved::{self, PolicyRights, Reserved},
@@ -201,7 +201,7 @@ impl Policies {
     pub fn follow(
         &self,
         object: &Value,
-        recorded: Option<Claim<'_>>,
+        recorded: Option<LastPolicy<'_>>,
     ) -> (Option<Policy>, Option<Policy>) {
         follow(&self.index(), object, recorded)
     }
@@ -234,7 +234,7 @@ impl Policies {
 pub(crate) fn follow(
     index: &PolicyIndex,
     object: &Value,
-    recorded: Option<Claim<'_>>,
+    recorded: Option<LastPolicy<'_>>,
 ) -> (Option<Policy>, Option<Policy>) {
     let labels = labels(object);
     let template = template(object, &labels);

@@ -10,7 +10,7 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
-use kogge_placement::Claim;
+use kogge_placement::LastPolicy;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -36,7 +36,7 @@ pub(crate) const YIELDS: &str = "kogge.dev/policy-yields";
 pub(crate) fn recorded_policy<'a>(
     binding: &'a ResourceBinding,
     template: &Value,
-) -> Option<Claim<'a>> {
+) -> Option<LastPolicy<'a>> {
     let uid = &binding.spec.resource.uid;
     if !uid.is_empty() && uid != object::uid(template) {
         return None;
@@ -47,7 +47,7 @@ pub(crate) fn recorded_policy<'a>(
         None => (None, recorded(CLUSTER_POLICY_NAME)?),
     };
     let runs = !binding.spec.clusters.is_empty();
-    Some(Claim { namespace, name, is_of_earlier_release: runs && recorded(YIELDS).is_none() })
+    Some(LastPolicy { namespace, name, is_of_earlier_release: runs && recorded(YIELDS).is_none() })
 }
 
 /// The names of a binding's clusters.

@@ -22,7 +22,7 @@ use crate::access::proxy;
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
 impl Delegate for FleetView {
-    fn claims(&self, _: &User, info: &RequestInfo) -> bool {
+    fn handles(&self, _: &User, info: &RequestInfo) -> bool {
         if !is_viewed(info) || info.group == resource_metrics::GROUP {
             return proxy::handles(info);
         }

@@ -108,13 +108,13 @@ fn star_excludes_the_hubs_own_kinds() {
 fn check_held(policies: &[Policy], holder: &str, want: &str) {
     let labels = [("app".to_owned(), "web".to_owned())].into();
     let template = Template { labels: &labels, ..web() };
-    let claim = holder.split_once('/').map(|(namespace, name)| Claim {
+    let last = holder.split_once('/').map(|(namespace, name)| LastPolicy {
         namespace: Some(namespace).filter(|it| !it.is_empty()),
         name,
         is_of_earlier_release: false,
     });
     let index = PolicyIndex::new(policies.to_vec());
-    let followed = index.follow(&template, claim);
+    let followed = index.follow(&template, last);
     let got = followed.map(|it| format!("{}/{}", it.namespace.as_deref().unwrap_or(""), it.name));
     assert_eq!(got.unwrap_or_default(), want);
 }
@@ -161,12 +161,12 @@ fn star_holds_a_template_only_until_a_policy_names_its_kind() {
 #[test]
 fn star_keeps_a_template_of_an_earlier_release_until_the_other_policy_asks() {
     let any = policy("", "any", 0, &json!({"apiVersion": "*", "kind": "*"}));
-    let claim = Claim { namespace: None, name: "any", is_of_earlier_release: true };
+    let last = LastPolicy { namespace: None, name: "any", is_of_earlier_release: true };
     for (takes_over, want) in [(false, "any"), (true, "team")] {
         let mut team = policy("shop", "team", 0, &deployments(&json!({})));
         team.spec.takes_over = takes_over;
         let index = PolicyIndex::new(vec![any.clone(), team]);
-        assert_eq!(index.follow(&web(), Some(claim)).unwrap().name, want);
+        assert_eq!(index.follow(&web(), Some(last)).unwrap().name, want);
     }
 }
 
@@ -212,15 +212,15 @@ proptest! {
         };
         let index = PolicyIndex::new(policies.iter().enumerate().map(make).collect());
         let follow = |held: Option<(Option<String>, String)>| {
-            let claim = held.as_ref().map(|(namespace, name)| Claim { namespace: namespace.as_deref(), name, is_of_earlier_release: false });
-            index.follow(&web(), claim).map(claim_of)
+            let last = held.as_ref().map(|(namespace, name)| LastPolicy { namespace: namespace.as_deref(), name, is_of_earlier_release: false });
+            index.follow(&web(), last).map(name_of)
         };
-        let first = follow(index.policies().get(held).map(claim_of));
+        let first = follow(index.policies().get(held).map(name_of));
         prop_assert_eq!(first.is_some(), !policies.is_empty());
         prop_assert_eq!(follow(first.clone()), first);
     }
 }
 
-fn claim_of(policy: &Policy) -> (Option<String>, String) {
+fn name_of(policy: &Policy) -> (Option<String>, String) {
     (policy.namespace.clone(), policy.name.clone())
 }

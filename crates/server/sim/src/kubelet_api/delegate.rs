@@ -44,8 +44,8 @@ fn parse(info: &RequestInfo) -> Option<(Action, Target<'_>)> {
 }
 
 impl Delegate for InProcess {
-    fn claims(&self, _: &User, info: &RequestInfo) -> bool {
-        parse(info).is_some() || proxy::claims(info)
+    fn handles(&self, _: &User, info: &RequestInfo) -> bool {
+        parse(info).is_some() || proxy::handles(info)
     }
 
     fn answer(
@@ -55,7 +55,7 @@ impl Delegate for InProcess {
         request: Request<Bytes>,
     ) -> BoxFuture<'_, Result<Response<Body>, Failure>> {
         Box::pin(async move {
-            if proxy::claims(&info) {
+            if proxy::handles(&info) {
                 return self.api()?.proxy(&info, request.uri().path()).await;
             }
             let (action, target) = parse(&info).ok_or_else(Failure::no_such_resource)?;

@@ -7,7 +7,7 @@ use kogge_model::object;
 use super::{KubeletApi, Target, not_running};
 use crate::kinds;
 
-pub(super) fn claims(info: &RequestInfo) -> bool {
+pub(super) fn handles(info: &RequestInfo) -> bool {
     let is_served = matches!(info.resource.as_str(), "pods" | "nodes");
     info.group.is_empty() && is_served && info.subresource == "proxy"
 }

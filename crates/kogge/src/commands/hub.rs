@@ -82,7 +82,7 @@ pub struct Args {
     /// 127.0.0.1:9464 [default: off]
     #[arg(long, value_name = "IP:PORT")]
     metrics_address: Option<SocketAddr>,
-    /// Maximum number of series about single objects, in each of three groups of metrics.
+    /// Maximum number of series about single objects, in each of four groups of metrics.
     /// Unhealthy objects come first
     #[arg(long, value_name = "N", default_value_t = kogge_hub::SERIES_LIMIT)]
     metrics_series_limit: usize,

@@ -21,6 +21,7 @@ mod plan;
 pub mod pull;
 mod reports;
 mod routes;
+mod sandbox;
 mod state;
 mod view;
 mod works;
@@ -32,7 +33,8 @@ pub use controllers::{
     placement::replay::{InvalidCase, replay},
 };
 pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
-pub use hub::{Hub, Options, StartError, sandbox::Sandbox};
+pub use hub::{Hub, Options, StartError};
 pub use metrics::SERIES_LIMIT;
 pub use reports::peer_health::{FleetHealth, PeerHealth};
 pub use routes::table::all as routes;
+pub use sandbox::Sandbox;

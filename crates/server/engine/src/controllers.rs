@@ -30,18 +30,13 @@ impl Queues {
 
 pub struct Starter<'a> {
     pub engine: &'a Engine,
-    /// Whether the controller with this name runs.
-    pub runs: fn(&str) -> bool,
     pub tasks: &'a mut JoinSet<()>,
     pub queues: Queues,
 }
 
 impl Starter<'_> {
-    /// Returns the controller's queue. The queue of one that does not run drops all keys.
+    /// Returns the controller's queue.
     pub fn add<C: Controller>(&mut self, controller: C) -> Handle {
-        if !(self.runs)(C::NAME) {
-            return Handle::stopped();
-        }
         let (controller, Engine { recovery, server, .. }) = (Arc::new(controller), self.engine);
         let queue =
             runner::start(controller.clone(), recovery.subscribe(), server.metrics(), self.tasks);

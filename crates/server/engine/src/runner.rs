@@ -87,11 +87,6 @@ struct Waiter {
 }
 
 impl Handle {
-    /// The queue of a controller that does not run. It drops all keys.
-    pub(crate) fn stopped() -> Self {
-        Self(mpsc::unbounded_channel().0, Inbox::default())
-    }
-
     pub fn enqueue(&self, key: ObjectKey) {
         let causes = Causes::current().unwrap_or_else(Causes::other);
         let mut inbox = locks::lock(&self.1);

@@ -71,7 +71,6 @@ impl Controllers {
     pub fn start(
         parts: Parts,
         certificates: Option<AgentCertificates>,
-        runs: fn(&str) -> bool,
         tasks: &mut JoinSet<()>,
     ) -> Self {
         let Parts { hub, policies, fleet_health, placement_statuses, git, charts, backups } = parts;
@@ -79,7 +78,7 @@ impl Controllers {
             (FailoverStatuses::default(), fleet_health.reports().clone());
         let state =
             HubState { hub: hub.clone(), policies: policies.clone(), reports: reports.clone() };
-        let mut start = Starter { engine: &hub.engine, runs, tasks, queues: Queues::default() };
+        let mut start = Starter { engine: &hub.engine, tasks, queues: Queues::default() };
         let (hub, policies, reports) = (|| hub.clone(), || policies.clone(), || reports.clone());
         let cluster = start.add(ClusterController::new(hub(), reports()));
         start.add(FederationController::new(hub(), fleet_health.clone()));

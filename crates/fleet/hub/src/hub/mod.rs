@@ -4,7 +4,6 @@ mod controllers;
 mod dispatch;
 mod kinds;
 mod roles;
-pub(crate) mod sandbox;
 mod sets;
 #[cfg(test)]
 mod tests;
@@ -26,7 +25,7 @@ use kogge_engine::{
 };
 use kogge_flux::{Git, Tenancy, Tenants, Webhooks};
 use kogge_metrics::Registration;
-use kogge_store::Store;
+use kogge_store::{Embedded, Store};
 use tokio::task::JoinSet;
 
 use self::{
@@ -39,6 +38,7 @@ use crate::{
     archive::Inputs,
     context::{Context, Shared},
     controllers::placement::upgrade::record_spread,
+    fleet::HubState,
     gossip::{FleetGossip, GossipCell, GossipError, GossipOptions},
     metrics::{self, SERIES_LIMIT, Sources, Summaries},
     pull::{self, AgentCertificates},
@@ -46,6 +46,7 @@ use crate::{
         ReportEvents, Reports, peer_health::FleetHealth, placement_status::PlacementStatuses,
     },
     routes,
+    sandbox::Sandbox,
     state::{departures::Departures, kinds::cluster_key, policies::Policies},
     view::FleetView,
     works::{Works, WorksView},
@@ -88,6 +89,8 @@ pub enum StartError {
     Grant(#[from] kogge_client::Error),
     #[error("could not record which namespaces have the hub's rights")]
     Tenancy(#[source] kogge_client::Error),
+    #[error("could not start a hub in memory")]
+    Sandbox(#[source] std::io::Error),
 }
 
 /// A running hub. Stops when it is dropped.
@@ -113,15 +116,6 @@ impl Hub {
     pub async fn start_with(
         options: Options,
         certificates: Option<AgentCertificates>,
-    ) -> Result<Self, StartError> {
-        Self::start_only(options, certificates, |_| true).await
-    }
-
-    /// Starts a hub with the controllers whose name `runs` accepts.
-    async fn start_only(
-        options: Options,
-        certificates: Option<AgentCertificates>,
-        runs: fn(&str) -> bool,
     ) -> Result<Self, StartError> {
         let recovery = Recovery::open(&options.data_dir, options.store.revision(), (options.now)());
         let recovery = recovery.map_err(StartError::Recovery)?;
@@ -162,7 +156,7 @@ impl Hub {
             charts: options.data_dir.join("charts"),
             backups,
         };
-        let controllers = Controllers::start(parts, certificates, runs, &mut tasks);
+        let controllers = Controllers::start(parts, certificates, &mut tasks);
         let dispatch = Dispatch::new(hub.clone(), policies, placement_statuses, controllers);
         let fleet = Summaries::new(options.series_limit);
         let sources =
@@ -178,6 +172,17 @@ impl Hub {
             extensions,
             tasks,
         })
+    }
+
+    /// Returns a sandbox with only the objects of a new hub.
+    pub async fn empty_sandbox(now: fn() -> Timestamp) -> Result<Sandbox, StartError> {
+        let directory = tempfile::tempdir().map_err(StartError::Sandbox)?;
+        let store = Arc::new(Embedded::in_memory());
+        let new = Self::start(Options::new(store, now, directory.path().to_owned())).await?;
+        let (policies, reports) = (new.dispatch.policies.clone(), new.reports.clone());
+        let sandbox =
+            Sandbox::copy(&HubState { hub: new.context.clone(), policies, reports }).await;
+        sandbox.map_err(|error| StartError::Sandbox(std::io::Error::other(error)))
     }
 
     pub fn server(&self) -> &ApiServer {

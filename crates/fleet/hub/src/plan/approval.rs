@@ -15,7 +15,7 @@ use kogge_model::{
 use kogge_plan::{Action, Approval, Change, Plan, Remark};
 use serde_json::{Value, json};
 
-use super::{PlanError, fork::Fork, place::Placer, reader::Reader};
+use super::{PlanError, reader::Reader};
 use crate::{
     context::Context,
     controllers::{
@@ -23,6 +23,7 @@ use crate::{
     },
     fleet::HubState,
     pull::adopt,
+    sandbox::{Sandbox, place::Placer},
     state::{
         kinds::{LEAVING, cluster_key, is_cluster},
         rollouts::is_rollout,
@@ -56,13 +57,13 @@ pub(super) fn subject<'a>(
 
 pub(super) async fn approve(
     reader: &Reader,
-    (fork, placer): (&mut Fork, &mut Placer),
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
     approval: &Approval,
     plan: &mut Plan,
 ) -> Result<(), PlanError> {
     let (subject, hub) = (subject(reader, approval)?, &reader.copy.hub);
     if is_rollout(&subject.group, &subject.kind) {
-        return Ok(step_rollout(reader, fork, subject, approval).await?);
+        return Ok(step_rollout(reader, sandbox, subject, approval).await?);
     }
     let mut clusters = Vec::new();
     if subject.kind == "Federation" {
@@ -70,19 +71,19 @@ pub(super) async fn approve(
         let held = items(&federation, "/status/members").iter();
         for member in held.filter(|it| it["reason"] == condition::REMOVAL_HELD) {
             let key = cluster_key(text(member, "/name"));
-            fork.run(taint_as_leaving(hub, &key)).await?;
+            sandbox.run(taint_as_leaving(hub, &key)).await?;
             plan.hub.push(Change::new(Action::Delete, key.clone()));
             clusters.push(key.name);
         }
     } else {
         let patch = json!({"metadata": {"annotations": {&approval.annotation: approval.value}}});
         for key in &approval.objects {
-            fork.run(merge(hub, key, &patch)).await?;
+            sandbox.run(merge(hub, key, &patch)).await?;
             clusters.extend(is_cluster(key).then(|| key.name.clone()));
         }
     }
     if !clusters.is_empty() {
-        evict(reader, (fork, placer), &clusters, plan).await?;
+        evict(reader, (sandbox, placer), &clusters, plan).await?;
     }
     Ok(())
 }
@@ -90,16 +91,16 @@ pub(super) async fn approve(
 /// Moves the templates off clusters, to the point where their old copies go.
 async fn evict(
     reader: &Reader,
-    (fork, placer): (&mut Fork, &mut Placer),
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
     clusters: &[String],
     plan: &mut Plan,
 ) -> Result<(), Error> {
     let HubState { hub, policies, reports } = reader.copy.clone();
     let failover = FailoverController::in_copy(hub, policies, reports);
-    let evicted = fork.run(failover.evict(clusters)).await?;
-    placer.settle(fork).await?;
+    let evicted = sandbox.run(failover.evict(clusters)).await?;
+    placer.settle(sandbox).await?;
     for template in &evicted.moved {
-        fork.run(failover.end_tasks(template)).await?;
+        sandbox.run(failover.end_tasks(template)).await?;
     }
     let staying = evicted.staying.iter().filter(|it| reader.sees_placement(&it.0));
     plan.warnings.extend(staying.map(|(key, why)| Remark::new(key, why)));
@@ -109,50 +110,50 @@ async fn evict(
 /// The hub itself decides the next status, since only it has the health of the stages.
 async fn step_rollout(
     reader: &Reader,
-    fork: &mut Fork,
+    sandbox: &mut Sandbox,
     key: &ObjectKey,
     approval: &Approval,
 ) -> Result<(), Error> {
     let HubState { hub, policies, reports } = reader.live.clone();
     let controller = RolloutController::new(hub, policies, reports);
     if let Some(status) = controller.status_with(key, &approval.annotation, &approval.value) {
-        fork.run(reader.copy.hub.patch_status(API_VERSION, key, &json!(status))).await?;
+        sandbox.run(reader.copy.hub.patch_status(API_VERSION, key, &json!(status))).await?;
     }
-    follow_stages(fork);
+    follow_stages(sandbox);
     Ok(())
 }
 
 /// Places and renders everything, as the end of a recovery does.
 pub(super) async fn recover(
-    (fork, placer): (&mut Fork, &mut Placer),
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
     plan: &mut Plan,
 ) -> Result<(), Error> {
-    let HubState { hub, policies, reports } = fork.state.clone();
-    let refusal = fork.run(hub.tenants.unrestored()).await?;
+    let HubState { hub, policies, reports } = sandbox.state.clone();
+    let refusal = sandbox.run(hub.tenants.unrestored()).await?;
     plan.warnings.extend(refusal.map(|it| Remark::new("the recovery", it)));
-    fork.run(adopt::accept_all(&hub)).await?;
+    sandbox.run(adopt::accept_all(&hub)).await?;
     // A cluster can affect every template.
-    fork.scope.add(&cluster_key(""));
-    fork.has_new_rules = true;
-    follow_stages(fork);
-    placer.settle(fork).await?;
+    sandbox.scope.add(&cluster_key(""));
+    sandbox.has_new_rules = true;
+    follow_stages(sandbox);
+    placer.settle(sandbox).await?;
     let quotas = policies.quotas();
     let keys: Vec<ObjectKey> = quotas.namespaces().iter().flat_map(|it| quotas.keys(it)).collect();
     let controller = QuotaController::new(hub, policies.clone(), reports);
     for key in keys {
-        fork.run(controller.reconcile(&key)).await?;
+        sandbox.run(controller.reconcile(&key)).await?;
     }
     Ok(())
 }
 
 /// Makes the copy render the revision of each stage. A revision may have deleted templates.
-fn follow_stages(fork: &mut Fork) {
-    let (rollouts, cache) = (&fork.state.hub.rollouts, &fork.state.hub.cache);
+fn follow_stages(sandbox: &mut Sandbox) {
+    let (rollouts, cache) = (&sandbox.state.hub.rollouts, &sandbox.state.hub.cache);
     rollouts.read(cache);
     for rollout in rollouts.all() {
         let deleted = rollout.objects().filter(|it| cache.get(it).is_none());
-        let deleted = deleted.filter(|it| fork.scope.has(it));
-        fork.log.extend(deleted.map(|it| Changed::new(it.clone(), None, None)));
+        let deleted = deleted.filter(|it| sandbox.scope.has(it));
+        sandbox.log.extend(deleted.map(|it| Changed::new(it.clone(), None, None)));
     }
 }
 

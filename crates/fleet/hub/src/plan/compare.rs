@@ -20,15 +20,16 @@ use kogge_sync::ownership::may_hold_data;
 use kogge_sync::retention;
 use serde_json::Value;
 
-use super::{
-    fork::Fork,
-    reader::{Reader, is_secret},
-    render::Rendered,
+use super::reader::{Reader, is_secret};
+use crate::{
+    reports::notices::removal,
+    sandbox::{Sandbox, render::Rendered},
+    state::templates,
+    works::snapshot::ClusterSnapshot,
 };
-use crate::{reports::notices::removal, state::templates, works::snapshot::ClusterSnapshot};
 
-pub(super) fn describe(reader: &Reader, fork: &Fork, rendered: &Rendered, plan: &mut Plan) {
-    for (key, old) in &fork.originals {
+pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, plan: &mut Plan) {
+    for (key, old) in &sandbox.originals {
         let (old, cache) = (old.as_ref(), &reader.copy.hub.cache);
         if bindings::is_binding(key) {
             let found = old.and_then(|old| moved(old.read()?, cache.read(key)?));

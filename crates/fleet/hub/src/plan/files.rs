@@ -14,8 +14,11 @@ use kogge_plan::{Files, Manifest, Plan, Remark};
 use kogge_sync::order;
 use serde_json::{Value, json};
 
-use super::{RawObject, fork::Fork, place::Placer};
-use crate::state::policies;
+use super::RawObject;
+use crate::{
+    sandbox::{Sandbox, place::Placer},
+    state::policies,
+};
 
 /// The field managers of `kogge apply`, and of `kubectl apply` with and without `--server-side`.
 const KOGGE: &str = "kogge-apply";
@@ -26,7 +29,7 @@ const CLIENT_SIDE: &str = "kubectl-client-side-apply";
 const UNSELECTED: &str = "no PropagationPolicy selects";
 
 pub(super) async fn apply(
-    fork: &mut Fork,
+    sandbox: &mut Sandbox,
     placer: &mut Placer,
     user: &User,
     mut files: Files<RawObject>,
@@ -35,28 +38,28 @@ pub(super) async fn apply(
     let manifests = std::mem::take(&mut files.manifests).into_iter();
     let mut staged: Vec<_> = manifests.map(|it| (stage(&parse(&it)), it)).collect();
     staged.sort_by_key(|it| it.0);
-    let server = fork.state.hub.server.clone();
+    let server = sandbox.state.hub.server.clone();
     let caller = Caller { server, user: Arc::new(user.clone()), files: &files };
     let mut results = Vec::new();
     for manifests in staged.chunk_by(|a, b| a.0 == b.0) {
         for (_, it) in manifests {
-            results.push(caller.apply(fork, parse(it)).await);
+            results.push(caller.apply(sandbox, parse(it)).await);
         }
-        placer.settle(fork).await?;
+        placer.settle(sandbox).await?;
     }
     for ((_, manifest), (mut key, mut result)) in staged.iter().zip(results) {
         // A refusal, and the warnings about a policy, may depend on objects that came later.
         if result.is_err() || key.group == policies::GROUP {
             let conflict = result.ok().and_then(|it| it.conflict);
-            (key, result) = caller.apply(fork, parse(manifest)).await;
+            (key, result) = caller.apply(sandbox, parse(manifest)).await;
             result = result.map(|it| Accepted { conflict: conflict.or(it.conflict), ..it });
         }
         match result {
             Ok(Accepted { warnings, conflict }) => {
                 let warnings = warnings.into_iter().filter(|it| !it.starts_with(UNSELECTED));
                 plan.warnings.extend(warnings.chain(conflict).map(|it| Remark::new(&key, it)));
-                fork.scope.add(&key);
-                fork.applied.insert(key);
+                sandbox.scope.add(&key);
+                sandbox.applied.insert(key);
             }
             Err(Refusal { message, .. }) => {
                 let about = format!("{key} ({})", manifest.place);
@@ -97,17 +100,17 @@ struct Refusal {
 type Written = Result<Accepted, Refusal>;
 
 impl Caller<'_> {
-    async fn apply(&self, fork: &mut Fork, mut object: Value) -> (ObjectKey, Written) {
+    async fn apply(&self, sandbox: &mut Sandbox, mut object: Value) -> (ObjectKey, Written) {
         let path = self.locate(&mut object);
         let key = ObjectKey::of(&object);
-        let stored = fork.state.hub.cache.value(&key).unwrap_or_default();
+        let stored = sandbox.state.hub.cache.value(&key).unwrap_or_default();
         // A version that is current on the hub must not conflict with the plan's own writes.
-        let original = fork.originals.get(&key).cloned();
-        let original = original.unwrap_or_else(|| fork.state.hub.cache.get(&key));
+        let original = sandbox.originals.get(&key).cloned();
+        let original = original.unwrap_or_else(|| sandbox.state.hub.cache.get(&key));
         if original.is_some_and(|it| it.revision.to_string() == object::resource_version(&object)) {
             object = without_version(object);
         }
-        let written = fork.run(async { self.write(&path?, &object, &stored).await }).await;
+        let written = sandbox.run(async { self.write(&path?, &object, &stored).await }).await;
         (key, written)
     }
 

@@ -14,7 +14,8 @@ use kogge_flux::{
 use kogge_model::{ObjectKey, object};
 use kogge_plan::{Plan, Remark, Revision};
 
-use super::{PlanError, fork::Fork, reader::Reader};
+use super::{PlanError, reader::Reader};
+use crate::sandbox::Sandbox;
 
 /// Limits the depth of nested Kustomizations, and ends a fight between two of them.
 const ROUNDS: usize = 12;
@@ -24,7 +25,7 @@ pub(super) struct GitSync<'a> {
     git: Git,
     controller: KustomizationController,
     queue: BTreeSet<ObjectKey>,
-    /// The number of handled changes in the fork's log.
+    /// The number of handled changes in the sandbox's log.
     seen: usize,
 }
 
@@ -40,7 +41,7 @@ impl<'a> GitSync<'a> {
     /// Makes the revision the artifact of each source that has it, and queues their Kustomizations.
     pub async fn fetch(
         &mut self,
-        fork: &mut Fork,
+        sandbox: &mut Sandbox,
         revision: &Revision,
         plan: &mut Plan,
     ) -> Result<(), PlanError> {
@@ -55,7 +56,7 @@ impl<'a> GitSync<'a> {
                     if !is_trusted {
                         self.controller.restrict_builds();
                     }
-                    fork.run(hub.patch_status(SOURCE_API_VERSION, &key, &status)).await?;
+                    sandbox.run(hub.patch_status(SOURCE_API_VERSION, &key, &status)).await?;
                     plan.revisions.push(Remark::new(&key, label));
                     self.queue.extend(kustomizations);
                     continue;
@@ -112,14 +113,14 @@ impl<'a> GitSync<'a> {
 
     /// Runs Kustomizations until they write no more. A failed one runs again after others have
     /// written, which replaces the order of `dependsOn`.
-    pub async fn settle(&mut self, fork: &mut Fork, plan: &mut Plan) {
+    pub async fn settle(&mut self, sandbox: &mut Sandbox, plan: &mut Plan) {
         let mut obstacles = BTreeMap::new();
         for _ in 0..ROUNDS {
-            if self.follow(fork).await {
+            if self.follow(sandbox).await {
                 self.queue.extend(obstacles.keys().cloned());
             }
             for key in std::mem::take(&mut self.queue) {
-                match fork.run(Box::pin(self.controller.apply_once(&key))).await {
+                match sandbox.run(Box::pin(self.controller.apply_once(&key))).await {
                     Some(obstacle) => obstacles.insert(key, obstacle),
                     None => obstacles.remove(&key),
                 };
@@ -135,15 +136,15 @@ impl<'a> GitSync<'a> {
     }
 
     /// Handles the new changes of the log. Returns whether there were any.
-    async fn follow(&mut self, fork: &mut Fork) -> bool {
+    async fn follow(&mut self, sandbox: &mut Sandbox) -> bool {
         let hub = &self.reader.copy.hub;
         let deletes = |change: &Changed| {
             change.object.as_ref().is_none_or(|it| object::is_deleting(&it.value()))
         };
-        if fork.log[self.seen..].iter().any(deletes) {
-            fork.run(Box::pin(hub.server.finish_deletions())).await;
+        if sandbox.log[self.seen..].iter().any(deletes) {
+            sandbox.run(Box::pin(hub.server.finish_deletions())).await;
         }
-        let changes = &fork.log[std::mem::replace(&mut self.seen, fork.log.len())..];
+        let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
         for change in changes {
             if change.key.group == KUSTOMIZATION_GROUP && change.changes_more_than_status() {
                 self.queue.insert(change.key.clone());

@@ -3,21 +3,16 @@
 //! The copy runs the hub's own API server, admission and controllers, so a plan has no rules of its
 //! own. It has no agents, writes no events, and ends with the plan.
 //!
-//! Reading order: `fork` is the copy. `files`, `git` and `approval` make the change, `place`
-//! updates the bindings, and `render` the works. `compare`, `live` and `remarks` describe the
-//! result, as far as `reader` allows.
+//! Reading order: `files`, `git` and `approval` make the change in a [`Sandbox`], which places and
+//! renders it. `compare`, `live` and `remarks` describe the result, as far as `reader` allows.
 
 mod approval;
 mod compare;
 mod files;
-mod fork;
 mod git;
 mod live;
-mod place;
 mod reader;
 mod remarks;
-mod render;
-mod scope;
 
 use std::{io, time::Duration};
 
@@ -28,8 +23,12 @@ use kogge_plan::{Action, Plan, Request};
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 
-use self::{fork::Fork, git::GitSync, place::Placer, reader::Reader};
-use crate::{fleet::HubState, state::kinds::is_cluster};
+use self::{git::GitSync, reader::Reader};
+use crate::{
+    fleet::HubState,
+    sandbox::{Sandbox, place::Placer, render},
+    state::kinds::is_cluster,
+};
 
 /// An object of a request as JSON text, which is far smaller than its parsed form.
 pub(crate) type RawObject = Box<RawValue>;
@@ -73,14 +72,14 @@ async fn run(
     user: &User,
     request: Request<RawObject>,
 ) -> Result<Plan, PlanError> {
-    let mut fork = Fork::copy(live).await?;
-    let reader = Reader { live: live.clone(), copy: fork.state.clone(), user: user.clone() };
-    let (mut placer, mut sync) = (Placer::new(&fork), GitSync::new(&reader, git));
+    let mut sandbox = Sandbox::copy(live).await?;
+    let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
+    let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git));
     let mut plan = Plan::default();
     let is_approval = matches!(request, Request::Approval(_));
     match request {
-        Request::Files(it) => files::apply(&mut fork, &mut placer, user, it, &mut plan).await?,
-        Request::Revision(it) => sync.fetch(&mut fork, &it, &mut plan).await?,
+        Request::Files(it) => files::apply(&mut sandbox, &mut placer, user, it, &mut plan).await?,
+        Request::Revision(it) => sync.fetch(&mut sandbox, &it, &mut plan).await?,
         Request::Approval(it)
             if it.annotation == APPROVE_DELETIONS && it.objects.iter().all(is_cluster) =>
         {
@@ -95,11 +94,11 @@ async fn run(
             return Ok(plan);
         }
         Request::Approval(it) => {
-            approval::approve(&reader, (&mut fork, &mut placer), &it, &mut plan).await?;
+            approval::approve(&reader, (&mut sandbox, &mut placer), &it, &mut plan).await?;
         }
         Request::Recovery => {
-            approval::recover((&mut fork, &mut placer), &mut plan).await?;
-            render::render(live, &mut fork).await?;
+            approval::recover((&mut sandbox, &mut placer), &mut plan).await?;
+            render::render(&mut sandbox).await?;
             let (clusters, works) = (reader.copy.policies.clusters(), &reader.copy.hub.works);
             let works = clusters.iter().map(|it| (it.name.clone(), works.of_cluster(&it.name)));
             live::describe(&reader, &runtime, works.collect(), &mut plan).await;
@@ -108,16 +107,16 @@ async fn run(
     }
     // A deleted namespace needs a second round, since it waits for the deletion of its bindings.
     for _ in 0..2 {
-        sync.settle(&mut fork, &mut plan).await;
-        placer.settle(&mut fork).await?;
+        sync.settle(&mut sandbox, &mut plan).await;
+        placer.settle(&mut sandbox).await?;
     }
-    let rendered = render::render(live, &mut fork).await?;
-    compare::describe(&reader, &fork, &rendered, &mut plan);
+    let rendered = render::render(&mut sandbox).await?;
+    compare::describe(&reader, &sandbox, &rendered, &mut plan);
     if is_approval {
         // These changes are the approval itself, and the taints that follow from it.
         plan.hub.retain(|it| it.action != Action::Change);
     } else {
-        remarks::describe(&reader, &fork, &rendered, &mut plan);
+        remarks::describe(&reader, &sandbox, &rendered, &mut plan);
     }
     Ok(plan)
 }

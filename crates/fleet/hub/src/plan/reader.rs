@@ -7,9 +7,9 @@ use kogge_engine::bindings;
 use kogge_flux::{KUSTOMIZATION_GROUP, SOURCE_GROUP};
 use kogge_model::ObjectKey;
 
-use super::scope::namespace;
 use crate::{
     fleet::HubState,
+    sandbox::scope::namespace,
     state::{overrides, policies},
 };
 

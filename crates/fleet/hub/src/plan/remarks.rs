@@ -9,10 +9,11 @@ use kogge_model::ObjectKey;
 use kogge_plan::{Action, Change, Plan, Remark, list};
 use kogge_sync::prune::too_many;
 
-use super::{fork::Fork, reader::Reader, render::Rendered};
+use super::reader::Reader;
 use crate::{
     controllers::placement::{Observed, observe, preview},
     fleet::HubState,
+    sandbox::{Sandbox, render::Rendered},
     state::{kinds::is_cluster, services::is_export_or_import},
 };
 
@@ -29,18 +30,19 @@ const PLANNED: [&str; 6] = [
 const TIE: &str = "clusters tie for a replica; the uid of the new object decides, so the replica \
                    may go to another of them";
 
-pub(super) fn describe(reader: &Reader, fork: &Fork, rendered: &Rendered, plan: &mut Plan) {
+pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, plan: &mut Plan) {
     let works = rendered.after.values().flat_map(|it| &it.works);
     let desired: BTreeSet<&ObjectKey> = works.map(|it| &it.key).collect();
-    let is_written = |it: &ObjectKey| fork.applied.contains(it) || fork.originals.contains_key(it);
-    for key in fork.templates().iter().filter(|it| reader.sees_placement(it)) {
+    let is_written =
+        |it: &ObjectKey| sandbox.applied.contains(it) || sandbox.originals.contains_key(it);
+    for key in sandbox.templates().iter().filter(|it| reader.sees_placement(it)) {
         let (seen, runs) =
             (observed(&reader.copy, key), desired.contains(key) || key.is_namespace());
         let is_old =
             |it: &String| placement(&observed(&reader.live, key), runs).as_ref() == Some(it);
         let message = placement(&seen, runs).filter(|it| is_written(key) || !is_old(it));
         plan.warnings.extend(message.map(|it| Remark::new(key, it)));
-        if fork.is_new(key) && has_tie(seen) {
+        if sandbox.is_new(key) && has_tie(seen) {
             plan.warnings.push(Remark::new(key, TIE));
         }
     }
@@ -54,9 +56,9 @@ pub(super) fn describe(reader: &Reader, fork: &Fork, rendered: &Rendered, plan: 
     }
     plan.warnings.extend(unplanned(&plan.hub));
     plan.warnings.extend(definitions(plan));
-    plan.warnings.extend(endpoints(reader, fork));
+    plan.warnings.extend(endpoints(reader, sandbox));
     plan.warnings.extend(delays(reader, plan));
-    if fork.is_outdated(&reader.live) {
+    if sandbox.is_outdated(&reader.live) {
         plan.warnings.push(Remark::new("hub", "objects changed during this plan; run it again"));
     }
 }
@@ -141,9 +143,9 @@ fn definitions(plan: &Plan) -> Vec<Remark> {
 }
 
 /// Names the exports and imports whose clusters change. The copy reads no EndpointSlices.
-fn endpoints(reader: &Reader, fork: &Fork) -> Vec<Remark> {
+fn endpoints(reader: &Reader, sandbox: &Sandbox) -> Vec<Remark> {
     let clusters = |binding: Option<ResourceBinding>| binding.map(|it| it.spec.clusters);
-    let changed = fork.originals.iter().filter(|it| bindings::is_binding(it.0));
+    let changed = sandbox.originals.iter().filter(|it| bindings::is_binding(it.0));
     let remarks = changed.filter_map(|(key, old)| {
         let old: Option<ResourceBinding> = old.as_ref().and_then(Object::read);
         let new: Option<ResourceBinding> = reader.copy.hub.cache.read(key);

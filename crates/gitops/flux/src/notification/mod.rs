@@ -15,7 +15,7 @@ mod webhooks;
 use jiff::Timestamp;
 pub(crate) use kogge_api::flux::NOTIFICATION_GROUP as GROUP;
 use kogge_api::{Condition, condition, flux::ObjectSelector, reason, set_condition};
-use kogge_engine::{cache::Changed, controllers::Starter, runner::Controller as _};
+use kogge_engine::{cache::Changed, controllers::Starter};
 use kogge_fetch::SecretData;
 use kogge_model::{ObjectKey, object::secret_fields};
 use kogge_notify::namespace_of;
@@ -33,9 +33,7 @@ pub(crate) fn start(hub: &Shared, start: &mut Starter<'_>) -> Webhooks {
     start.add(ReceiverController(webhooks.clone()));
     let status =
         start.add(NotificationStatusController { hub: hub.clone(), outbox: outbox.clone() });
-    if (start.runs)(NotificationStatusController::NAME) {
-        start.tasks.spawn(router::route(hub.clone(), hub.events.for_alerts(), outbox, status));
-    }
+    start.tasks.spawn(router::route(hub.clone(), hub.events.for_alerts(), outbox, status));
     webhooks
 }
 

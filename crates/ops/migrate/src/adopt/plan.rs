@@ -9,7 +9,7 @@ use kogge_client::{
     Client,
     command_error::{CommandError, Context as _, Result},
 };
-use kogge_hub::Sandbox;
+use kogge_hub::{Hub, Sandbox};
 use kogge_model::{ObjectKey, chain, object};
 use kogge_sync::strip::strip;
 use serde_json::{Value, json};
@@ -49,9 +49,10 @@ impl Plan {
     pub async fn start_sandbox(&mut self, Request { hub, now, .. }: &Request) -> Result<Sandbox> {
         let mut others = list(hub, CLUSTER.group, &[CLUSTER.name]).await?;
         others.retain(|it| self.clusters.iter().all(|own| own.name != object::name(it)));
-        let sandbox = start(self.clusters.iter().map(|it| &it.object).chain(&others), *now).await?;
+        let mut sandbox =
+            start(self.clusters.iter().map(|it| &it.object).chain(&others), *now).await?;
         self.others = others.iter().map(|it| object::name(it).to_owned()).collect();
-        self.load(hub, &sandbox).await?;
+        self.load(hub, &mut sandbox).await?;
         Ok(sandbox)
     }
 
@@ -78,10 +79,11 @@ impl Plan {
     }
 
     /// Loads the objects that the hub will have, and waits for their works.
-    async fn load(&mut self, hub: &Client, sandbox: &Sandbox) -> Result<()> {
+    async fn load(&mut self, hub: &Client, sandbox: &mut Sandbox) -> Result<()> {
         let expected = self.combine_with_hub(hub).await?;
-        let refused = copy::write(&sandbox.client(), &expected, true).await?;
-        sandbox.settled().await;
+        let client = sandbox.client();
+        let refused = sandbox.run(copy::write(&client, &expected, true)).await?;
+        sandbox.settle().await?;
         for Item { key, .. } in &self.items {
             self.risks.extend(refused.get(key).map(|why| format!("{key} is not copied: {why}")));
             let fields = sandbox.unsupported(key).into_iter();
@@ -131,13 +133,15 @@ impl Plan {
 
 /// Starts a hub in memory with these Cluster objects.
 async fn start(clusters: impl Iterator<Item = &Value>, now: fn() -> Timestamp) -> Result<Sandbox> {
-    let sandbox = Sandbox::start(now).await.map_err(|it| CommandError::refused(chain(&it)))?;
+    let mut sandbox =
+        Hub::empty_sandbox(now).await.map_err(|it| CommandError::refused(chain(&it)))?;
     let client = sandbox.client();
     for cluster in clusters {
         let resource = resource_of(&client, cluster).await?;
-        client.create(&resource, &strip(cluster.clone())).await?;
+        sandbox.run(client.create(&resource, &strip(cluster.clone()))).await?;
         let status = json!({"status": cluster["status"]});
-        client.merge(&resource, "", object::name(cluster), Some("status"), &status).await?;
+        let name = object::name(cluster);
+        sandbox.run(client.merge(&resource, "", name, Some("status"), &status)).await?;
     }
     Ok(sandbox)
 }

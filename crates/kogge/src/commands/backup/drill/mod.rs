@@ -80,12 +80,13 @@ async fn drill(catalog: &Catalog, backup: &Backup, args: &Args) -> anyhow::Resul
     }
     let start = Instant::now();
     let contents = Contents::open(&stored, &Limits::default()).await?;
-    let simulation = Simulation::start(backup, &contents.objects).await?;
+    let mut simulation = Simulation::start(backup, &contents.objects).await?;
     let mut not_assessable = simulation.lacking(&contents.objects).await?;
     not_assessable.retain(|it, _| !args.exclude_resources.contains(it));
     let left_out = not_assessable.keys().chain(&args.exclude_resources).cloned().collect();
     let (client, options) = (simulation.client(), options(backup, &simulation, left_out));
-    let restored = kogge_transfer::restore(&client, &contents, &options).await?.report;
+    let restore = Box::pin(kogge_transfer::restore(&client, &contents, &options));
+    let restored = simulation.run(restore).await?.report;
     let seconds = start.elapsed().as_secs_f64();
     let compared = kogge_transfer::compare(&client, &contents, &options).await?;
     let workloads = match simulation {

@@ -10,7 +10,7 @@ use kogge_apiserver::Authorization;
 use kogge_backup::{Backup, Skip, Source};
 use kogge_bucket::Objects;
 use kogge_client::{Client, DeleteOptions};
-use kogge_hub::Sandbox;
+use kogge_hub::{Hub, Sandbox};
 use kogge_model::{Resource, labels_of, well_known::NODE_GROUP_LABEL};
 use kogge_sim::{Faults, GroupSpec, SimMember, SimOptions};
 use kogge_store::Embedded;
@@ -37,7 +37,7 @@ impl Simulation {
     /// Starts the same kind of server as the source of a backup.
     pub async fn start(backup: &Backup, objects: &Objects) -> anyhow::Result<Self> {
         if backup.source() == Source::Hub && !backup.is_from_velero() {
-            return Ok(Self::Hub(Box::new(Sandbox::start(clock::now).await?)));
+            return Ok(Self::Hub(Box::new(Hub::empty_sandbox(clock::now).await?)));
         }
         let nodes = objects.entries("nodes").iter().take(MOST_NODES);
         let nodes = nodes.map(|it| Ok(serde_json::from_slice(&objects.read(it)?)?));
@@ -64,6 +64,14 @@ impl Simulation {
         match self {
             Self::Cluster(cluster) => cluster.client(),
             Self::Hub(hub) => hub.client(),
+        }
+    }
+
+    /// Runs a task that writes to the simulation.
+    pub async fn run<T>(&mut self, task: impl Future<Output = T>) -> T {
+        match self {
+            Self::Cluster(_) => task.await,
+            Self::Hub(hub) => hub.run(task).await,
         }
     }
 

@@ -53,9 +53,10 @@ pub async fn new(request: &Request) -> Result<(Plan, Start)> {
             "{name} has no controller of Flux with its usual labels; stop it yourself"
         ));
     }
-    let sandbox = plan.start_sandbox(request).await?;
-    start.apply(&sandbox.client()).await?;
-    plan.risks.extend(apply_git(&sandbox).await?);
+    let mut sandbox = plan.start_sandbox(request).await?;
+    let client = sandbox.client();
+    sandbox.run(start.apply(&client)).await?;
+    plan.risks.extend(apply_git(&mut sandbox).await?);
     let sent = found.into_iter().map(|(name, it)| (name, it.manifests)).collect();
     plan.observe(&sandbox, &sent).await?;
     Ok((plan, start))
@@ -84,9 +85,10 @@ async fn reach(
 
 /// Applies the present revision of each source to the sandbox. Returns the risks, except for
 /// changed templates: their works show those. The sandbox runs no Helm.
-async fn apply_git(sandbox: &Sandbox) -> Result<Vec<String>> {
+async fn apply_git(sandbox: &mut Sandbox) -> Result<Vec<String>> {
+    let client = sandbox.client();
     let releases = async || {
-        let all = start::owners(&sandbox.client()).await?.into_iter();
+        let all = start::owners(&client).await?.into_iter();
         let specs = all.filter(|it| it["kind"] == RELEASE).map(|mut release| {
             // The start removes this field, and Git may set it to false.
             release["spec"]["suspend"] = (release["spec"]["suspend"] == true).into();

@@ -1,6 +1,6 @@
 use kogge_agent::link::Mode;
 use kogge_api::fleet::SyncMode;
-use kogge_hub::Sandbox;
+use kogge_hub::Hub;
 use serde_json::{Value, json};
 
 use super::{
@@ -181,11 +181,13 @@ async fn helm_releases_stay_templates_even_if_the_hub_has_their_definition() {
     let release = kogge_model::ObjectKey::new("helm.toolkit.fluxcd.io", "HelmRelease", "a", "b");
     let installation = Installation::of([definition.clone()].into_iter()).unwrap();
     for present in [vec![], vec![copy::Item::new(&definition, None)]] {
-        let hub = Sandbox::start(|| jiff::Timestamp::UNIX_EPOCH).await.unwrap();
+        let mut hub = Hub::empty_sandbox(|| jiff::Timestamp::UNIX_EPOCH).await.unwrap();
         let client = hub.client();
-        assert!(copy::write(&client, &present, false).await.unwrap().is_empty());
+        assert!(hub.run(copy::write(&client, &present, false)).await.unwrap().is_empty());
         assert!(kogge_flux::kinds::is_run_by_hub(&client, &release).await);
-        assert!(copy::write(&client, &installation.items, false).await.unwrap().is_empty());
+        assert!(
+            hub.run(copy::write(&client, &installation.items, false)).await.unwrap().is_empty()
+        );
         assert!(!kogge_flux::kinds::is_run_by_hub(&client, &release).await);
     }
 }

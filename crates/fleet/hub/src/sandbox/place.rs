@@ -8,27 +8,26 @@ use kogge_engine::{bindings, cache::Changed, runner::Controller};
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
-use super::fork::Fork;
+use super::Sandbox;
 use crate::{
     context::Context,
     controllers::{placement::PlacementController, rebalancer::RebalancerController},
-    reports::placement_status::PlacementStatuses,
     state::{
         kinds::{CLUSTER_API_VERSION, cluster_key},
         templates,
     },
 };
 
-pub(super) struct Placer {
+pub(crate) struct Placer {
     placement: PlacementController,
     rebalancer: RebalancerController,
-    /// The number of handled changes in the fork's log.
+    /// The number of handled changes in the sandbox's log.
     seen: usize,
 }
 
 impl Placer {
-    pub fn new(fork: &Fork) -> Self {
-        let (state, statuses) = (fork.state.clone(), PlacementStatuses::default());
+    pub fn new(sandbox: &Sandbox) -> Self {
+        let (state, statuses) = (sandbox.state.clone(), sandbox.statuses.clone());
         Self {
             rebalancer: RebalancerController::new(state.hub.clone()),
             placement: PlacementController::new(state.hub, state.policies, state.reports, statuses),
@@ -37,23 +36,23 @@ impl Placer {
     }
 
     /// Runs the controllers until they write no more.
-    pub async fn settle(&mut self, fork: &mut Fork) -> Result<(), Error> {
-        let (hub, mut queue) = (fork.state.hub.clone(), BTreeSet::new());
-        while self.seen < fork.log.len() || !queue.is_empty() {
-            let changes = &fork.log[std::mem::replace(&mut self.seen, fork.log.len())..];
+    pub async fn settle(&mut self, sandbox: &mut Sandbox) -> Result<(), Error> {
+        let (hub, mut queue) = (sandbox.state.hub.clone(), BTreeSet::new());
+        while self.seen < sandbox.log.len() || !queue.is_empty() {
+            let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
             queue.extend(affected(&self.placement, changes));
             for key in affected(&self.rebalancer, changes) {
-                fork.run(self.rebalancer.reconcile(&key)).await?;
+                sandbox.run(self.rebalancer.reconcile(&key)).await?;
             }
-            if std::mem::take(&mut fork.has_new_rules) {
-                queue.extend(fork.templates());
+            if std::mem::take(&mut sandbox.has_new_rules) {
+                queue.extend(sandbox.templates());
             }
-            queue.extend(fork.take_staged_deletions());
+            queue.extend(sandbox.take_staged_deletions());
             let Some(key) = queue.pop_first() else { continue };
-            fork.run(Box::pin(self.placement.reconcile(&key))).await?;
-            let has_changed = |it: &ObjectKey| fork.originals.contains_key(it);
+            sandbox.run(Box::pin(self.placement.reconcile(&key))).await?;
+            let has_changed = |it: &ObjectKey| sandbox.originals.contains_key(it);
             if key.is_definition() && (has_changed(&key) || has_changed(&bindings::key_for(&key))) {
-                fork.run(report_kind(&hub, &key)).await?;
+                sandbox.run(report_kind(&hub, &key)).await?;
             }
         }
         Ok(())
@@ -61,7 +60,7 @@ impl Placer {
 }
 
 /// Passes changes to a controller. Returns the keys that it has to reconcile.
-pub(super) fn affected(controller: &impl Controller, changes: &[Changed]) -> BTreeSet<ObjectKey> {
+pub(crate) fn affected(controller: &impl Controller, changes: &[Changed]) -> BTreeSet<ObjectKey> {
     changes
         .iter()
         .flat_map(|it| [controller.index(it), controller.affected_keys(it)])

@@ -7,10 +7,8 @@ use kogge_api::condition;
 use kogge_engine::runner::Controller as _;
 use kogge_flux::{Git, KustomizationController, Obstacle, SOURCE_GROUP, SourceController};
 use kogge_model::{ObjectKey, object};
-use kogge_store::Store as _;
 
 use super::Sandbox;
-use crate::fleet::HubState;
 
 /// Limits the depth of nested Kustomizations, and ends a fight between two of them.
 const ROUNDS: usize = 12;
@@ -21,35 +19,32 @@ const FETCHES: usize = 2;
 impl Sandbox {
     /// Applies the present revision of each source, with the network and the programs of this
     /// machine. Returns the reason for each source and each Kustomization that fails.
-    pub async fn apply_sources(&self) -> io::Result<BTreeMap<ObjectKey, String>> {
-        let (hub, directory) = (&self.hub.context, tempfile::tempdir()?);
-        let git = Git::new(directory.path().to_owned());
-        let (policies, reports) = (self.hub.dispatch.policies.clone(), self.hub.reports.clone());
-        let flux = HubState { hub: hub.clone(), policies, reports }.flux();
+    pub async fn apply_sources(&mut self) -> io::Result<BTreeMap<ObjectKey, String>> {
+        let (hub, directory) = (self.state.hub.clone(), tempfile::tempdir()?);
+        let (flux, git) = (self.state.flux(), Git::new(directory.path().to_owned()));
         let sources = SourceController::new(flux.clone(), git.clone());
         let controller = KustomizationController::new(flux, git);
         let is_active =
             |key: &ObjectKey| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true);
         let mut failed = BTreeMap::new();
-        self.settled().await;
         for _ in 0..FETCHES {
             let keys = self.unfetched();
             // A failed fetch is in the status of its source.
-            join_all(keys.keys().map(|it| sources.reconcile(it))).await;
-            self.settled().await;
+            self.run(join_all(keys.keys().map(|it| sources.reconcile(it)))).await;
         }
         for _ in 0..ROUNDS {
-            let revision = self.store.revision();
+            let revision = hub.server.store().revision();
             failed = self.unfetched();
             for (key, _) in controller.sources().into_iter().filter(|it| is_active(&it.0)) {
                 if let Some(Obstacle::Waits(why) | Obstacle::Fails(why)) =
-                    controller.apply_once(&key).await
+                    self.run(Box::pin(controller.apply_once(&key))).await
                 {
                     failed.insert(key, why);
                 }
             }
-            self.settled().await;
-            if self.store.revision() == revision {
+            self.run(Box::pin(hub.server.finish_deletions())).await;
+            self.settle().await.map_err(io::Error::other)?;
+            if hub.server.store().revision() == revision {
                 break;
             }
         }
@@ -59,7 +54,7 @@ impl Sandbox {
     /// Returns the sources without an artifact, each with the reason.
     fn unfetched(&self) -> BTreeMap<ObjectKey, String> {
         let kinds = ["GitRepository", "OCIRepository"];
-        let all = kinds.into_iter().flat_map(|it| self.hub.context.cache.all(SOURCE_GROUP, it));
+        let all = kinds.into_iter().flat_map(|it| self.state.hub.cache.all(SOURCE_GROUP, it));
         let all = all.map(|(key, it)| (key, it.value()));
         let unfetched =
             all.filter(|it| it.1["status"]["artifact"].is_null()).map(|(key, source)| {

@@ -8,7 +8,7 @@ use kogge_model::ObjectKey;
 /// Templates share works only within a namespace, so a scope consists of whole namespaces. The
 /// empty name stands for objects without one.
 #[derive(Default)]
-pub(super) struct Scope {
+pub(crate) struct Scope {
     namespaces: BTreeSet<String>,
     is_everything: bool,
 }
@@ -27,6 +27,6 @@ impl Scope {
 }
 
 /// A Namespace belongs to itself, as in Kubernetes' RBAC.
-pub(super) fn namespace(key: &ObjectKey) -> &str {
+pub(crate) fn namespace(key: &ObjectKey) -> &str {
     if key.is_namespace() { &key.name } else { &key.namespace }
 }

@@ -7,14 +7,14 @@ use kogge_client::Error;
 use kogge_engine::{bindings, cache::Changed, runner::Controller as _};
 use kogge_model::ObjectKey;
 
-use super::{fork::Fork, place::affected};
+use super::{Sandbox, place::affected};
 use crate::{
     controllers::works::WorksController,
     fleet::HubState,
     works::{DesiredObjects, snapshot::Snapshot},
 };
 
-pub(super) struct Rendered {
+pub(crate) struct Rendered {
     pub before: Snapshot,
     pub after: Snapshot,
     /// Like `after`, but suspended works have their newest content.
@@ -23,30 +23,31 @@ pub(super) struct Rendered {
     pub failures: BTreeMap<(ObjectKey, String), Vec<String>>,
 }
 
-pub(super) async fn render(live: &HubState, fork: &mut Fork) -> Result<Rendered, Error> {
-    let HubState { hub, policies, reports } = fork.state.clone();
+pub(crate) async fn render(sandbox: &mut Sandbox) -> Result<Rendered, Error> {
+    let live = &sandbox.origin.clone();
+    let HubState { hub, policies, reports } = sandbox.state.clone();
     let controller = WorksController::new(hub.clone(), policies, reports);
-    let mut templates = BTreeSet::from_iter(fork.templates());
+    let mut templates = BTreeSet::from_iter(sandbox.templates());
     for key in &templates {
         controller.index(&Changed::new(key.clone(), hub.cache.get(key), None));
     }
-    for (template, desired) in hub.works.copy_from(&live.hub.works, |it| fork.scope.has(it)) {
+    for (template, desired) in hub.works.copy_from(&live.hub.works, |it| sandbox.scope.has(it)) {
         controller.restore_needs(&template, desired);
     }
     let before = hub.works.snapshot();
-    templates.extend(affected(&controller, &fork.log));
-    templates.retain(|it| bindings::may_be_template(it) && fork.scope.has(it));
+    templates.extend(affected(&controller, &sandbox.log));
+    templates.retain(|it| bindings::may_be_template(it) && sandbox.scope.has(it));
     for key in &templates {
-        if may_freeze(live, &fork.state, key) {
+        if may_freeze(live, &sandbox.state, key) {
             hub.works.copy_overridden(&live.hub.works, key);
         }
-        fork.run(controller.reconcile(key)).await?;
+        sandbox.run(controller.reconcile(key)).await?;
     }
     let (after, failures) = (hub.works.snapshot(), hub.works.override_failures());
     for key in hub.works.suspended_templates().intersection(&templates) {
         if !failures.keys().any(|it| it.0 == *key) {
             hub.works.set(key, DesiredObjects::default(), None);
-            fork.run(controller.reconcile(key)).await?;
+            sandbox.run(controller.reconcile(key)).await?;
         }
     }
     Ok(Rendered { before, after, resumed: hub.works.snapshot(), failures })

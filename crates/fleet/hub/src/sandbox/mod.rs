@@ -1,6 +1,17 @@
-//! A copy of the hub in memory, with a log of the changes since its creation.
+//! A hub in memory that places and renders objects, and reaches no cluster.
 //!
-//! The copy shares the bytes of objects with the hub. Its controllers run only when they are called.
+//! It has the API server, the admission and the controllers of a real hub, so its works are those
+//! that a real one would send. A plan makes its change in a copy of the running hub. Takeovers and
+//! drills start from a copy of an empty one.
+//!
+//! The copy shares the bytes of objects with its origin, and logs each change. Its controllers run
+//! only when they are called, and only in the `scope` of these changes: `place` updates the
+//! bindings, `render` the works, and `sources` applies Git.
+
+pub(crate) mod place;
+pub(crate) mod render;
+pub(crate) mod scope;
+mod sources;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,42 +20,50 @@ use std::{
 };
 
 use futures::{FutureExt as _, StreamExt as _};
-use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange};
+use kogge_agent::link::Work;
+use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange, User};
+use kogge_client::{Client, Error};
 use kogge_engine::{
     Engine, bindings,
     cache::{Cache, Changed, NOT_CACHED, Object},
+    runner::Controller as _,
 };
 use kogge_model::ObjectKey;
 use kogge_store::{HistoryError, Revision};
+use serde_json::Value;
 
-use super::scope::Scope;
+use self::{place::Placer, scope::Scope};
 use crate::{
     access::ClusterApis,
     admission::{HubAdmission, Started},
     context::{Context, Shared},
+    controllers::quota::QuotaController,
     fleet::HubState,
+    reports::placement_status::PlacementStatuses,
     state::{departures::Departures, templates},
     works::Works,
 };
 
-pub(super) struct Fork {
-    pub state: HubState,
-    pub log: Vec<Changed>,
+pub struct Sandbox {
+    pub(crate) state: HubState,
+    pub(crate) log: Vec<Changed>,
     /// The first version of each changed object. `None` for a new one.
-    pub originals: BTreeMap<ObjectKey, Option<Object>>,
+    pub(crate) originals: BTreeMap<ObjectKey, Option<Object>>,
     /// The objects of the caller's files, also the unchanged ones.
-    pub applied: BTreeSet<ObjectKey>,
-    pub scope: Scope,
+    pub(crate) applied: BTreeSet<ObjectKey>,
+    pub(crate) scope: Scope,
     /// A change of a policy or a cluster has not reached placement yet.
-    pub has_new_rules: bool,
+    pub(crate) has_new_rules: bool,
     /// Deleted templates that a staged rollout still runs, until the scope reaches them.
     staged_deletions: BTreeSet<ObjectKey>,
+    origin: HubState,
+    statuses: PlacementStatuses,
     copied_at: Revision,
     changes: Changes,
 }
 
-impl Fork {
-    pub async fn copy(live: &HubState) -> Result<Self, HistoryError> {
+impl Sandbox {
+    pub(crate) async fn copy(live: &HubState) -> Result<Self, HistoryError> {
         let (cache, policies, started) =
             (Cache::default(), live.policies.fork(), Started::default());
         let admission = HubAdmission::new(policies.clone(), cache.clone(), started.clone());
@@ -70,6 +89,8 @@ impl Fork {
             scope: Scope::default(),
             has_new_rules: false,
             staged_deletions,
+            origin: live.clone(),
+            statuses: PlacementStatuses::default(),
             copied_at,
             changes,
         })
@@ -94,22 +115,54 @@ impl Fork {
         result
     }
 
+    /// Returns a client with every right. Its writes belong into a task for [`Sandbox::run`].
+    pub fn client(&self) -> Client {
+        let user = User::system("system:kogge:sandbox");
+        kogge_client::from_service(self.state.hub.server.local(user))
+    }
+
+    /// Places and renders all objects that were written until now.
+    pub async fn settle(&mut self) -> Result<(), Error> {
+        Placer::new(self).settle(self).await?;
+        render::render(self).await?;
+        let HubState { hub, policies, reports } = self.state.clone();
+        let quotas = QuotaController::new(hub, policies, reports);
+        for key in place::affected(&quotas, &self.log) {
+            self.run(quotas.reconcile(&key)).await?;
+        }
+        Ok(())
+    }
+
+    pub fn works(&self, cluster: &str) -> Vec<Arc<Work>> {
+        self.state.hub.works.of_cluster(cluster)
+    }
+
+    /// The fields of a template and of its policy that have no effect.
+    pub fn unsupported(&self, template: &ObjectKey) -> Vec<String> {
+        self.statuses.get(template).map(|it| it.unsupported).unwrap_or_default()
+    }
+
+    /// Adds the defaults of the object's kind. An invalid object stays as it is.
+    pub fn with_defaults(&self, object: Value) -> Value {
+        self.state.hub.written.with_defaults(&object).unwrap_or(object)
+    }
+
     /// The templates in the scope, without the deleted ones.
-    pub fn templates(&self) -> Vec<ObjectKey> {
+    pub(crate) fn templates(&self) -> Vec<ObjectKey> {
         templates::all(&self.state.hub.cache).into_iter().filter(|it| self.scope.has(it)).collect()
     }
 
     /// Returns each staged deletion in the scope once. The next revision would carry it out.
-    pub fn take_staged_deletions(&mut self) -> Vec<ObjectKey> {
+    pub(crate) fn take_staged_deletions(&mut self) -> Vec<ObjectKey> {
         self.staged_deletions.extract_if(.., |it| self.scope.has(it)).collect()
     }
 
-    pub fn is_new(&self, key: &ObjectKey) -> bool {
+    pub(crate) fn is_new(&self, key: &ObjectKey) -> bool {
         self.originals.get(key).is_some_and(Option::is_none)
     }
 
     /// Whether a binding or a template in the scope has changed on the hub since the copy was made.
-    pub fn is_outdated(&self, live: &HubState) -> bool {
+    pub(crate) fn is_outdated(&self, live: &HubState) -> bool {
         let Ok(mut changes) = live.hub.server.changes(Some(self.copied_at)) else {
             return true;
         };

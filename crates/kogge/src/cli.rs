@@ -12,6 +12,7 @@ use crate::{
     },
     examples,
     logs::{self, LogFormat, Role},
+    output::IgnoreClosedPipe,
 };
 
 /// Use many Kubernetes clusters as one
@@ -136,7 +137,29 @@ impl Cli {
         matches!(self.command, Command::Up(_) | Command::Hub(_) | Command::Agent(_))
     }
 
+    /// Returns whether the command may change something, and so must not end halfway.
+    fn changes(&self) -> bool {
+        match &self.command {
+            Command::Rollout(args) => args.changes(),
+            Command::Adopt(_)
+            | Command::Apply(_)
+            | Command::Approve(_)
+            | Command::Backup(_)
+            | Command::Failover(_)
+            | Command::Identity(_)
+            | Command::Import(_)
+            | Command::Init(_)
+            | Command::Join(_)
+            | Command::Kubeconfig(_)
+            | Command::Restore(_)
+            | Command::Token(_)
+            | Command::Unjoin(_) => true,
+            _ => false,
+        }
+    }
+
     pub async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let out: &mut dyn Write = if self.changes() { &mut IgnoreClosedPipe(out) } else { out };
         match &self.command {
             Command::Up(args) => up::run(args, out).await,
             Command::Hub(args) => hub::run(args, out).await,

@@ -28,6 +28,7 @@ mod kubeconfig;
 mod logs;
 mod memory;
 mod metrics_port;
+mod output;
 mod plain_http;
 mod plugin;
 mod selection;

@@ -72,6 +72,13 @@ struct RequestArgs {
     dry_run: DryRun,
 }
 
+impl Args {
+    /// Returns whether the command may change the rollout.
+    pub fn changes(&self) -> bool {
+        !matches!(self.command, Command::Status { .. })
+    }
+}
+
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     match &args.command {
         Command::Status { rollout, watch: true } => watch(rollout, out).await,

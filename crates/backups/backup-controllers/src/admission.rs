@@ -5,7 +5,8 @@ use kogge_apiserver::{
     AdmissionRequest, Operation, User,
     status::{Cause, Failure},
 };
-use kogge_bucket::{Error, FILESYSTEM, Location, Secrets};
+use kogge_backup::names::FILESYSTEM;
+use kogge_bucket::{Error, Location, Secrets};
 use kogge_engine::HUB_USER;
 use kogge_model::{
     object,

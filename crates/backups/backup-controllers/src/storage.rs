@@ -3,7 +3,8 @@
 use std::path::{Component, Path, PathBuf};
 
 use kogge_api::velero::LOCATION;
-use kogge_bucket::{FILESYSTEM, KEY_SECRET, Keys, Secrets};
+use kogge_backup::names::FILESYSTEM;
+use kogge_bucket::{KEY_SECRET, Keys, Secrets};
 use kogge_model::{
     ObjectKey,
     object::{secret_data, secret_fields, text},

@@ -2,9 +2,6 @@
 
 use sha2::{Digest, Sha256};
 
-pub const GROUP: &str = "velero.io";
-pub const API_VERSION: &str = "velero.io/v1";
-
 /// The version of the layout of Velero's tarball.
 pub const FORMAT_VERSION: &str = "1.1.0";
 
@@ -33,7 +30,7 @@ pub const HANDED_OVER: &str = "kogge.dev/handed-over";
 /// The annotation of such a binding with the `spec.clusters` of the backup, as JSON.
 pub const EARLIER_CLUSTERS: &str = "kogge.dev/earlier-clusters";
 
-/// The provider of a location in a directory.
+/// The provider of a location in a directory. `objectStorage.bucket` is its absolute path.
 pub const FILESYSTEM: &str = "kogge.dev/filesystem";
 /// The key of a location's `config` with its public age keys.
 pub const RECIPIENTS: &str = "kogge.dev/recipients";

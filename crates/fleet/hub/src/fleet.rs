@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use kogge_agent::link::Outcome;
-use kogge_api::policy::Placement;
+use kogge_api::{kind::CLUSTER, policy::Placement};
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
 use kogge_flux::{Copies, Fleet};
@@ -18,10 +18,7 @@ use crate::{
     access::ClusterApi,
     context::{Context, Shared},
     reports::{ObjectReport, Reports, copy::on_cluster},
-    state::{
-        kinds::CLUSTER_GROUP,
-        policies::{self, Policies},
-    },
+    state::policies::{self, Policies},
 };
 
 /// The state from which controllers decide, of the hub or of its copy. Cheap to clone.
@@ -109,7 +106,7 @@ fn overridden_spec(hub: &Context, key: &ObjectKey, cluster: &str) -> Option<Valu
 
 impl Clusters for Context {
     fn names(&self) -> Vec<String> {
-        let keys = self.cache.keys(|it| it.0 == CLUSTER_GROUP && it.1 == "Cluster");
+        let keys = self.cache.keys(|it| it.0 == CLUSTER.group && it.1 == CLUSTER.name);
         keys.into_iter().map(|it| it.name).collect()
     }
 

@@ -109,7 +109,7 @@ async fn create(hub: &Client, args: &Create, url: &str, out: &mut dyn Write) -> 
     if let Some(facts) = args.facts() {
         object["data"][TOKEN_FACTS] = STANDARD.encode(facts.to_string()).into();
     }
-    hub.create(&secrets(), &object).await.context(failed)?;
+    hub.create(&Resource::secrets(), &object).await.context(failed)?;
     let token = format!("{id}.{secret}.{pin}");
     let commands = Commands { url, token: &token, cluster: args.cluster.as_deref() };
     let text = match (args.helm, stdout().is_terminal()) {
@@ -193,7 +193,7 @@ fn random() -> (String, String) {
 }
 
 async fn list(hub: &Client, out: &mut dyn Write) -> anyhow::Result<()> {
-    let found = hub.list(&secrets(), SYSTEM_NAMESPACE, "").await;
+    let found = hub.list(&Resource::secrets(), SYSTEM_NAMESPACE, "").await;
     let found = found.context("could not list the tokens")?;
     writeln!(out, "{:8} {:16} {:22} USED", "ID", "CLUSTER", "EXPIRES")?;
     for secret in found.iter().filter(|it| object::text(it, "/type") == TOKEN_TYPE) {
@@ -214,7 +214,7 @@ async fn list(hub: &Client, out: &mut dyn Write) -> anyhow::Result<()> {
 async fn delete(hub: &Client, id: &str, out: &mut dyn Write) -> anyhow::Result<()> {
     let id = id.split('.').next().unwrap_or(id);
     let options = DeleteOptions::default();
-    match hub.delete(&secrets(), SYSTEM_NAMESPACE, &token_secret(id), &options).await {
+    match hub.delete(&Resource::secrets(), SYSTEM_NAMESPACE, &token_secret(id), &options).await {
         Err(error) if error.is_not_found() => {
             bail!("there is no token {id}; see: kogge token list")
         }
@@ -222,10 +222,6 @@ async fn delete(hub: &Client, id: &str, out: &mut dyn Write) -> anyhow::Result<(
     }
     writeln!(out, "token {id} is deleted")?;
     Ok(())
-}
-
-fn secrets() -> Resource {
-    Resource::secrets()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use jiff::Timestamp;
+use kogge_api::velero;
 use kogge_model::{glob::Syntax, well_known};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -131,7 +132,7 @@ impl<Spec: Kind, Status: Default + Serialize + DeserializeOwned> Object<Spec, St
 
     pub fn to_value(&self) -> Value {
         json!({
-            "apiVersion": names::API_VERSION,
+            "apiVersion": velero::API_VERSION,
             "kind": Spec::KIND,
             "metadata": self.metadata,
             "spec": self.spec,

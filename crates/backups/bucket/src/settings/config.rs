@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::RECIPIENTS;
+use kogge_backup::names::RECIPIENTS;
+
 use crate::error::{Error, Result};
 
 /// Returns an environment variable.

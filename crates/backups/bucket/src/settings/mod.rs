@@ -13,6 +13,7 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_backup::names::{FILESYSTEM, RECIPIENTS};
 use kogge_sops::age::Recipients;
 use object_store::{path::Path as Prefix, signer::Url};
 use serde_json::Value;
@@ -26,10 +27,6 @@ use crate::{
     store::{Directory, Store},
 };
 
-/// The provider for a directory. `objectStorage.bucket` is its absolute path.
-pub const FILESYSTEM: &str = "kogge.dev/filesystem";
-/// The key of `config` with the public keys of age for which backups are encrypted.
-pub const RECIPIENTS: &str = "kogge.dev/recipients";
 /// The key of `config` that names the Secret with the secret keys. The hub reads it.
 pub const KEY_SECRET: &str = "kogge.dev/keySecret";
 

@@ -8,6 +8,7 @@ use std::{fs, io::Read as _, path::PathBuf};
 
 use flate2::read::GzDecoder;
 use jiff::Timestamp;
+use kogge_backup::names::FILESYSTEM;
 use kogge_testkit::TempDir;
 use serde_json::{Value, json};
 

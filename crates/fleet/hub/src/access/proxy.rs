@@ -2,10 +2,11 @@
 
 use bytes::Bytes;
 use http::{Request, Response, Uri, header};
+use kogge_api::kind::CLUSTER;
 use kogge_apiserver::{Body, RequestInfo, User, status::Failure};
 
 use super::ClusterApis;
-use crate::state::kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP};
+use crate::state::kinds::CLUSTER_API_VERSION;
 
 /// Expands `/clusters/NAME/PATH` to the subresource, so that RBAC and audit treat both alike.
 pub(crate) fn expand(uri: &Uri) -> Option<Uri> {
@@ -19,7 +20,7 @@ fn prefix(cluster: &str) -> String {
 }
 
 pub(crate) fn handles(info: &RequestInfo) -> bool {
-    info.group == CLUSTER_GROUP && info.resource == "clusters" && info.subresource == "proxy"
+    info.group == CLUSTER.group && info.resource == "clusters" && info.subresource == "proxy"
 }
 
 pub(crate) async fn answer(
@@ -29,7 +30,7 @@ pub(crate) async fn answer(
     request: Request<Bytes>,
 ) -> Result<Response<Body>, Failure> {
     let name = info.name.as_deref().unwrap_or_default();
-    let api = apis.get(name).ok_or_else(|| Failure::not_found(CLUSTER_GROUP, "clusters", name))?;
+    let api = apis.get(name).ok_or_else(|| Failure::not_found(CLUSTER.group, "clusters", name))?;
     let rest = below(request.uri(), &prefix(name))?;
     let target = format!("/{}", rest.trim_start_matches('/'));
     let mut response = api.forward(user, &target, request).await?;

@@ -1,6 +1,7 @@
 //! Checks the name of a new Cluster, warns about fields without effect, and records a removal.
 //! A cluster that has left returns only with a token.
 
+use kogge_api::kind::CLUSTER;
 use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
@@ -9,18 +10,15 @@ use kogge_model::{command, object::text};
 use serde_json::Value;
 
 use super::{invalid, invalid_value};
-use crate::{
-    context::Context,
-    pull::ADMITTER,
-    state::{departures::Departure, kinds::CLUSTER_GROUP},
-};
+use crate::{context::Context, pull::ADMITTER, state::departures::Departure};
 
 /// Stores that a Cluster is being deleted. After a restart its agent could otherwise join again.
 pub(super) fn announce_removal(
     request: &AdmissionRequest,
     hub: Option<&Context>,
 ) -> Result<(), Failure> {
-    let is_cluster = request.resource.group == CLUSTER_GROUP && request.resource.kind == "Cluster";
+    let is_cluster =
+        request.resource.group == CLUSTER.group && request.resource.kind == CLUSTER.name;
     let Some(hub) = hub.filter(|_| is_cluster && !request.dry_run) else { return Ok(()) };
     hub.departures.announce(&request.name).map_err(|error| {
         Failure::internal(format!("could not record the removal of {}: {error}", request.name))
@@ -34,7 +32,7 @@ pub(super) fn refuse_return(request: &AdmissionRequest, hub: &Context) -> Result
         if cluster["spec"]["syncMode"] == "Pull" { text(cluster, "/spec/id") } else { "" }
     }
     let (resource, name) = (&request.resource, text(&request.object, "/metadata/name"));
-    let is_cluster = resource.group == CLUSTER_GROUP && resource.kind == "Cluster";
+    let is_cluster = resource.group == CLUSTER.group && resource.kind == CLUSTER.name;
     if !is_cluster
         || ["", agent(&request.old)].contains(&agent(&request.object))
         || request.user.name == ADMITTER

@@ -30,6 +30,7 @@ use std::{
     sync::{Arc, OnceLock, Weak},
 };
 
+use kogge_api::kind::{AUTOSCALER, CLUSTER};
 use kogge_apiserver::{
     Admission, AdmissionRequest, ApiServer, Operation, RequestInfo, User,
     status::{Cause, Failure},
@@ -48,7 +49,6 @@ use crate::{
     context::{Context, Shared},
     controllers::signing,
     state::{
-        kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, CLUSTER_GROUP},
         policies::{self, Policies},
         rollouts::is_rollout,
     },
@@ -97,7 +97,7 @@ impl HubAdmission {
         id: &GroupKind,
         server: Option<&ApiServer>,
     ) -> Result<Vec<String>, Failure> {
-        if id.0 == CLUSTER_GROUP && id.1 == "Cluster" {
+        if id.0 == CLUSTER.group && id.1 == CLUSTER.name {
             return cluster::review(request);
         }
         if request.operation == Operation::Create
@@ -127,7 +127,7 @@ impl HubAdmission {
         if id.0 == kogge_api::flux::NOTIFICATION_GROUP {
             return Ok(kogge_notify::unsupported(&id.1, &request.object["spec"]));
         }
-        if id.0 == AUTOSCALER_GROUP && id.1 == AUTOSCALER_KIND {
+        if id.0 == AUTOSCALER.group && id.1 == AUTOSCALER.name {
             let causes = crossed_bounds(&request.object["spec"]);
             return if causes.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, causes)) };
         }

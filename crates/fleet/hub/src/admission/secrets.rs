@@ -6,12 +6,13 @@
 use kogge_api::{
     LocalReference,
     fleet::{Cluster, ClusterSpec, Federation},
+    kind::CLUSTER,
 };
 use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, User, status::Failure};
 use kogge_model::ObjectKey;
 use serde_json::Value;
 
-use crate::{context::Context, controllers::cluster, state::kinds::CLUSTER_GROUP};
+use crate::{context::Context, controllers::cluster};
 
 /// A Secret and the server that would get it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +36,7 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
     }
     let kind = request.resource.kind.as_str();
     let uses = match (request.resource.group.as_str(), kind) {
-        (CLUSTER_GROUP, "Cluster") => of_cluster,
+        (group, "Cluster") if group == CLUSTER.group => of_cluster,
         ("federation.k8s.io", "Federation") => of_federation,
         _ => return Ok(()),
     };

@@ -31,7 +31,7 @@ pub(super) async fn obtain(client: &Client) -> Key {
 }
 
 async fn read_or_create(client: &Client) -> Result<Key, String> {
-    let secrets = Resource::new("", "v1", "Secret", "secrets", true);
+    let secrets = Resource::secrets();
     let secret = match client.get(&secrets, KUBE_SYSTEM, NAME).await {
         Err(error) if error.is_not_found() => {
             let secret = json!({

@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_agent::link::Propagation;
-use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_client::{Apply, Error};
 use kogge_engine::{
     bindings,
     cache::{Changed, Object},
@@ -135,10 +135,7 @@ impl Controller for DeletionsController {
         let (finished, pending) = hub.works.begin_record(key);
         if pending.is_empty() && (stored.is_some() || !finished.is_empty()) {
             let ObjectKey { namespace, name, .. } = deletions::record_key(key);
-            match hub.client.delete(&resource, &namespace, &name, &DeleteOptions::default()).await {
-                Err(error) if error.is_not_found() => {}
-                deleted => deleted?,
-            }
+            hub.delete(&resource, &namespace, &name).await?;
         } else if !pending.is_empty() && stored.as_ref() != Some(&pending) {
             let options = Apply { manager: INTERNAL_MANAGER, force: true, dry_run: false };
             let record = deletions::record(key, &json!(pending));

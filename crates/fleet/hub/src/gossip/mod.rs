@@ -18,6 +18,7 @@ use std::{
 
 use kogge_api::{
     ConditionStatus::True, condition, find_condition, fleet::Cluster, gossip::FleetReport,
+    kind::CLUSTER,
 };
 use kogge_gossip::{Counters, MemberInfo, Name, State, View};
 use kogge_model::{
@@ -35,7 +36,7 @@ use self::{
     health::{HealthTracker, is_cut_off},
     rotation::Rotation,
 };
-use crate::{context::Shared, reports::peer_health::FleetHealth, state::kinds::CLUSTER_GROUP};
+use crate::{context::Shared, reports::peer_health::FleetHealth};
 
 /// The life of a member's certificate. It is renewed after two thirds.
 const MEMBER_CERTIFICATE_LIFE: Duration = Duration::from_hours(24);
@@ -324,9 +325,8 @@ async fn track_health(hub: Shared, gossip: Arc<Gossip>, fleet_health: FleetHealt
 
 /// Whether any cluster is still `Ready`, so that the hub has contact with its agent.
 fn reaches_any_cluster(hub: &Shared) -> bool {
-    let clusters = hub.cache.values(CLUSTER_GROUP, "Cluster");
-    let clusters = clusters.into_iter().filter_map(|it| serde_json::from_value(it).ok());
-    let mut conditions = clusters.map(|it: Cluster| it.status.conditions);
+    let mut conditions =
+        hub.cache.read_all(CLUSTER).into_iter().map(|it: Cluster| it.status.conditions);
     conditions
         .any(|it| find_condition(&it, condition::READY).is_some_and(|ready| ready.status == True))
 }

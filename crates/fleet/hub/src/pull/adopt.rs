@@ -5,7 +5,10 @@
 
 use jiff::Timestamp;
 use kogge_agent::remote_link::{Dismissal, Facts};
-use kogge_api::fleet::{Cluster, ClusterSpec, SyncMode};
+use kogge_api::{
+    fleet::{Cluster, ClusterSpec, SyncMode},
+    kind::CLUSTER,
+};
 use kogge_client::Error;
 use kogge_engine::events::Event;
 use kogge_model::{
@@ -18,7 +21,7 @@ use crate::{
     context::{Context, Shared},
     state::{
         departures::Departure,
-        kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key},
+        kinds::{CLUSTER_API_VERSION, cluster_key},
     },
 };
 
@@ -118,9 +121,9 @@ pub(super) fn pending(hub: &Context, name: &str) -> Option<String> {
 
 /// Accepts all adopted clusters at the end of a recovery. They receive desired state from now on.
 pub(crate) async fn accept_all(hub: &Context) -> Result<(), Error> {
-    let resource = hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
+    let resource = CLUSTER.resource();
     let none = json!({"metadata": {"annotations": {ADOPTED: null}}});
-    for (key, _) in hub.cache.all(CLUSTER_GROUP, "Cluster") {
+    for (key, _) in hub.cache.all(CLUSTER.group, CLUSTER.name) {
         if pending(hub, &key.name).is_some() {
             hub.client.merge(&resource, "", &key.name, None, &none).await?;
         }
@@ -143,7 +146,7 @@ impl FactUpdates {
         let key = cluster_key(name);
         let object = hub.cache.get(&key).filter(|it| it.revision != self.revision)?;
         self.revision = object.revision;
-        let cluster: Cluster = serde_json::from_value(object.value()).ok()?;
+        let cluster: Cluster = object.read()?;
         let facts = (!is_adopted(&cluster)).then(|| facts_of(cluster))?;
         if self.facts.as_ref() == Some(&facts) {
             return None;
@@ -178,9 +181,8 @@ pub(crate) async fn adopt(
     id: &str,
     facts: Option<Facts>,
 ) -> Result<(), Error> {
-    let clusters = hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
     let cluster = adopted_cluster(name, id, (hub.now)(), facts.unwrap_or_default());
-    match hub.client.create(&clusters, &cluster).await {
+    match hub.client.create(&CLUSTER.resource(), &cluster).await {
         Ok(created) => {
             tracing::warn!(cluster = name, "adopted a cluster with a valid certificate");
             hub.events.record(Event::about(&created, true, "Adopted", message(name)));

@@ -16,7 +16,7 @@ use kogge_agent::{
     link::{ClusterState, MAX_FAULTS, MAX_NOTICES, Notice, Outcome, Report, WorkloadFault},
     without_values,
 };
-use kogge_api::fleet::AgentSummary;
+use kogge_api::{fleet::AgentSummary, kind::AUTOSCALER};
 use kogge_model::{ObjectKey, locks, terminal::printable};
 use serde::{
     Deserializer as _,
@@ -25,11 +25,7 @@ use serde::{
 use serde_json::value::RawValue;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::{
-    context::Context,
-    reports::Reports,
-    state::kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND},
-};
+use crate::{context::Context, reports::Reports};
 
 /// The largest body of a request with reports, in bytes. An agent sends 8 MiB at most, unless one
 /// report is larger.
@@ -165,9 +161,7 @@ impl Intake {
     fn accept(&self, hub: &Context, cluster: &str, report: Report) -> Option<Report> {
         let now = (hub.now)();
         let is_placed = |key: &ObjectKey| hub.works.hash(cluster, key).is_some();
-        let is_autoscaler = |name: &str| {
-            hub.cache.get(&ObjectKey::new(AUTOSCALER_GROUP, AUTOSCALER_KIND, "", name)).is_some()
-        };
+        let is_autoscaler = |name: &str| hub.cache.get(&AUTOSCALER.key("", name)).is_some();
         match report {
             Report::Applied { key, hash, generation, outcome, scaled } => {
                 let is_known = is_placed(&key) && hash.len() <= LONGEST_NAME;

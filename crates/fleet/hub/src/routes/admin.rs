@@ -48,8 +48,7 @@ impl Routes {
     }
 
     fn is_dialled(&self, cluster: &str) -> bool {
-        let found = self.hub.cache.value(&cluster_key(cluster));
-        let found = found.and_then(|it| serde_json::from_value::<Cluster>(it).ok());
+        let found = self.hub.cache.read::<Cluster>(&cluster_key(cluster));
         found.is_some_and(|it| it.spec.sync_mode == SyncMode::Push)
     }
 

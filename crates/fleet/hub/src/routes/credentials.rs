@@ -1,19 +1,19 @@
 //! The routes that revoke certificates and rotate the hub's CA.
 
 use http::{Method, Response, request::Parts};
-use kogge_api::fleet::{Cluster, SyncMode};
+use kogge_api::{
+    fleet::{Cluster, SyncMode},
+    kind::CLUSTER,
+};
 use kogge_apiserver::{Body, authn::revocation::Revoked, pki::PkiError, serve::Draining};
 
 use super::{
     Routes,
     response::{Refusal, error, json_answer},
 };
-use crate::{
-    pull::{
-        credentials::{CaReport, FINISH, FORCE, ROTATE, revoke},
-        user_of,
-    },
-    state::kinds::CLUSTER_GROUP,
+use crate::pull::{
+    credentials::{CaReport, FINISH, FORCE, ROTATE, revoke},
+    user_of,
 };
 
 impl Routes {
@@ -35,7 +35,7 @@ impl Routes {
 
     /// The cluster whose agent is this user.
     fn dialling_cluster(&self, user: &str) -> Option<String> {
-        let mut all = self.hub.cache.all(CLUSTER_GROUP, "Cluster").into_iter();
+        let mut all = self.hub.cache.all(CLUSTER.group, CLUSTER.name).into_iter();
         let (key, cluster) = all.find(|it| user_of(&it.0.name) == user)?;
         (cluster.read::<Cluster>()?.spec.sync_mode == SyncMode::Pull).then_some(key.name)
     }

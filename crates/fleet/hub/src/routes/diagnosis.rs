@@ -25,8 +25,7 @@ const CLOCK_PATH: &str = "/api/v1/nodes/kogge-doctor";
 
 impl Routes {
     pub(super) async fn diagnosis(&self, name: &str) -> Result<Response<Body>, Refusal> {
-        let cluster = self.hub.cache.value(&cluster_key(name));
-        let cluster = cluster.and_then(|it| serde_json::from_value::<Cluster>(it).ok());
+        let cluster = self.hub.cache.read::<Cluster>(&cluster_key(name));
         let Some((cluster, api)) = cluster.zip(self.hub.apis.get(name)) else {
             return Err(error(404, "NotFound", &format!("cluster {name:?} does not exist")));
         };

@@ -3,22 +3,18 @@
 use std::collections::BTreeSet;
 
 use http::Response;
+use kogge_api::kind::AUTOSCALER;
 use kogge_apiserver::{Body, User};
-use kogge_model::{ObjectKey, object};
+use kogge_model::object;
 
 use super::{
     Routes,
     response::{Refusal, error, json_answer},
 };
-use crate::state::kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND};
-
-fn key(name: &str) -> ObjectKey {
-    ObjectKey::new(AUTOSCALER_GROUP, AUTOSCALER_KIND, "", name)
-}
 
 impl Routes {
     pub(super) fn may_read_history(&self, user: &User, name: &str) -> Result<(), Refusal> {
-        self.require(user, "get", "clusterautoscalers", &key(name))
+        self.require(user, "get", "clusterautoscalers", &AUTOSCALER.key("", name))
     }
 
     pub(super) fn node_history(
@@ -26,8 +22,8 @@ impl Routes {
         name: &str,
         query: Option<&str>,
     ) -> Result<Response<Body>, Refusal> {
-        let Some(autoscaler) = self.hub.cache.value(&key(name)) else {
-            let message = format!("clusterautoscalers.{AUTOSCALER_GROUP} {name:?} not found");
+        let Some(autoscaler) = self.hub.cache.value(&AUTOSCALER.key("", name)) else {
+            let message = format!("{} {name:?} not found", AUTOSCALER.qualified_plural());
             return Err(error(404, "NotFound", &message));
         };
         // Clients may encode the commas. Names of clusters need no encoding.

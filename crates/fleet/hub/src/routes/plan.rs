@@ -8,7 +8,7 @@ use std::{
 };
 
 use http::{Method, Response};
-use kogge_api::rollout;
+use kogge_api::{kind::CLUSTER, rollout};
 use kogge_apiserver::{
     Body, User,
     authz::Rule,
@@ -33,7 +33,6 @@ use crate::{
     fleet::HubState,
     plan::{PlanError, RawObject, compute},
     pull::RECOVERY_PATH,
-    state::kinds::CLUSTER_GROUP,
 };
 
 /// The number of plans that run at a time. Each one needs a core and a copy of the hub's indexes.
@@ -47,7 +46,7 @@ const MOST_OBJECTS: usize = 50_000;
 /// A user who may get one of these kinds may plan its revisions or its approvals.
 const PLANNED: [(&str, &str); 5] = [
     (KUSTOMIZATION_GROUP, "kustomizations"),
-    (CLUSTER_GROUP, "clusters"),
+    (CLUSTER.group, "clusters"),
     ("federation.k8s.io", "federations"),
     (rollout::GROUP, "stagedrollouts"),
     (rollout::GROUP, "clusterstagedrollouts"),

@@ -1,8 +1,8 @@
 //! Groups, keys and fields of stored kinds that several modules read.
 
+use kogge_api::kind::CLUSTER;
 use kogge_model::ObjectKey;
 
-pub(crate) const CLUSTER_GROUP: &str = "cluster.karmada.io";
 pub(crate) const CLUSTER_API_VERSION: &str = "cluster.karmada.io/v1alpha1";
 
 pub(crate) const AUTOSCALER_GROUP: &str = "autoscaling";
@@ -12,9 +12,9 @@ pub(crate) const AUTOSCALER_KIND: &str = "ClusterAutoscaler";
 pub(crate) const LEAVING: &str = "kogge.dev/leaving";
 
 pub(crate) fn cluster_key(name: &str) -> ObjectKey {
-    ObjectKey::new(CLUSTER_GROUP, "Cluster", "", name)
+    CLUSTER.key("", name)
 }
 
 pub(crate) fn is_cluster(key: &ObjectKey) -> bool {
-    key.group == CLUSTER_GROUP && key.kind == "Cluster"
+    CLUSTER.matches(key)
 }

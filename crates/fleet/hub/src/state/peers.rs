@@ -37,9 +37,7 @@ impl PeerIndex {
     /// Returns the old and the new entry of a binding, if they differ.
     pub fn record(&self, key: &ObjectKey, binding: Option<&Object>) -> Vec<Peer> {
         // Most bindings have no group, and a search costs less than parsing them.
-        let has_groups = |it: &&Object| {
-            str::from_utf8(&it.bytes).is_ok_and(|text| text.contains("workloadAffinityGroups"))
-        };
+        let has_groups = |it: &&Object| it.mentions("workloadAffinityGroups");
         let now = binding.filter(has_groups).and_then(|it| peer(&it.value()));
         let mut all = locks::write(&self.0);
         if all.get(&key.namespace).and_then(|it| it.get(&key.name)) == now.as_ref() {

@@ -7,6 +7,7 @@ use std::{
 
 use kogge_api::{
     ConditionStatus, condition, find_condition, fleet,
+    kind::CLUSTER,
     policy::{ConflictResolution, PolicySpec},
 };
 use kogge_engine::{bindings, cache::Cache};
@@ -163,15 +164,15 @@ impl Policies {
     }
 
     fn read_clusters(&self, cache: &Cache) {
-        let all = cache.values("cluster.karmada.io", "Cluster");
+        let all = cache.read_all(CLUSTER);
         let mut clusters = locks::write(&self.clusters);
-        *clusters = Arc::new(all.into_iter().filter_map(cluster).collect());
+        *clusters = Arc::new(all.into_iter().map(cluster).collect());
     }
 
     /// Reads one Cluster, so that a change costs no more in a large fleet than in a small one. The
     /// list stays sorted by name.
     fn read_cluster(&self, cache: &Cache, key: &ObjectKey) -> bool {
-        let now = cache.value(key).and_then(cluster);
+        let now = cache.read(key).map(cluster);
         let mut clusters = locks::write(&self.clusters);
         let place = clusters.binary_search_by(|it| it.name.cmp(&key.name));
         if place.ok().map(|at| &clusters[at]) == now.as_ref() {
@@ -299,10 +300,9 @@ pub(crate) fn policy(object: &Value) -> Option<Policy> {
     })
 }
 
-pub(crate) fn cluster(object: Value) -> Option<Cluster> {
-    let it: fleet::Cluster = serde_json::from_value(object).ok()?;
-    let ready = find_condition(&it.status.conditions, condition::READY);
-    let apis = it.status.api_enablements.iter().map(|group| {
+pub(crate) fn cluster(stored: fleet::Cluster) -> Cluster {
+    let ready = find_condition(&stored.status.conditions, condition::READY);
+    let apis = stored.status.api_enablements.iter().map(|group| {
         let kinds = group.resources.iter().map(|it| it.kind.clone());
         (group.group_version.clone(), kinds.collect())
     });
@@ -311,19 +311,19 @@ pub(crate) fn cluster(object: Value) -> Option<Cluster> {
         value: taint.value.clone(),
         effect: taint.effect.clone(),
     };
-    Some(Cluster {
-        apis: Some(apis.collect()).filter(|_| !it.status.api_enablements.is_empty()),
+    Cluster {
+        apis: Some(apis.collect()).filter(|_| !stored.status.api_enablements.is_empty()),
         ready: ready.is_some_and(|it| it.status == ConditionStatus::True),
-        deleting: it.metadata.deletion_timestamp.is_some()
-            || it.spec.taints.iter().any(|it| it.key == LEAVING),
-        reserved: reserved::on_cluster(&it.metadata.annotations),
-        zones: it.spec.all_zones(),
-        taints: it.spec.taints.iter().map(taint).collect(),
-        name: it.metadata.name,
-        labels: it.metadata.labels,
-        provider: it.spec.provider,
-        region: it.spec.region,
-    })
+        deleting: stored.metadata.deletion_timestamp.is_some()
+            || stored.spec.taints.iter().any(|it| it.key == LEAVING),
+        reserved: reserved::on_cluster(&stored.metadata.annotations),
+        zones: stored.spec.all_zones(),
+        taints: stored.spec.taints.iter().map(taint).collect(),
+        name: stored.metadata.name,
+        labels: stored.metadata.labels,
+        provider: stored.spec.provider,
+        region: stored.spec.region,
+    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ use super::{
 use crate::{
     artifacts::sources::{SourceFiles, Unavailable, artifact_changed},
     kinds,
+    rules::ownership::named,
 };
 
 type StoredChart = Stored<HelmChartSpec>;
@@ -186,10 +187,6 @@ impl Charts {
         });
         Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
     }
-}
-
-fn named(key: &ObjectKey) -> String {
-    format!("{} {}/{}", key.kind, key.namespace, key.name)
 }
 
 fn describe(built: &Built, spec: &HelmChartSpec) -> NewArtifact {

@@ -7,6 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
     Condition, condition, find_condition,
     flux::{InventoryEntry, Kustomization},
+    kind::KUSTOMIZATION,
     reason,
 };
 use kogge_fetch::Retry;
@@ -129,7 +130,7 @@ impl KustomizationController {
         let access = if self.git.is_untrusted { Access::Network } else { access };
         let (remote_bases, owner) =
             (self.hub.tenants.remote_bases(), kustomization.metadata.namespace.clone());
-        let key = ObjectKey::new(GROUP, "Kustomization", &owner, &kustomization.metadata.name);
+        let key = KUSTOMIZATION.key(&owner, &kustomization.metadata.name);
         let quota = Some(self.git.disk.account(&key, self.hub.tenants.storage_for(access)) as _);
         let ignore = source.ignore.clone();
         let options = Options { access, remote_bases, owner, quota, ignore, ..options };

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use kogge_api::{
     Condition, ConditionStatus, condition, find_condition,
     flux::{Dependency, Kustomization},
+    kind::KUSTOMIZATION,
     reason,
 };
 use kogge_cel::Expression;
@@ -13,7 +14,7 @@ use kogge_health::MAX_EXPRESSIONS;
 use kogge_model::ObjectKey;
 use serde_json::Value;
 
-use super::{GROUP, source_of};
+use super::source_of;
 
 /// The longest part of another Kustomization's message that is quoted, in characters.
 const MAX_QUOTED: usize = 300;
@@ -31,12 +32,7 @@ pub(super) type Find<'a> = &'a dyn Fn(&ObjectKey) -> Option<Value>;
 pub(super) fn key(kustomization: &Kustomization, dependency: &Dependency) -> ObjectKey {
     let reference = &dependency.reference;
     let namespace = reference.namespace.as_deref().filter(|it| !it.is_empty());
-    ObjectKey::new(
-        GROUP,
-        "Kustomization",
-        namespace.unwrap_or(&kustomization.metadata.namespace),
-        &reference.name,
-    )
+    KUSTOMIZATION.key(namespace.unwrap_or(&kustomization.metadata.namespace), &reference.name)
 }
 
 /// Returns why a dependency keeps a Kustomization from applying `revision`, if one does.
@@ -159,12 +155,7 @@ fn read(object: Value) -> Kustomization {
 }
 
 fn own_key(kustomization: &Kustomization) -> ObjectKey {
-    ObjectKey::new(
-        GROUP,
-        "Kustomization",
-        &kustomization.metadata.namespace,
-        &kustomization.metadata.name,
-    )
+    KUSTOMIZATION.key(&kustomization.metadata.namespace, &kustomization.metadata.name)
 }
 
 fn quoted(key: &ObjectKey) -> String {
@@ -180,7 +171,7 @@ mod tests {
     /// A Kustomization of the source `repo` that has applied revision 1.
     fn named(name: &str, dependencies: &[&str], ready: &str) -> Value {
         let dependencies: Vec<Value> = dependencies.iter().map(|it| json!({"name": it})).collect();
-        json!({"apiVersion": format!("{GROUP}/v1"), "kind": "Kustomization",
+        json!({"apiVersion": KUSTOMIZATION.api_version(), "kind": "Kustomization",
             "metadata": {"name": name, "namespace": "infra", "labels": {"version": "1"}},
             "spec": {"sourceRef": {"kind": "GitRepository", "name": "repo"}, "dependsOn": dependencies},
             "status": {"lastAppliedRevision": "1", "conditions": [

@@ -3,7 +3,10 @@
 use jiff::Timestamp;
 use kogge_api::{condition, flux::Kustomization};
 use kogge_health::FleetRules;
-use kogge_model::{ObjectKey, object::group_of};
+use kogge_model::{
+    ObjectKey,
+    object::{self, group_of},
+};
 use kogge_sync::health::{self, State};
 use serde_json::Value;
 
@@ -99,8 +102,8 @@ pub(super) fn by_rule(key: &ObjectKey, found: Option<health::Health>) -> Health 
 /// Returns why Flux still waits for an object whose own status is fine.
 fn unfinished(key: &ObjectKey, live: &Value) -> Option<&'static str> {
     let has = |kind: &str| {
-        let all = live.pointer("/status/conditions").and_then(Value::as_array);
-        all.into_iter().flatten().any(|it| it["type"] == kind && it["status"] != "False")
+        let all = object::items(live, "/status/conditions");
+        all.iter().any(|it| it["type"] == kind && it["status"] != "False")
     };
     match (key.group.as_str(), key.kind.as_str()) {
         ("batch", "Job") if live["spec"]["suspend"] != true && !has("Complete") => {

@@ -182,8 +182,7 @@ fn live_hash(object: &Value, ignored: &[String]) -> String {
 }
 
 fn fields(live: &Value) -> Value {
-    let entries = live.pointer("/metadata/managedFields").and_then(Value::as_array);
-    let ours = entries.into_iter().flatten().find(|it| {
+    let ours = object::items(live, "/metadata/managedFields").iter().find(|it| {
         it["manager"] == MANAGER && it["operation"] == "Apply" && it.get("subresource").is_none()
     });
     ours.map(|it| it["fieldsV1"].clone()).unwrap_or_default()

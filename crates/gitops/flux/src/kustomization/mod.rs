@@ -37,7 +37,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{condition, flux::Kustomization, reason};
+use kogge_api::{condition, flux::Kustomization, kind::KUSTOMIZATION, reason};
 use kogge_apiserver::request_id;
 use kogge_client::Error;
 use kogge_engine::{
@@ -112,7 +112,7 @@ impl KustomizationController {
     }
 
     fn find(&self, namespace: &str, name: &str) -> Option<Kustomization> {
-        let key = ObjectKey::new(GROUP, "Kustomization", namespace, name);
+        let key = KUSTOMIZATION.key(namespace, name);
         serde_json::from_value(self.hub.cache.value(&key)?).ok()
     }
 
@@ -258,7 +258,7 @@ impl KustomizationController {
 
     /// Removes the approval, which was for the present deletions and not for later ones.
     async fn remove_approval(&self, key: &ObjectKey) -> Result<(), Error> {
-        let resource = self.hub.resource(API_VERSION, "Kustomization").await?;
+        let resource = KUSTOMIZATION.resource();
         let gone = json!({"metadata": {"annotations": {well_known::APPROVE_DELETIONS: null}}});
         let merged = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone);
         merged.await.map(|_| ())
@@ -275,7 +275,7 @@ impl KustomizationController {
         change(&mut all);
         let version = object::resource_version(owner);
         let patch = json!({"metadata": {"finalizers": all, "resourceVersion": version}});
-        let resource = self.hub.resource(API_VERSION, "Kustomization").await?;
+        let resource = KUSTOMIZATION.resource();
         let patched = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch);
         patched.await.map(|_| ())
     }
@@ -305,10 +305,6 @@ fn source_of(kustomization: &Kustomization) -> ObjectKey {
 /// Whether a Kustomization is ready with this revision and its present spec.
 fn has_applied(kustomization: &Kustomization, revision: &str) -> bool {
     kustomization.status.last_applied_revision == revision && dependencies::is_ready(kustomization)
-}
-
-fn is_kustomization(key: &ObjectKey) -> bool {
-    key.group == GROUP && key.kind == "Kustomization"
 }
 
 impl Controller for KustomizationController {

@@ -1,11 +1,14 @@
 //! Checks which objects a Kustomization's user may read and write.
 
-use kogge_api::flux::{InventoryEntry, Kustomization};
+use kogge_api::{
+    flux::{InventoryEntry, Kustomization},
+    kind::KUSTOMIZATION,
+};
 use kogge_client::{Error, Fault};
 use kogge_model::{ObjectKey, Resource, object};
 
 use super::{
-    GROUP, KustomizationController,
+    KustomizationController,
     apply::{Applier, Refused},
     health::listed,
     inventory,
@@ -148,7 +151,7 @@ fn references(
     let dependencies = kustomization.spec.depends_on.iter().filter_map(|dependency| {
         let reference = &dependency.reference;
         let namespace = reference.namespace.as_ref()?;
-        let key = ObjectKey::new(GROUP, "Kustomization", namespace, &reference.name);
+        let key = KUSTOMIZATION.key(namespace, &reference.name);
         (!may_refer_to(namespace)).then_some(key)
     });
     let mut keys: Vec<ObjectKey> = dependencies.collect();

@@ -10,7 +10,10 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::flux::{Kustomization, KustomizationSpec};
+use kogge_api::{
+    flux::{Kustomization, KustomizationSpec},
+    kind::KUSTOMIZATION,
+};
 use kogge_engine::{
     bindings,
     cache::{Changed, Object},
@@ -21,7 +24,7 @@ use serde::Deserialize;
 use tokio::{sync::OnceCell, time::Instant};
 
 use super::{
-    dependencies, is_kustomization, owner, source_of, spec,
+    dependencies, owner, source_of, spec,
     turns::{Candidate, delays},
 };
 use crate::{
@@ -69,7 +72,7 @@ impl Triggers {
         let (mut urgent, mut state) = (owners(change), locks::lock(&self.0));
         urgent.extend(state.awaited.referrers(key).cloned());
         let mut others: Vec<ObjectKey> = state.references.referrers(key).cloned().collect();
-        if is_kustomization(key) {
+        if KUSTOMIZATION.matches(key) {
             if changes_content(change) {
                 state.index(key, change.object.as_ref());
                 urgent.push(key.clone());
@@ -166,7 +169,7 @@ impl State {
         let turns = self.backlog.iter().filter(|it| Arc::ptr_eq(&it.1.update, update));
         let candidate = |(key, turn): (&ObjectKey, &Turn)| {
             let references = self.references.targets(key).iter();
-            let dependencies = references.filter(|it| is_kustomization(it)).cloned().collect();
+            let dependencies = references.filter(|it| KUSTOMIZATION.matches(it)).cloned().collect();
             let path = self.paths.get(key).cloned().unwrap_or_default();
             (key.clone(), Candidate { path, dependencies, since: turn.since })
         };

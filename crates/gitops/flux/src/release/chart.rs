@@ -21,7 +21,6 @@ use crate::{
 };
 
 const HELM_CHART: &str = "HelmChart";
-const API_VERSION: &str = "source.toolkit.fluxcd.io/v1";
 /// The field manager of the HelmCharts that the hub creates.
 const MANAGER: &str = "kogge-release";
 
@@ -136,7 +135,7 @@ impl ReleaseController {
         }
         let Some(chart) = helm_chart(release, &key) else { return Ok(()) };
         self.check_owner(release, &key)?;
-        let resource = self.hub.resource(API_VERSION, HELM_CHART).await?;
+        let resource = self.hub.resource(source::API_VERSION, HELM_CHART).await?;
         let options = Apply { manager: MANAGER, force: true, dry_run: false };
         let written = self.hub.client.apply(&resource, &chart, options).await;
         let written = written.map_err(|it| failed(it.chain()))?;
@@ -157,7 +156,7 @@ impl ReleaseController {
             origin(live) == Some((&release.metadata.namespace, &release.metadata.name))
         };
         let Some(live) = live.filter(is_own) else { return Ok(()) };
-        let resource = self.hub.resource(API_VERSION, HELM_CHART).await?;
+        let resource = self.hub.resource(source::API_VERSION, HELM_CHART).await?;
         let options = DeleteOptions { uid: Some(object::uid(&live).into()), ..Default::default() };
         match self.hub.client.delete(&resource, namespace, name, &options).await {
             Err(error) if error.is_not_found() => Ok(()),
@@ -242,7 +241,7 @@ fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value> {
     metadata.labels.extend(origin_labels(release));
     spec.insert("sourceRef".into(), json!({"kind": source.kind, "name": source.name}));
     spec.entry("interval").or_insert_with(|| release.spec.interval.clone().into());
-    Some(json!({"apiVersion": API_VERSION, "kind": HELM_CHART, "spec": spec,
+    Some(json!({"apiVersion": source::API_VERSION, "kind": HELM_CHART, "spec": spec,
         "metadata": {"name": key.name, "namespace": key.namespace,
             "labels": metadata.labels, "annotations": metadata.annotations}}))
 }

@@ -3,12 +3,13 @@
 use kogge_api::{
     Condition, condition, find_condition,
     flux::{Dependency, HelmRelease},
+    kind::HELM_RELEASE,
     reason,
 };
 use kogge_cel::Expression;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
-    GROUP, Obstacle, Target, Wanted,
+    Obstacle, Target, Wanted,
     values::{self, Composed, Secrets},
 };
 use serde_json::Value;
@@ -106,7 +107,7 @@ impl ReleaseController {
         let tenants = &self.hub.tenants;
         if !tenants.allows_reference(&subject.key.namespace, &key.namespace) {
             let identity = self.identity(&subject.it);
-            let resource = Resource::new(GROUP, "v2", KIND, "helmreleases", true);
+            let resource = HELM_RELEASE.resource();
             if let Some(message) = tenants.missing(&identity, &[Action::new("get", &resource, key)])
             {
                 return Err(Obstacle::new(reason::ACCESS_DENIED, message));

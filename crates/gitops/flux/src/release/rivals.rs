@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use kogge_api::reason;
+use kogge_api::{kind::KUSTOMIZATION, reason};
 use kogge_model::{
     ObjectKey, object,
     well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
@@ -102,7 +102,7 @@ fn check(
 /// The ids of the objects of all other owners.
 fn objects_of_others(hub: &Context, me: &ObjectKey) -> BTreeSet<String> {
     let releases = hub.cache.all(&me.group, &me.kind).into_iter().filter(|it| it.0 != *me);
-    let kustomizations = hub.cache.values("kustomize.toolkit.fluxcd.io", "Kustomization");
+    let kustomizations = hub.cache.values(KUSTOMIZATION.group, KUSTOMIZATION.name);
     let ids = releases.flat_map(|it| released::ids(hub, &it.0));
     ids.chain(kustomizations.iter().flat_map(inventory_of)).collect()
 }

@@ -6,7 +6,10 @@
 //! [`reserve`] covers objects that do not exist yet, and `sharers` all that involve a release.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_api::flux::HAS_SECRETS;
+use kogge_api::{
+    flux::HAS_SECRETS,
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
 use kogge_engine::cache::Cache;
 use kogge_model::{
     ObjectKey, object,
@@ -40,13 +43,13 @@ const MARKS: [&str; 9] = [
 pub(crate) fn kustomization_of(object: &Value) -> Option<ObjectKey> {
     let name = object::label(object, KUSTOMIZATION_NAME)?;
     let namespace = object::label(object, KUSTOMIZATION_NAMESPACE)?;
-    Some(ObjectKey::new("kustomize.toolkit.fluxcd.io", "Kustomization", namespace, name))
+    Some(KUSTOMIZATION.key(namespace, name))
 }
 
 /// The HelmRelease that an object's labels name.
 pub(crate) fn release_of(object: &Value) -> Option<ObjectKey> {
     let (namespace, name) = kogge_release::origin(object)?;
-    Some(ObjectKey::new(kogge_release::GROUP, "HelmRelease", namespace, name))
+    Some(HELM_RELEASE.key(namespace, name))
 }
 
 /// A hash of a manifest without its owner's marks, and of its placement. Policies often select by

@@ -151,9 +151,9 @@ fn explain(verb: &'static str, error: kube::Error) -> anyhow::Error {
 
 /// Returns the certificate of a request, once the hub has issued it.
 fn issued_certificate(request: &Value) -> anyhow::Result<Option<String>> {
-    let conditions = request.pointer("/status/conditions").and_then(Value::as_array);
+    let conditions = object::items(request, "/status/conditions");
     let refused = |it: &&Value| it["type"] == "Denied" || it["type"] == "Failed";
-    if let Some(condition) = conditions.into_iter().flatten().find(refused) {
+    if let Some(condition) = conditions.iter().find(refused) {
         let message = object::text(condition, "/message");
         return Err(Refused(format!("the hub refuses: {message}")).into());
     }
@@ -161,7 +161,7 @@ fn issued_certificate(request: &Value) -> anyhow::Result<Option<String>> {
     if encoded.is_empty() {
         return Ok(None);
     }
-    for it in conditions.into_iter().flatten().filter(|it| it["reason"] == APPROVED_WITH_WARNING) {
+    for it in conditions.iter().filter(|it| it["reason"] == APPROVED_WITH_WARNING) {
         tracing::warn!("{}", object::text(it, "/message"));
     }
     let pem = STANDARD.decode(encoded).context("the certificate is not base64")?;

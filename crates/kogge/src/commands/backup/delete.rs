@@ -3,7 +3,8 @@
 use std::io::Write;
 
 use anyhow::{Context as _, bail};
-use kogge_backup::names::{self, API_VERSION};
+use kogge_api::velero::API_VERSION;
+use kogge_backup::names;
 use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 

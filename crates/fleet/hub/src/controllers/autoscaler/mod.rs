@@ -8,7 +8,10 @@ mod decide;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::nodes::{ClusterAutoscaler, ClusterNodeCounts};
+use kogge_api::{
+    kind::AUTOSCALER,
+    nodes::{ClusterAutoscaler, ClusterNodeCounts},
+};
 use kogge_client::Error;
 use kogge_engine::{
     cache::Changed,
@@ -21,10 +24,7 @@ use self::decide::{Coverage, Observed, decide};
 use crate::{
     context::Shared,
     reports::Reports,
-    state::{
-        kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, is_cluster},
-        policies::Policies,
-    },
+    state::{kinds::is_cluster, policies::Policies},
 };
 
 const API_VERSION: &str = "autoscaling/v1beta2";
@@ -41,8 +41,7 @@ impl AutoscalerController {
     }
 
     fn autoscalers(&self) -> Vec<ClusterAutoscaler> {
-        let all = self.hub.cache.values(AUTOSCALER_GROUP, AUTOSCALER_KIND).into_iter();
-        all.filter_map(|it| serde_json::from_value(it).ok()).collect()
+        self.hub.cache.read_all(AUTOSCALER)
     }
 
     fn record_history(&self, seen: &Observed, counts: &[ClusterNodeCounts]) {
@@ -77,11 +76,11 @@ impl Controller for AutoscalerController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        if key.group == AUTOSCALER_GROUP && key.kind == AUTOSCALER_KIND {
+        if AUTOSCALER.matches(key) {
             return vec![key.clone()];
         }
         if is_cluster(key) {
-            return self.hub.cache.keys(|it| it.0 == AUTOSCALER_GROUP && it.1 == AUTOSCALER_KIND);
+            return self.hub.cache.keys(|it| it.0 == AUTOSCALER.group && it.1 == AUTOSCALER.name);
         }
         Vec::new()
     }

@@ -60,7 +60,7 @@ use crate::{
     reports::Reports,
     state::{
         departures::Departure,
-        kinds::{CLUSTER_API_VERSION, cluster_key, is_cluster},
+        kinds::{cluster_key, is_cluster},
     },
 };
 
@@ -197,9 +197,9 @@ impl ClusterController {
     /// Writes only over the observed version, since the failover controller has conditions in the
     /// same list.
     async fn set_status(&self, key: &ObjectKey, version: &str, status: Value) -> Result<(), Error> {
-        let resource = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
         let patch = json!({"metadata": {"resourceVersion": version}, "status": status});
-        match self.hub.client.merge(&resource, "", &key.name, Some("status"), &patch).await {
+        let clusters = CLUSTER.resource();
+        match self.hub.client.merge(&clusters, "", &key.name, Some("status"), &patch).await {
             // The change that caused the conflict triggers the next run.
             Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),
             written => written.map(drop),
@@ -213,7 +213,7 @@ impl ClusterController {
             "annotations": {ENDPOINT: unrecorded.record.text()},
         }});
         let (namespace, name) = (&unrecorded.secret.namespace, &unrecorded.secret.name);
-        self.hub.client.merge(&secrets(), namespace, name, None, &patch).await.map(drop)
+        self.hub.client.merge(&Resource::secrets(), namespace, name, None, &patch).await.map(drop)
     }
 
     async fn start(&self, key: &ObjectKey, access: Access) -> Result<(), Error> {
@@ -271,8 +271,7 @@ impl ClusterController {
     /// Writes a missing `spec.id` before an agent changes the cluster, which may have joined under
     /// another name. Returns whether it wrote the id.
     async fn identify(&self, key: &ObjectKey, client: &Client) -> Result<bool, Error> {
-        let object = self.hub.cache.value(key).unwrap_or_default();
-        if !object::text(&object, "/spec/id").is_empty() {
+        if self.hub.cache.read(key).is_some_and(|it: Cluster| !it.spec.id.is_empty()) {
             return Ok(false);
         }
         let namespaces = Resource::namespaces();
@@ -291,15 +290,13 @@ impl ClusterController {
     }
 
     async fn patch(&self, key: &ObjectKey, patch: &Value) -> Result<(), Error> {
-        let resource = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
-        self.hub.client.merge(&resource, "", &key.name, None, patch).await.map(|_| ())
+        self.hub.client.merge(&CLUSTER.resource(), "", &key.name, None, patch).await.map(|_| ())
     }
 
     /// Deletes an adopted Cluster that had been removed. Its agent then learns that it has left.
     async fn delete_adopted(&self, key: &ObjectKey, uid: String) -> Result<(), Error> {
-        let resource = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
         let options = DeleteOptions { uid: Some(uid), ..DeleteOptions::default() };
-        match self.hub.client.delete(&resource, "", &key.name, &options).await {
+        match self.hub.client.delete(&CLUSTER.resource(), "", &key.name, &options).await {
             // The Cluster is already deleted, or another Cluster has its name.
             Err(error) if error.is_not_found() || error.is_conflict() => Ok(()),
             Err(error) => Err(error),
@@ -314,16 +311,8 @@ impl ClusterController {
     }
 
     async fn remove_secret(&self, key: &ObjectKey) -> Result<(), Error> {
-        let options = DeleteOptions::default();
-        match self.hub.client.delete(&secrets(), &key.namespace, &key.name, &options).await {
-            Err(error) if error.is_not_found() => Ok(()),
-            other => other,
-        }
+        self.hub.delete(&Resource::secrets(), &key.namespace, &key.name).await
     }
-}
-
-fn secrets() -> Resource {
-    Resource::secrets()
 }
 
 impl Controller for ClusterController {
@@ -335,11 +324,10 @@ impl Controller for ClusterController {
             return Vec::new();
         }
         let name = &change.key.name;
-        let object = change.object.as_ref().map(Object::value);
-        if let (None, Some(previous)) = (&object, &change.previous) {
+        if let (None, Some(previous)) = (&change.object, &change.previous) {
             locks::lock(&self.deleted).insert(name.clone(), previous.value());
         }
-        let cluster = object.and_then(|it| serde_json::from_value(it).ok());
+        let cluster = change.object.as_ref().and_then(Object::read);
         self.hub.apis.update(name, cluster.as_ref());
         let others = locks::lock(&self.duplicates).update(name, cluster.as_ref());
         others.iter().map(|it| cluster_key(it)).collect()

@@ -1,7 +1,7 @@
 //! Assesses all clusters, and writes their taints and conditions.
 
 use jiff::Timestamp;
-use kogge_api::{Condition, condition, fleet};
+use kogge_api::{Condition, condition, fleet, kind::CLUSTER};
 use kogge_client::Error;
 use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_FAILOVER};
@@ -13,9 +13,9 @@ use super::{
     decide::{Effect, observed_cluster, reflect},
     taint_policy::{self, POLICY_TAINTS, TaintPolicies},
 };
-use crate::state::{
-    kinds::{CLUSTER_API_VERSION, cluster_key},
-    policies,
+use crate::{
+    controllers::ignore_not_found,
+    state::{kinds::cluster_key, policies},
 };
 
 impl FailoverController {
@@ -69,11 +69,9 @@ impl FailoverController {
                 // A conflict needs a retry, since a change of the cluster's usage triggers no run.
                 self.patch(&key, &patch).await
             }
-            Effect::SetConditions(conditions) => match self.set_conditions(&key, &conditions).await
-            {
-                Err(error) if error.is_not_found() => Ok(()),
-                written => written,
-            },
+            Effect::SetConditions(conditions) => {
+                ignore_not_found(self.set_conditions(&key, &conditions).await)
+            }
             Effect::RemoveApproval => {
                 let none = json!({"metadata": {"annotations": {APPROVE_FAILOVER: null}}});
                 self.patch(&key, &none).await
@@ -90,7 +88,7 @@ impl FailoverController {
     /// The assessed Cluster may be old, and the cluster controller writes the same list.
     async fn set_conditions(&self, key: &ObjectKey, assessed: &[Condition]) -> Result<(), Error> {
         let client = &self.hub.client;
-        let resource = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
+        let resource = CLUSTER.resource();
         loop {
             let patch = own_conditions(&client.get(&resource, "", &key.name).await?, assessed);
             match client.merge(&resource, "", &key.name, Some("status"), &patch).await {
@@ -101,11 +99,9 @@ impl FailoverController {
     }
 
     async fn patch(&self, key: &ObjectKey, patch: &Value) -> Result<(), Error> {
-        let resource = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
-        match self.hub.client.merge(&resource, "", &key.name, None, patch).await {
-            Err(error) if error.is_not_found() => Ok(()),
-            other => other.map(|_| ()),
-        }
+        ignore_not_found(
+            self.hub.client.merge(&CLUSTER.resource(), "", &key.name, None, patch).await,
+        )
     }
 }
 

@@ -25,6 +25,7 @@ use futures::future::try_join_all;
 use jiff::Timestamp;
 use kogge_api::{
     fleet,
+    kind::{BINDING, CLUSTER},
     work::{EvictionTask, ResourceBinding},
 };
 use kogge_client::Error;
@@ -50,13 +51,8 @@ use crate::{
         failover_status::{FailoverStatus, FailoverStatuses},
         peer_health::FleetHealth,
     },
-    state::{
-        kinds::{CLUSTER_GROUP, is_cluster},
-        policies::Policies,
-    },
+    state::{kinds::is_cluster, policies::Policies},
 };
-
-const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
 
 /// After a check of all templates, only clusters are assessed for a while: for `REST_FACTOR` times
 /// the duration of the check, and at most `MAX_REST`. So thousands of moving templates are checked
@@ -88,7 +84,7 @@ struct Round {
 
 /// All clusters are assessed together, under one key.
 pub(crate) fn key() -> ObjectKey {
-    ObjectKey::new(CLUSTER_GROUP, "Fleet", "", "fleet")
+    ObjectKey::new(CLUSTER.group, "Fleet", "", "fleet")
 }
 
 impl FailoverController {
@@ -106,8 +102,7 @@ impl FailoverController {
 
     fn store_cluster(&self, change: &Changed) -> bool {
         let name = change.key.name.clone();
-        let object = change.object.as_ref().map(Object::value);
-        let cluster = object.and_then(|it| serde_json::from_value(it).ok()).map(without_usage);
+        let cluster = change.object.as_ref().and_then(Object::read).map(without_usage);
         let mut memory = locks::lock(&self.memory);
         let Some(cluster) = cluster else { return memory.clusters.remove(&name).is_some() };
         let before = memory.clusters.insert(name, cluster.clone());
@@ -268,7 +263,7 @@ impl FailoverController {
 
     async fn write_tasks(&self, subject: &Subject, tasks: &[EvictionTask]) -> Result<(), Error> {
         let key = bindings::key_for(&subject.key);
-        let resource = self.hub.resource(BINDING_VERSION, &key.kind).await?;
+        let resource = self.hub.resource(&BINDING.api_version(), &key.kind).await?;
         let list = if tasks.is_empty() { Value::Null } else { json!(tasks) };
         let patch = json!({
             "metadata": {"resourceVersion": subject.binding.metadata.resource_version},

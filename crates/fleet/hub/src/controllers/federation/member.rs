@@ -8,6 +8,7 @@ use kogge_model::{
 };
 
 use super::decide::Remaining;
+use crate::controllers::ignore_not_found;
 
 /// The ServiceAccount of the hub on a cluster, and its ClusterRoleBinding.
 pub const ACCOUNT: &str = "kogge";
@@ -45,15 +46,12 @@ pub(super) fn from_report(state: Option<&ClusterState>, is_silent: bool) -> Rema
 /// Removes the hub's namespace and account from the cluster. The account's rights go last, since
 /// the removal uses them.
 pub async fn clean(member: &Client) -> Result<(), Error> {
-    let rbac = RBAC_GROUP;
     let namespaces = Resource::namespaces();
-    let bindings = Resource::new(rbac, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
+    let bindings =
+        Resource::new(RBAC_GROUP, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
     let options = DeleteOptions::default();
     for (resource, name) in [(namespaces, SYSTEM_NAMESPACE), (bindings, ACCOUNT)] {
-        match member.delete(&resource, "", name, &options).await {
-            Err(error) if error.is_not_found() => {}
-            other => other?,
-        }
+        ignore_not_found(member.delete(&resource, "", name, &options).await)?;
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition, condition, find_condition,
     fleet::{Cluster, Federation, SyncMode},
-    kind::{BINDING, CLUSTER_BINDING},
+    kind::{BINDING, CLUSTER, CLUSTER_BINDING, FEDERATION},
     reason,
     work::ResourceBinding,
 };
@@ -40,16 +40,12 @@ use self::{
     decide::{APPROVE_REMOVAL, About, Effect, LABEL, Observed, Remaining, Sighting, decide},
     status::{Refused, SEEN_INTERVAL, conclude},
 };
-use super::cluster;
+use super::{cluster, ignore_not_found};
 use crate::{
     context::Shared,
     reports::{Reports, is_silent, peer_health::FleetHealth},
-    state::kinds::{CLUSTER_API_VERSION, CLUSTER_GROUP, cluster_key, is_cluster},
+    state::kinds::{cluster_key, is_cluster},
 };
-
-const GROUP: &str = "federation.k8s.io";
-const KIND: &str = "Federation";
-const API_VERSION: &str = "federation.k8s.io/v1beta1";
 
 /// The number of members that `seenBy` names beside the hub.
 const MAX_SEEN_BY: usize = 5;
@@ -92,13 +88,11 @@ impl FederationController {
     }
 
     async fn observe(&self, key: &ObjectKey) -> Observed {
-        let all = self.hub.cache.values(GROUP, KIND).into_iter();
-        let all = all.filter_map(|it| serde_json::from_value::<Federation>(it).ok());
+        let all = self.hub.cache.read_all::<Federation>(FEDERATION).into_iter();
         let stays = all.filter(|it| it.metadata.deletion_timestamp.is_none());
         let (mut own, others): (Vec<_>, Vec<_>) =
             stays.partition(|it| it.metadata.name == key.name);
-        let clusters = self.hub.cache.values(CLUSTER_GROUP, "Cluster").into_iter();
-        let clusters = clusters.filter_map(|it| serde_json::from_value::<Cluster>(it).ok());
+        let clusters = self.hub.cache.read_all::<Cluster>(CLUSTER).into_iter();
         let mut seen = Observed {
             now: (self.hub.now)(),
             name: key.name.clone(),
@@ -180,7 +174,7 @@ impl FederationController {
     }
 
     async fn apply(&self, key: &ObjectKey, seen: &Observed, effect: Effect) -> Result<(), Error> {
-        let clusters = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
+        let clusters = CLUSTER.resource();
         match effect {
             Effect::Create(object) => {
                 self.hub.client.create(&clusters, &object).await?;
@@ -194,7 +188,7 @@ impl FederationController {
             }
             Effect::Unjoin(name) => self.unjoin(&clusters, &seen.clusters[&name]).await?,
             Effect::RemoveApproval => {
-                let resource = self.hub.resource(API_VERSION, KIND).await?;
+                let resource = FEDERATION.resource();
                 let gone = json!({"metadata": {"annotations": {APPROVE_REMOVAL: null}}});
                 self.hub.client.merge(&resource, "", &key.name, None, &gone).await?;
             }
@@ -223,14 +217,10 @@ impl FederationController {
         if has_no_managed_objects(cluster) || cluster.spec.sync_mode == SyncMode::Pull {
             return Ok(());
         }
-        let secrets = Resource::secrets();
         let secret = cluster.spec.secret_ref.as_ref().map(cluster::secret_key);
         let secret = secret.filter(|it| it.name == format!("cluster-{name}"));
         if let Some(it) = secret.filter(|it| it.namespace == SYSTEM_NAMESPACE) {
-            let options = DeleteOptions::default();
-            ignore_not_found(
-                self.hub.client.delete(&secrets, &it.namespace, &it.name, &options).await,
-            )?;
+            self.hub.delete(&Resource::secrets(), &it.namespace, &it.name).await?;
         }
         let cleaned = match client {
             Ok(client) => member::clean(&client).await.map_err(|it| it.chain()),
@@ -252,7 +242,7 @@ impl FederationController {
             let members = federation["members"].as_array();
             members.into_iter().flatten().any(|listed| listed["name"] == member)
         };
-        let all = self.hub.cache.all(GROUP, KIND).into_iter();
+        let all = self.hub.cache.all(FEDERATION.group, FEDERATION.name).into_iter();
         all.filter(|(_, it)| lists(it)).map(|(key, _)| key).collect()
     }
 }
@@ -262,13 +252,6 @@ fn has_no_managed_objects(cluster: &Cluster) -> bool {
     let ready = find_condition(&cluster.status.conditions, condition::READY);
     cluster.status.kubernetes_version.is_empty()
         || ready.is_some_and(|it| it.reason == reason::DUPLICATE)
-}
-
-fn ignore_not_found(result: Result<(), Error>) -> Result<(), Error> {
-    match result {
-        Err(error) if error.is_not_found() => Ok(()),
-        other => other,
-    }
 }
 
 /// The parts of a Cluster that matter here. Free capacity and nodes change every second.
@@ -285,7 +268,7 @@ fn relevant_parts(cluster: &Object) -> Option<(Cluster, bool)> {
 }
 
 fn key(name: &str) -> ObjectKey {
-    ObjectKey::new(GROUP, KIND, "", name)
+    FEDERATION.key("", name)
 }
 
 impl Controller for FederationController {
@@ -296,12 +279,13 @@ impl Controller for FederationController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let id = &change.key;
-        if id.group == GROUP && id.kind == KIND {
+        if FEDERATION.matches(id) {
             if !change.changes_more_than_status() {
                 return Vec::new();
             }
             // A member belongs to one Federation only, so a change may affect all.
-            let mut all = self.hub.cache.keys(|it| it.0 == GROUP && it.1 == KIND);
+            let mut all =
+                self.hub.cache.keys(|it| it.0 == FEDERATION.group && it.1 == FEDERATION.name);
             all.push(id.clone());
             return all;
         }
@@ -338,7 +322,7 @@ impl Controller for FederationController {
         }
         let (status, report) = conclude(&seen, &refused);
         if let Some(status) = status {
-            self.hub.replace_status(API_VERSION, key, &json!(status)).await?;
+            self.hub.replace_status(&FEDERATION.api_version(), key, &json!(status)).await?;
         }
         for effect in report {
             self.apply(key, &seen, effect).await?;

@@ -8,7 +8,10 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::work::{ResourceBinding, TargetCluster};
+use kogge_api::{
+    kind::BINDING,
+    work::{ResourceBinding, TargetCluster},
+};
 use kogge_backup::names::{EARLIER_CLUSTERS, HANDED_OVER};
 use kogge_engine::bindings;
 use kogge_model::{
@@ -18,7 +21,6 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use super::{
-    BINDING_VERSION,
     binding::{previous, shares},
     replay::{self, InvalidCase},
 };
@@ -57,7 +59,7 @@ pub fn from_karmada(original: &Value) -> Result<Value, InvalidCase> {
 /// Returns the binding to create before a copy of its template. `None` if it names no template.
 pub fn handed_over(binding: &Value) -> Option<Value> {
     let key = bindings::key_for(&bindings::template_of(binding)?);
-    let mut new = json!({"apiVersion": BINDING_VERSION, "kind": key.kind, "spec": binding["spec"],
+    let mut new = json!({"apiVersion": BINDING.api_version(), "kind": key.kind, "spec": binding["spec"],
         "metadata": {"name": key.name, "namespace": key.namespace,
             "annotations": binding["metadata"]["annotations"]}});
     new["metadata"]["annotations"][HANDED_OVER] = "true".into();

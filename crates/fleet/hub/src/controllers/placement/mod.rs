@@ -26,7 +26,7 @@ pub(crate) mod upgrade;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use kogge_api::work::ResourceBinding;
+use kogge_api::{kind::BINDING, work::ResourceBinding};
 use kogge_client::Error;
 use kogge_engine::{
     bindings,
@@ -47,6 +47,7 @@ pub(crate) use self::{
     place::{RUNS_EVERYWHERE, could_leave, fingerprint},
     preview::preview,
 };
+use super::ignore_not_found;
 use crate::{
     context::Shared,
     reports::{Reports, placement_status::PlacementStatuses},
@@ -57,8 +58,6 @@ use crate::{
         templates::{self, recorded_policy},
     },
 };
-
-const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
 
 /// The time between two checks of a policy that suspends the deletion of a template.
 const SUSPENSION_CHECK: Duration = Duration::from_secs(1);
@@ -156,13 +155,13 @@ impl PlacementController {
     /// Returns after the hub's caches have received the write, so that the next step finds it.
     async fn apply(&self, key: &ObjectKey, seen: &Observed, effect: Effect) -> Result<(), Error> {
         let binding_key = bindings::key_for(key);
-        let resource = self.hub.resource(BINDING_VERSION, &binding_key.kind).await?;
+        let resource = self.hub.resource(&BINDING.api_version(), &binding_key.kind).await?;
         let log = log::PlacementLog::of(key, seen.binding.as_ref(), &effect);
         let client = self.hub.client.for_request(Some(&log.request));
         match effect {
             Effect::CreateBinding { annotations, spec } => {
                 let mut object = json!({
-                    "apiVersion": BINDING_VERSION, "kind": binding_key.kind,
+                    "apiVersion": BINDING.api_version(), "kind": binding_key.kind,
                     "metadata": {"name": binding_key.name, "annotations": annotations},
                     "spec": spec,
                 });
@@ -185,10 +184,7 @@ impl PlacementController {
             Effect::DeleteBinding => {
                 let (namespace, name) = (&binding_key.namespace, &binding_key.name);
                 let options = kogge_client::DeleteOptions::default();
-                match client.delete(&resource, namespace, name, &options).await {
-                    Err(error) if error.is_not_found() => {}
-                    other => other?,
-                }
+                ignore_not_found(client.delete(&resource, namespace, name, &options).await)?;
                 log.write(key);
             }
             Effect::RecordEvent { warning, reason, message } => {

@@ -138,7 +138,8 @@ fn cluster(field: &str, mut object: Value) -> Result<Cluster, InvalidCase> {
         }
     }
     let typed: fleet::Cluster = parse(field, &object)?;
-    let mut cluster = policies::cluster(object).ok_or_else(|| invalid(field, "not a Cluster"))?;
+    let read = serde_json::from_value(object).map_err(|_| invalid(field, "not a Cluster"))?;
+    let mut cluster = policies::cluster(read);
     cluster.ready |= find_condition(&typed.status.conditions, condition::READY).is_none();
     Ok(cluster)
 }

@@ -2,6 +2,7 @@
 
 use kogge_api::{
     ObjectMeta,
+    kind::{CLUSTER_POLICY, POLICY},
     work::{ResourceBinding, Suspension, TargetCluster},
 };
 use kogge_model::{
@@ -12,7 +13,6 @@ use kogge_placement::{Policy, Target};
 use serde_json::Value;
 
 use super::binding::{last_policy, previous, tasks};
-use crate::state::policies;
 
 /// A policy's suspension, if it holds anything.
 pub(super) fn of(policy: &Policy) -> Option<Suspension> {
@@ -57,10 +57,9 @@ pub(super) fn delays_division(
 /// The policy that placed a binding's template.
 pub(super) fn policy_key(binding: &ObjectMeta) -> Option<ObjectKey> {
     let recorded = |name: &str| binding.annotations.get(name).map(String::as_str);
-    let key = |kind, namespace, name| ObjectKey::new(policies::GROUP, kind, namespace, name);
     match recorded(POLICY_NAME) {
-        Some(name) => Some(key("PropagationPolicy", recorded(POLICY_NAMESPACE)?, name)),
-        None => Some(key("ClusterPropagationPolicy", "", recorded(CLUSTER_POLICY_NAME)?)),
+        Some(name) => Some(POLICY.key(recorded(POLICY_NAMESPACE)?, name)),
+        None => Some(CLUSTER_POLICY.key("", recorded(CLUSTER_POLICY_NAME)?)),
     }
 }
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::ObjectMeta;
+use kogge_api::{ObjectMeta, kind::BINDING};
 use kogge_client::{Client, Error};
 use kogge_engine::upgrades::{is_done, list, mark_done};
 use kogge_model::{
@@ -16,8 +16,8 @@ use kogge_model::{
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::{BINDING_VERSION, suspended::policy_key};
-use crate::state::policies;
+use super::suspended::policy_key;
+use crate::{controllers::ignore_not_found, state::policies};
 
 const DONE: &str = "kogge.dev/spread-recorded";
 
@@ -35,15 +35,14 @@ pub(crate) async fn record_spread(client: &Client) -> Result<(), Error> {
         }
     }
     for kind in ["ResourceBinding", "ClusterResourceBinding"] {
-        let resource = client.resource(BINDING_VERSION, kind).await?;
+        let resource = client.resource(&BINDING.api_version(), kind).await?;
         for it in list(client, &resource).await? {
             let policy =
                 ObjectMeta::deserialize(&it["metadata"]).ok().as_ref().and_then(policy_key);
             let Some(patch) = policy.and_then(|key| patches.get(&key)) else { continue };
-            match client.merge(&resource, namespace(&it), name(&it), None, patch).await {
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => {}
-            }
+            ignore_not_found(
+                client.merge(&resource, namespace(&it), name(&it), None, patch).await,
+            )?;
         }
     }
     mark_done(client, DONE).await

@@ -19,6 +19,7 @@ use kogge_model::{ObjectKey, object::group_of};
 use serde_json::json;
 
 use self::decide::{Effect, Observed, decide};
+use super::ignore_not_found;
 use crate::context::Shared;
 
 pub(crate) struct RebalancerController {
@@ -61,10 +62,9 @@ impl RebalancerController {
             Effect::Delete => {
                 let options =
                     DeleteOptions { uid: Some(metadata.uid.clone()), ..DeleteOptions::default() };
-                return match client.delete(&rebalancers, "", &metadata.name, &options).await {
-                    Err(error) if error.is_not_found() => Ok(()),
-                    other => other,
-                };
+                return ignore_not_found(
+                    client.delete(&rebalancers, "", &metadata.name, &options).await,
+                );
             }
         };
         self.hub.revisions.reached(&written).await;

@@ -14,14 +14,14 @@ mod tests;
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_api::rollout::{API_VERSION, Phase, RolloutStatus};
-use kogge_client::{DeleteOptions, Error};
+use kogge_client::Error;
 use kogge_engine::{
     bindings,
     cache::Changed,
     events::Event,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, locks, object, well_known::SYSTEM_NAMESPACE};
+use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::json;
 
 use self::decide::{Change, Observed, awaits_cause, decide};
@@ -95,14 +95,8 @@ impl RolloutController {
     /// Deletes the revisions that the status does not refer to, also those of an interrupted run.
     async fn prune(&self, key: &ObjectKey, rollout: Option<&Rollout>) -> Result<(), Error> {
         let in_use = rollout.map(|it| rollouts::numbers(&it.status)).unwrap_or_default();
-        let (secrets, options) =
-            (self.hub.resource("v1", "Secret").await?, DeleteOptions::default());
         for it in storage::find(&self.hub.cache, key, |it| !in_use.contains(&it)) {
-            let name = object::name(&it);
-            match self.hub.client.delete(&secrets, SYSTEM_NAMESPACE, name, &options).await {
-                Err(error) if error.is_not_found() => {}
-                deleted => deleted?,
-            }
+            self.hub.delete(&Resource::secrets(), SYSTEM_NAMESPACE, object::name(&it)).await?;
         }
         Ok(())
     }

@@ -3,26 +3,27 @@
 //! Karmada always stores both, and its users place them by name. The hub serves the kinds without
 //! them. If it stored them from the start, a policy for all objects would install them everywhere.
 
-use kogge_api::services::{GROUP, definition};
+use kogge_api::{
+    kind::CLUSTER_POLICY,
+    policy::PropagationPolicy,
+    services::{GROUP, definition},
+};
 use kogge_client::{Apply, Error};
 use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, object, well_known::DEFINITION_GROUP};
-use serde_json::Value;
+use kogge_flux::kinds::DEFINITION;
+use kogge_model::{ObjectKey, well_known::DEFINITION_GROUP};
 
-use crate::{context::Shared, state::policies};
-
-const DEFINITION: &str = "CustomResourceDefinition";
-const POLICY: &str = "ClusterPropagationPolicy";
+use crate::context::Shared;
 
 pub(crate) struct DefinitionsController(pub Shared);
 
 /// The definitions of the group that a policy names.
-fn named_by(policy: &Value) -> Vec<ObjectKey> {
-    let selectors = object::items(policy, "/spec/resourceSelectors").iter();
-    let names = selectors.filter(|it| it["kind"] == DEFINITION).map(|it| object::text(it, "/name"));
+fn named_by(policy: &PropagationPolicy) -> Vec<ObjectKey> {
+    let selectors = policy.spec.resource_selectors.iter();
+    let names = selectors.filter(|it| it.kind == DEFINITION).map(|it| it.name.as_str());
     let key = |name| ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", name);
     names.filter(|it| it.ends_with(GROUP)).map(key).collect()
 }
@@ -33,7 +34,9 @@ impl Controller for DefinitionsController {
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
         match &change.object {
-            Some(policy) if key.kind == POLICY => named_by(&policy.value()),
+            Some(policy) if CLUSTER_POLICY.matches(key) => {
+                policy.read().iter().flat_map(named_by).collect()
+            }
             None if key.kind == DEFINITION => vec![key.clone()],
             _ => Vec::new(),
         }
@@ -41,7 +44,7 @@ impl Controller for DefinitionsController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let hub = &self.0;
-        let policies = hub.cache.values(policies::GROUP, POLICY);
+        let policies = hub.cache.read_all(CLUSTER_POLICY);
         if hub.cache.get(key).is_none()
             && policies.iter().any(|it| named_by(it).contains(key))
             && let Some(definition) = definition(&key.name)

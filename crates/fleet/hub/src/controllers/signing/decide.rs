@@ -45,8 +45,7 @@ impl Request {
         let introduction = introduction.and_then(|it| it.get(INTRODUCTION)?.as_str());
         let introduction = introduction.and_then(|it| serde_json::from_str(it).ok());
         let uris = object.pointer("/spec/extra").and_then(|it| it.get(CERTIFICATE_URIS));
-        let groups = object.pointer("/spec/groups").and_then(Value::as_array);
-        let groups = groups.into_iter().flatten().filter_map(Value::as_str);
+        let groups = object::items(object, "/spec/groups").iter().filter_map(Value::as_str);
         let conditions = object.pointer("/status/conditions").and_then(Value::as_array);
         Self {
             name: object::name(object).to_owned(),

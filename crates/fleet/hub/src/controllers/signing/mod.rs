@@ -15,8 +15,9 @@ pub(crate) mod users;
 use std::{sync::Mutex, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_api::kind::CLUSTER;
 use kogge_apiserver::{User, authn::revocation::issue_time, pki::CertificateSubject};
-use kogge_client::{Client, DeleteOptions, Error};
+use kogge_client::{Client, Error};
 use kogge_engine::{
     cache::{Changed, Object},
     events::Event,
@@ -39,7 +40,7 @@ use crate::{
         ADMITTER, APPROVED_WITH_WARNING, AgentCertificates, Bootstrap, SIGNER, TOKEN_TYPE, USED_BY,
         credentials::revoke,
     },
-    state::kinds::{CLUSTER_API_VERSION, cluster_key},
+    state::kinds::cluster_key,
 };
 
 pub(crate) const KIND: &str = "CertificateSigningRequest";
@@ -67,18 +68,18 @@ impl SigningController {
                     "resourceVersion": token.resource_version,
                     "annotations": {USED_BY: by},
                 }});
-                let (client, secrets) = (&self.hub.client, secrets());
+                let (client, secrets) = (&self.hub.client, Resource::secrets());
                 let at = Bootstrap::key(&token.id);
                 self.write(client.merge(&secrets, &at.namespace, &at.name, None, &mark)).await
             }
             Effect::CreateCluster(cluster) => {
-                let clusters = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
+                let clusters = CLUSTER.resource();
                 self.write(self.admitter().create(&clusters, &cluster)).await
             }
             Effect::AdoptCluster(patch) => {
-                let clusters = self.hub.resource(CLUSTER_API_VERSION, "Cluster").await?;
                 let name = Request::of(request).introduction.name;
-                self.write(self.admitter().merge(&clusters, "", &name, None, &patch)).await
+                self.write(self.admitter().merge(&CLUSTER.resource(), "", &name, None, &patch))
+                    .await
             }
             Effect::Issue(subject, warning) => self.issue(key, request, &subject, warning).await,
             Effect::Deny(message) => self.answer(key, "Denied", "Refused", &message, None).await,
@@ -100,11 +101,7 @@ impl SigningController {
     }
 
     async fn remove(&self, request: &str) -> Result<(), Error> {
-        let options = DeleteOptions::default();
-        match self.hub.client.delete(&requests(), "", request, &options).await {
-            Err(error) if error.is_not_found() => Ok(()),
-            other => other,
-        }
+        self.hub.delete(&requests(), "", request).await
     }
 
     async fn issue(
@@ -178,11 +175,7 @@ impl SigningController {
         if token.expires.is_none() {
             return Ok(None);
         }
-        let options = DeleteOptions::default();
-        match self.hub.client.delete(&secrets(), &key.namespace, &key.name, &options).await {
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(None),
-        }
+        self.hub.delete(&Resource::secrets(), &key.namespace, &key.name).await.map(|()| None)
     }
 }
 
@@ -232,10 +225,6 @@ impl Controller for SigningController {
         locks::lock(&self.answered).insert(&seen.request);
         Ok(Some(CLEANUP_INTERVAL))
     }
-}
-
-fn secrets() -> Resource {
-    Resource::secrets()
 }
 
 fn requests() -> Resource {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use kogge_api::fleet::Cluster;
+use kogge_api::{fleet::Cluster, kind::CLUSTER};
 use kogge_engine::cache::Cache;
 use kogge_model::ObjectKey;
 use serde_json::Value;
@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::decide::{Observed, Request};
 use crate::{
     pull::{BOOTSTRAPPERS, Bootstrap},
-    state::kinds::{CLUSTER_GROUP, cluster_key},
+    state::kinds::cluster_key,
 };
 
 /// The objects of the hub.
@@ -65,7 +65,7 @@ pub(super) fn observe(
     seen.cluster = objects.value(&key).and_then(read);
     // A member's certificate already proves its identity.
     if seen.request.is_in(BOOTSTRAPPERS) {
-        let mut clusters = objects.values(CLUSTER_GROUP, "Cluster").into_iter().filter_map(read);
+        let mut clusters = objects.values(CLUSTER.group, CLUSTER.name).into_iter().filter_map(read);
         let duplicate = clusters.find(|it| it.spec.id == *id && it.metadata.name != *name);
         seen.duplicate = duplicate.map(|it| it.metadata.name);
     }
@@ -183,7 +183,7 @@ mod tests {
         for name in &names {
             let cluster =
                 json!({"metadata": {"name": name}, "spec": {"id": name, "syncMode": "Pull"}});
-            objects.insert(CLUSTER_GROUP, "Cluster", &cluster);
+            objects.insert(CLUSTER.group, CLUSTER.name, &cluster);
             objects.insert(CERTIFICATES_GROUP, KIND, &renewal(name, name));
         }
         let mut answered = Answered::default();

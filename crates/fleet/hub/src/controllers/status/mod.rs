@@ -20,6 +20,7 @@ use std::{sync::Mutex, time::Duration};
 use kogge_api::{
     ConditionStatus, condition, find_condition,
     fleet::{Cluster, Taint},
+    kind::BINDING,
 };
 use kogge_client::{Error, Fault};
 use kogge_engine::{
@@ -50,8 +51,6 @@ const FIRST_REPORTS: Duration = Duration::from_secs(5);
 
 /// The time between two looks at a template whose change is not rendered yet.
 const RENDER_WAIT: Duration = Duration::from_secs(2);
-
-const BINDING_VERSION: &str = "work.karmada.io/v1alpha2";
 
 pub(crate) struct StatusController {
     hub: Shared,
@@ -109,7 +108,7 @@ impl StatusController {
         }
         if let Some(status) = plan.binding {
             let binding = bindings::key_for(key);
-            self.hub.replace_status(BINDING_VERSION, &binding, &json!(status)).await?;
+            self.hub.replace_status(&BINDING.api_version(), &binding, &json!(status)).await?;
         }
         Ok(())
     }

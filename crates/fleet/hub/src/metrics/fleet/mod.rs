@@ -18,7 +18,7 @@ mod workloads;
 
 use std::{collections::BTreeMap, fmt, sync::Mutex};
 
-use kogge_api::{velero, work::TargetCluster};
+use kogge_api::{kind::CLUSTER, velero, work::TargetCluster};
 use kogge_engine::{
     bindings,
     cache::{Cache, Object},
@@ -36,7 +36,6 @@ use self::{
     series::{Family, Series},
 };
 use super::Sources;
-use crate::state::kinds::CLUSTER_GROUP;
 
 /// The default for the number of series about single objects, in each of four groups.
 pub const SERIES_LIMIT: usize = 10_000;
@@ -126,7 +125,7 @@ impl Kinds {
         cache: &Cache,
         desired: impl Fn(&ObjectKey, &TargetCluster) -> Option<u32>,
     ) {
-        self.clusters.refresh(cache.all(CLUSTER_GROUP, "Cluster"), |_, it| {
+        self.clusters.refresh(cache.all(CLUSTER.group, CLUSTER.name), |_, it| {
             Some(ClusterSummary::of(&serde_json::from_slice(&it.bytes).ok()?))
         });
         let kinds = ["ClusterResourceBinding", "ResourceBinding"];

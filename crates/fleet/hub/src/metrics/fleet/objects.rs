@@ -2,7 +2,8 @@
 //! kinds. Pure.
 
 use kogge_api::{
-    Condition, ConditionStatus, condition, find_condition, flux::NOTIFICATION_GROUP, rollout,
+    Condition, ConditionStatus, condition, find_condition, flux::NOTIFICATION_GROUP,
+    kind::AUTOSCALER, rollout,
 };
 use kogge_flux::kinds::is_flux;
 use kogge_model::{ObjectKey, object};
@@ -13,16 +14,11 @@ use super::{
     flux,
     series::{Family, Limited, Series, amount, status},
 };
-use crate::state::{
-    kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND},
-    policies,
-    quotas::is_quota,
-    rollouts::is_rollout,
-};
+use crate::state::{policies, quotas::is_quota, rollouts::is_rollout};
 
 /// The kinds by group.
 pub(super) const KINDS: [(&str, &[&str]); 10] = [
-    (AUTOSCALER_GROUP, &[AUTOSCALER_KIND]),
+    (AUTOSCALER.group, &[AUTOSCALER.name]),
     (kogge_api::scaling::GROUP, &["FederatedHPA"]),
     ("federation.k8s.io", &["Federation"]),
     ("helm.toolkit.fluxcd.io", &["HelmRelease"]),

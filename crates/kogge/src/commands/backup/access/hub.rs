@@ -2,8 +2,8 @@
 
 use anyhow::{Context as _, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_api::kind::FEDERATION;
-use kogge_backup::{Backup, names::API_VERSION};
+use kogge_api::{kind::FEDERATION, velero::API_VERSION};
+use kogge_backup::Backup;
 use kogge_bucket::{KEY_SECRET, Keys};
 use kogge_client::{Client, Error, Fault};
 use kogge_model::{Resource, well_known::SYSTEM_NAMESPACE};

@@ -8,8 +8,8 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_backup::LocationSpec;
-use kogge_bucket::{FILESYSTEM, Keys, Location, Secrets};
+use kogge_backup::{LocationSpec, names::FILESYSTEM};
+use kogge_bucket::{Keys, Location, Secrets};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

@@ -10,8 +10,9 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_backup::names::API_VERSION;
-use kogge_bucket::{FILESYSTEM, KEY_SECRET, RECIPIENTS, Recipients, TEST_WRITE};
+use kogge_api::velero::API_VERSION;
+use kogge_backup::names::{FILESYSTEM, RECIPIENTS};
+use kogge_bucket::{KEY_SECRET, Recipients, TEST_WRITE};
 use kogge_client::DeleteOptions;
 use kogge_model::{Resource, object, terminal::printable, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};

@@ -5,10 +5,10 @@
 mod history;
 mod setup;
 
-use kogge_api::kind;
+use kogge_api::{kind, velero::GROUP};
 use kogge_backup::{
     Backup, Kind, Location, Object, Protection, ProtectionState, Restore, Schedule, Source,
-    names::GROUP, protection,
+    protection,
 };
 use kogge_model::{ObjectKey, Resource, command, well_known::SYSTEM_NAMESPACE};
 use maud::{Markup, html};

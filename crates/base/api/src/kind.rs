@@ -4,8 +4,6 @@ use kogge_model::{ObjectKey, Resource};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::{rollout, velero};
-
 /// A kind, with the version in which it is read. Unlike a [`Resource`], it can be a constant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Kind {
@@ -61,8 +59,9 @@ impl Kind {
     }
 }
 
-const POLICIES: &str = "policy.karmada.io";
-const SOURCES: &str = "source.toolkit.fluxcd.io";
+const KOGGE: &str = "kogge.dev";
+pub(crate) const POLICIES: &str = "policy.karmada.io";
+pub(crate) const SOURCES: &str = "source.toolkit.fluxcd.io";
 const WORKS: &str = "work.karmada.io";
 
 pub const CLUSTER: Kind = Kind::global("cluster.karmada.io", "v1alpha1", "Cluster", "clusters");
@@ -70,6 +69,7 @@ pub const FEDERATION: Kind =
     Kind::global("federation.k8s.io", "v1beta1", "Federation", "federations");
 pub const AUTOSCALER: Kind =
     Kind::global("autoscaling", "v1beta2", "ClusterAutoscaler", "clusterautoscalers");
+pub const NODE_GROUP: Kind = Kind::global(KOGGE, "v1alpha1", "NodeGroup", "nodegroups");
 
 pub const POLICY: Kind =
     Kind::namespaced(POLICIES, "v1alpha1", "PropagationPolicy", "propagationpolicies");
@@ -80,10 +80,9 @@ pub const BINDING: Kind =
 pub const CLUSTER_BINDING: Kind =
     Kind::global(WORKS, "v1alpha2", "ClusterResourceBinding", "clusterresourcebindings");
 pub const WORK: Kind = Kind::namespaced(WORKS, "v1alpha1", "Work", "works");
-pub const ROLLOUT: Kind =
-    Kind::namespaced(rollout::GROUP, "v1alpha1", rollout::KIND, "stagedrollouts");
+pub const ROLLOUT: Kind = Kind::namespaced(KOGGE, "v1alpha1", "StagedRollout", "stagedrollouts");
 pub const CLUSTER_ROLLOUT: Kind =
-    Kind::global(rollout::GROUP, "v1alpha1", rollout::CLUSTER_KIND, "clusterstagedrollouts");
+    Kind::global(KOGGE, "v1alpha1", "ClusterStagedRollout", "clusterstagedrollouts");
 
 pub const GIT_REPOSITORY: Kind =
     Kind::namespaced(SOURCES, "v1", "GitRepository", "gitrepositories");
@@ -96,7 +95,7 @@ pub const KUSTOMIZATION: Kind =
 pub const HELM_RELEASE: Kind =
     Kind::namespaced("helm.toolkit.fluxcd.io", "v2", "HelmRelease", "helmreleases");
 
-pub const BACKUP: Kind = Kind::namespaced(velero::GROUP, "v1", velero::BACKUP, "backups");
+pub const BACKUP: Kind = Kind::namespaced("velero.io", "v1", "Backup", "backups");
 
 /// An object that does not fit the type of its kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -123,7 +122,7 @@ mod tests {
             namespaced: row.namespaced,
             ..Kind::global(row.group, row.version, row.kind, row.plural)
         };
-        let fleet = [CLUSTER, FEDERATION, AUTOSCALER, ROLLOUT, CLUSTER_ROLLOUT, BACKUP];
+        let fleet = [CLUSTER, FEDERATION, AUTOSCALER, NODE_GROUP, ROLLOUT, CLUSTER_ROLLOUT, BACKUP];
         let placement = [POLICY, CLUSTER_POLICY, BINDING, CLUSTER_BINDING, WORK];
         let flux = [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY, KUSTOMIZATION, HELM_RELEASE];
         for kind in fleet.into_iter().chain(placement).chain(flux) {

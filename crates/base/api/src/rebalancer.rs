@@ -4,9 +4,10 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    Kind,
     meta::Object,
     row::{Column, Row},
-    schema::{HasSchema, Schema, list, object, root, text},
+    schema::{HasSchema, Schema, list, object, text},
     work::ObjectReference,
 };
 
@@ -59,20 +60,11 @@ pub struct ObservedWorkload {
 }
 
 pub(crate) fn rows() -> Vec<Row> {
-    let fields = [("spec", RebalancerSpec::schema()), ("status", RebalancerStatus::schema())];
+    let kind = Kind::global(GROUP, "v1alpha1", KIND, "workloadrebalancers");
+    let about = "Places workloads again, once.";
     vec![Row {
-        group: GROUP,
-        version: "v1alpha1",
-        kind: KIND,
-        plural: "workloadrebalancers",
-        singular: "workloadrebalancer",
-        short_names: &[],
-        categories: &[],
-        namespaced: false,
-        has_status: true,
-        read_only: false,
-        schema: root("Places workloads again, once.", fields).required(&["spec"]).build(),
         columns: vec![Column::age()],
+        ..Row::new(kind, about, RebalancerSpec::schema(), RebalancerStatus::schema())
     }]
 }
 

@@ -6,15 +6,16 @@ use serde::{Deserialize, Serialize, de::IgnoredAny};
 use crate::{
     Condition,
     fleet::affinity_schema,
+    kind,
     policy::resource_selectors,
     row::{Column, Row},
-    schema::{HasSchema, Schema, boolean, duration, list, object, root, text},
+    schema::{HasSchema, Schema, boolean, duration, list, object, text},
 };
 
-pub const GROUP: &str = "kogge.dev";
+pub const GROUP: &str = kind::ROLLOUT.group;
 pub const API_VERSION: &str = "kogge.dev/v1alpha1";
-pub const KIND: &str = "StagedRollout";
-pub const CLUSTER_KIND: &str = "ClusterStagedRollout";
+pub const KIND: &str = kind::ROLLOUT.name;
+pub const CLUSTER_KIND: &str = kind::CLUSTER_ROLLOUT.name;
 
 /// Also the type of `ClusterStagedRollout`. The typed spec is in `kogge-placement`.
 pub type StagedRollout = crate::Object<IgnoredAny, RolloutStatus>;
@@ -163,35 +164,17 @@ impl RolloutStatus {
 
 pub(crate) fn rows() -> Vec<Row> {
     let about = "Sends changes of a group of objects to the clusters stage by stage.";
-    let namespaced = Row {
-        group: GROUP,
-        version: "v1alpha1",
-        kind: KIND,
-        plural: "stagedrollouts",
-        singular: "stagedrollout",
-        short_names: &[],
+    let row = |kind| Row {
         categories: &["fleet"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(about, [("spec", spec()), ("status", RolloutStatus::schema())])
-            .required(&["spec"])
-            .build(),
         columns: vec![
             Column::integer("Revision", ".status.revision"),
             Column::text("Phase", ".status.phase"),
             Column::age(),
-            Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
+            Column::status(),
         ],
+        ..Row::new(kind, about, spec(), RolloutStatus::schema())
     };
-    let cluster_wide = Row {
-        kind: CLUSTER_KIND,
-        plural: "clusterstagedrollouts",
-        singular: "clusterstagedrollout",
-        namespaced: false,
-        ..namespaced.clone()
-    };
-    vec![namespaced, cluster_wide]
+    vec![row(kind::ROLLOUT), row(kind::CLUSTER_ROLLOUT)]
 }
 
 fn spec() -> Schema {

@@ -3,6 +3,11 @@
 
 use serde_json::Value;
 
+use crate::{
+    Kind,
+    schema::{Schema, root},
+};
+
 /// One version of one kind.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
@@ -11,7 +16,7 @@ pub struct Row {
     pub kind: &'static str,
     /// The resource name in paths, in lower case.
     pub plural: &'static str,
-    pub singular: &'static str,
+    pub singular: String,
     pub short_names: &'static [&'static str],
     pub categories: &'static [&'static str],
     pub namespaced: bool,
@@ -26,6 +31,31 @@ pub struct Row {
 }
 
 impl Row {
+    /// Returns a row without short names, categories and columns, for a kind with a required spec
+    /// and a status.
+    pub(crate) fn new(kind: Kind, about: &str, spec: Schema, status: Schema) -> Self {
+        let schema = root(about, [("spec", spec), ("status", status)]);
+        Self::with_schema(kind, schema.required(&["spec"]))
+    }
+
+    /// Like [`Row::new`], for a kind with other top-level fields.
+    pub(crate) fn with_schema(kind: Kind, schema: Schema) -> Self {
+        Self {
+            group: kind.group,
+            version: kind.version,
+            kind: kind.name,
+            plural: kind.plural,
+            singular: kind.name.to_lowercase(),
+            short_names: &[],
+            categories: &[],
+            namespaced: kind.namespaced,
+            has_status: true,
+            read_only: false,
+            schema: schema.build(),
+            columns: Vec::new(),
+        }
+    }
+
     pub fn api_version(&self) -> String {
         format!("{}/{}", self.group, self.version)
     }
@@ -80,6 +110,16 @@ impl Column {
 
     pub(crate) fn age() -> Self {
         Self::date("Age", ".metadata.creationTimestamp")
+    }
+
+    /// The status of the condition Ready.
+    pub(crate) fn ready() -> Self {
+        Self::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#)
+    }
+
+    /// The message of the condition Ready.
+    pub(crate) fn status() -> Self {
+        Self::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#)
     }
 
     /// Shows the column only with `-o wide`.

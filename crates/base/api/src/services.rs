@@ -3,7 +3,10 @@
 
 use serde_json::{Value, json};
 
-use crate::row::{Column, Row};
+use crate::{
+    Kind,
+    row::{Column, Row},
+};
 use crate::{
     condition::conditions,
     schema::{Schema, count, list, list_by, object, one_of, root, text},
@@ -14,37 +17,21 @@ pub const EXPORT: &str = "ServiceExport";
 pub const IMPORT: &str = "ServiceImport";
 
 pub(crate) fn rows() -> Vec<Row> {
-    let ready = [
-        Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
-        Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
-        Column::age(),
-    ];
+    let ready = [Column::ready(), Column::status(), Column::age()];
     let status = object("The state of the export.", [("conditions", conditions())]);
     let about = "Offers the Service of the same name to other clusters.";
+    let kind = Kind::namespaced(GROUP, "v1alpha1", EXPORT, "serviceexports");
     let export = Row {
-        group: GROUP,
-        version: "v1alpha1",
-        kind: EXPORT,
-        plural: "serviceexports",
-        singular: "serviceexport",
         short_names: &["svcex"],
-        categories: &[],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(about, [("status", status)]).build(),
         columns: ready.to_vec(),
+        ..Row::with_schema(kind, root(about, [("status", status)]))
     };
     let about = "Gives its clusters the Service derived-NAME, with the exported endpoints.";
-    let fields = [("spec", import_spec()), ("status", import_status())];
+    let kind = Kind::namespaced(GROUP, "v1alpha1", IMPORT, "serviceimports");
     let import = Row {
-        kind: IMPORT,
-        plural: "serviceimports",
-        singular: "serviceimport",
         short_names: &["svcim"],
-        schema: root(about, fields).required(&["spec"]).build(),
         columns: [Column::text("Type", ".spec.type")].into_iter().chain(ready).collect(),
-        ..export
+        ..Row::new(kind, about, import_spec(), import_status())
     };
     vec![export, import]
 }

@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::agent::AgentSummary;
 use crate::{
-    Condition,
+    Condition, kind,
     meta::{LabelSelector, LabelSelectorRequirement, LocalReference, Object},
     row::{Column, Row},
-    schema::{HasSchema, Schema, integer, list, object, one_of, quantities, quantity, root, text},
+    schema::{HasSchema, Schema, integer, list, object, one_of, quantities, quantity, text},
 };
 
 pub type Cluster = Object<ClusterSpec, ClusterStatus>;
@@ -197,27 +197,13 @@ pub struct ResourceSummary {
 }
 
 pub(super) fn row() -> Row {
+    let about = "A member cluster of the fleet.";
     Row {
-        group: "cluster.karmada.io",
-        version: "v1alpha1",
-        kind: "Cluster",
-        plural: "clusters",
-        singular: "cluster",
-        short_names: &[],
         categories: &["fleet"],
-        namespaced: false,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "A member cluster of the fleet.",
-            [("spec", ClusterSpec::schema()), ("status", ClusterStatus::schema())],
-        )
-        .required(&["spec"])
-        .build(),
         columns: vec![
             Column::text("Version", ".status.kubernetesVersion"),
             Column::text("Mode", ".spec.syncMode"),
-            Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
+            Column::ready(),
             Column::age(),
             // Last, so that the other columns keep their positions.
             Column::text("Note", r#".status.conditions[?(@.reason=="WaitsForState")].type"#),
@@ -225,6 +211,7 @@ pub(super) fn row() -> Row {
             Column::text("Zones", ".spec.zones").wide(),
             Column::text("APIEndpoint", ".spec.apiEndpoint").wide(),
         ],
+        ..Row::new(kind::CLUSTER, about, ClusterSpec::schema(), ClusterStatus::schema())
     }
 }
 

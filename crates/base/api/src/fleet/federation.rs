@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition,
+    Condition, kind,
     meta::{LocalReference, ObjectMeta, is_zero},
     row::{Column, Row},
     schema::{HasSchema, list_by, root},
@@ -112,28 +112,18 @@ pub enum MemberState {
 }
 
 pub(super) fn row() -> Row {
+    let about = "List of the clusters in a fleet. The hub creates a Cluster for each member.";
+    let fields = [("members", members()), ("status", FederationStatus::schema())];
     Row {
-        group: "federation.k8s.io",
-        version: "v1beta1",
-        kind: "Federation",
-        plural: "federations",
-        singular: "federation",
         short_names: &["fed"],
         categories: &["fleet"],
-        namespaced: false,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "List of the clusters in a fleet. The hub creates a Cluster for each member.",
-            [("members", members()), ("status", FederationStatus::schema())],
-        )
-        .build(),
         columns: vec![
             Column::text("Ready", ".status.ready"),
             Column::text("Reason", r#".status.conditions[?(@.type=="Ready")].reason"#),
             Column::age(),
             Column::text("Message", r#".status.conditions[?(@.type=="Ready")].message"#).wide(),
         ],
+        ..Row::with_schema(kind::FEDERATION, root(about, fields))
     }
 }
 

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition,
+    Condition, Kind,
     meta::{LocalReference, Object},
     row::{Column, Row},
-    schema::{HasSchema, local_reference, root},
+    schema::{HasSchema, local_reference},
 };
 
 pub const NOTIFICATION_GROUP: &str = "notification.toolkit.fluxcd.io";
@@ -101,28 +101,16 @@ pub struct NotificationStatus {
 }
 
 pub(super) fn row() -> Row {
+    let kind = Kind::namespaced(NOTIFICATION_GROUP, "v1beta3", "Alert", "alerts");
+    let about = "Events for a Provider to send.";
     Row {
-        group: NOTIFICATION_GROUP,
-        version: "v1beta3",
-        kind: "Alert",
-        plural: "alerts",
-        singular: "alert",
-        short_names: &[],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "Events for a Provider to send.",
-            [("spec", AlertSpec::schema()), ("status", NotificationStatus::schema())],
-        )
-        .required(&["spec"])
-        .build(),
         columns: vec![
             Column::text("Provider", ".spec.providerRef.name"),
             Column::age(),
             Column::text("Valid", r#".status.conditions[?(@.type=="Valid")].status"#),
             Column::text("Status", r#".status.conditions[?(@.type=="Valid")].message"#),
         ],
+        ..Row::new(kind, about, AlertSpec::schema(), NotificationStatus::schema())
     }
 }

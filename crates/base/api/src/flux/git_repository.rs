@@ -4,9 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::source::{self, Artifact, SourceStatus, VerificationMode};
 use crate::{
+    kind,
     meta::{LocalReference, Object},
     row::Row,
-    schema::{HasSchema, Schema, anything, boolean, list, local_reference, root, text},
+    schema::{HasSchema, Schema, anything, boolean, list, local_reference, text},
 };
 
 pub type GitRepository = Object<GitRepositorySpec, SourceStatus<GitObserved>>;
@@ -132,24 +133,12 @@ pub struct GitObserved {
 }
 
 pub(super) fn row() -> Row {
+    let about = "A Git repository with objects to apply.";
     Row {
-        group: "source.toolkit.fluxcd.io",
-        version: "v1",
-        kind: "GitRepository",
-        plural: "gitrepositories",
-        singular: "gitrepository",
         short_names: &["gitrepo"],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "A Git repository with objects to apply.",
-            [("spec", GitRepositorySpec::schema()), ("status", status())],
-        )
-        .required(&["spec"])
-        .build(),
         columns: source::columns(),
+        ..Row::new(kind::GIT_REPOSITORY, about, GitRepositorySpec::schema(), status())
     }
 }
 

@@ -5,10 +5,11 @@ use serde_json::Value;
 
 use super::{Artifact, source};
 use crate::{
-    Condition,
+    Condition, Kind,
+    kind::SOURCES,
     meta::{Object, is_zero},
     row::{Column, Row},
-    schema::{HasSchema, list, root, text},
+    schema::{HasSchema, list, text},
 };
 
 pub type HelmChart = Object<HelmChartSpec, HelmChartStatus>;
@@ -98,23 +99,12 @@ pub(super) fn row() -> Row {
         Column::text("Source Name", ".spec.sourceRef.name"),
     ];
     let shared = source::columns().into_iter().filter(|it| it.name != "URL");
+    let kind = Kind::namespaced(SOURCES, "v1", "HelmChart", "helmcharts");
+    let about = "A Helm chart from a source.";
     Row {
-        group: "source.toolkit.fluxcd.io",
-        version: "v1",
-        kind: "HelmChart",
-        plural: "helmcharts",
-        singular: "helmchart",
         short_names: &["hc"],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "A Helm chart from a source.",
-            [("spec", HelmChartSpec::schema()), ("status", status)],
-        )
-        .required(&["spec"])
-        .build(),
         columns: own.into_iter().chain(shared).collect(),
+        ..Row::new(kind, about, HelmChartSpec::schema(), status)
     }
 }

@@ -4,9 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{HelmChartStatus, source};
 use crate::{
+    kind,
     meta::{LocalReference, Object},
     row::Row,
-    schema::{HasSchema, Schema, anything, local_reference, root, text},
+    schema::{HasSchema, Schema, anything, local_reference, text},
 };
 
 /// The status of a HelmRepository has only the fields that all sources have.
@@ -66,23 +67,11 @@ fn provider() -> Schema {
 
 pub(super) fn row() -> Row {
     let status = source::status().fields([("url", text("URL of the last artifact."))]);
+    let about = "A server or a registry with Helm charts.";
     Row {
-        group: "source.toolkit.fluxcd.io",
-        version: "v1",
-        kind: "HelmRepository",
-        plural: "helmrepositories",
-        singular: "helmrepository",
         short_names: &["helmrepo"],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "A server or a registry with Helm charts.",
-            [("spec", HelmRepositorySpec::schema()), ("status", status)],
-        )
-        .required(&["spec"])
-        .build(),
         columns: source::columns(),
+        ..Row::new(kind::HELM_REPOSITORY, about, HelmRepositorySpec::schema(), status)
     }
 }

@@ -6,14 +6,12 @@ use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::kustomization_fields as fields;
+use super::{HealthCheckExpr, IgnoreRule, Metadata, PostBuild, kustomization_fields as fields};
 use crate::{
-    Condition,
+    Condition, kind,
     meta::{LocalReference, Object, is_zero},
     row::{Column, Row},
-    schema::{
-        HasSchema, Schema, anything, boolean, duration, list, map, object, one_of, root, text,
-    },
+    schema::{HasSchema, Schema, anything, boolean, duration, list, object, one_of, text},
 };
 
 pub type Kustomization = Object<KustomizationSpec, KustomizationStatus>;
@@ -65,13 +63,20 @@ pub struct KustomizationSpec {
     pub rest: BTreeMap<String, Value>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The source.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["kind", "name"]))]
 pub struct SourceRef {
+    /// API version of the source.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub api_version: String,
+    /// Kind of the source.
+    #[schema(words(&["GitRepository", "OCIRepository", "Bucket", "ExternalArtifact"]))]
     pub kind: String,
+    /// Name of the source.
     pub name: String,
+    /// Namespace of the source. The default is this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
 }
@@ -169,32 +174,17 @@ pub struct InventoryEntry {
 }
 
 pub(super) fn row() -> Row {
+    let about = "Renders a path of a source and applies the objects.";
     Row {
-        group: "kustomize.toolkit.fluxcd.io",
-        version: "v1",
-        kind: "Kustomization",
-        plural: "kustomizations",
-        singular: "kustomization",
         short_names: &["ks"],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "Renders a path of a source and applies the objects.",
-            [("spec", spec()), ("status", KustomizationStatus::schema())],
-        )
-        .required(&["spec"])
-        .build(),
-        columns: vec![
-            Column::age(),
-            Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
-            Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
-        ],
+        columns: vec![Column::age(), Column::ready(), Column::status()],
+        ..Row::new(kind::KUSTOMIZATION, about, spec(), KustomizationStatus::schema())
     }
 }
 
 fn spec() -> Schema {
+    let rule = HealthCheckExpr::schema().about("A rule.");
     source()
         .fields([
             ("prune", boolean("Delete objects that are no longer in the source.")),
@@ -215,58 +205,33 @@ fn spec() -> Schema {
             ("kubeConfig", anything("Credentials of another cluster to apply to.")),
             ("dependsOn", depends_on()),
             ("healthChecks", list("Objects that must be healthy.", anything("An object."))),
-            ("healthCheckExprs", fields::health_check_exprs()),
+            ("healthCheckExprs", list("Rules for health, in CEL.", rule)),
         ])
         .required(&["interval", "prune", "sourceRef"])
 }
 
 /// The schema of the source and of the changes to its objects.
 fn source() -> Schema {
-    let pairs = |about: &str| map(about, text("Value."));
+    let rule = IgnoreRule::schema().about("A rule.");
     object(
         "Objects to apply, and changes to them.",
         [
-            ("sourceRef", source_ref()),
+            ("sourceRef", SourceRef::schema()),
             ("path", text("Path inside the source.")),
             ("targetNamespace", text("Namespace for all objects.").not_empty()),
             ("namePrefix", text("Prefix for all names.")),
             ("nameSuffix", text("Suffix for all names.")),
-            (
-                "commonMetadata",
-                object(
-                    "Metadata for all objects.",
-                    [("labels", pairs("Labels.")), ("annotations", pairs("Annotations."))],
-                ),
-            ),
+            ("commonMetadata", Metadata::schema().about("Metadata for all objects.")),
             ("components", list("Kustomize components.", text("Path."))),
             ("ignoreMissingComponents", boolean("Ignore components that do not exist.")),
             ("patches", list("Kustomize patches.", anything("A patch."))),
             ("images", list("Kustomize images.", anything("An image."))),
-            ("postBuild", fields::post_build()),
+            ("postBuild", PostBuild::schema()),
             ("buildMetadata", fields::build_metadata()),
-            ("ignore", fields::ignore_rules()),
+            ("ignore", list("Fields whose changes are not drift.", rule)),
             ("decryption", fields::decryption()),
         ],
     )
-}
-
-fn source_ref() -> Schema {
-    object(
-        "The source.",
-        [
-            ("apiVersion", text("API version of the source.")),
-            (
-                "kind",
-                one_of(
-                    "Kind of the source.",
-                    &["GitRepository", "OCIRepository", "Bucket", "ExternalArtifact"],
-                ),
-            ),
-            ("name", text("Name of the source.")),
-            ("namespace", text("Namespace of the source. The default is this one.")),
-        ],
-    )
-    .required(&["kind", "name"])
 }
 
 fn depends_on() -> Schema {

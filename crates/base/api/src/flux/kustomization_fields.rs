@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, de::DeserializeOwned};
 
 use super::KustomizationSpec;
-use crate::meta::LocalReference;
-use crate::schema::{Schema, boolean, list, local_reference, map, object, one_of, text};
+use crate::schema::{Schema, list, local_reference, object, one_of, text};
+use crate::{meta::LocalReference, schema::HasSchema};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("spec.{field} is not valid: {reason}")]
@@ -18,17 +18,23 @@ pub struct InvalidField {
     pub reason: String,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// Variables to substitute in the built objects.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct PostBuild {
+    /// Whether to substitute also if no variable is defined.
     pub substitute_strategy: SubstituteStrategy,
-    /// Variables that override those of `substitute_from`.
+    /// Variables. They override all others.
+    #[schema(each("Value."))]
     pub substitute: BTreeMap<String, String>,
+    /// Objects whose data are variables.
+    ///
     /// A later object overrides an earlier one.
+    #[schema(each("An object."))]
     pub substitute_from: Vec<SubstituteReference>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 pub enum SubstituteStrategy {
     /// Objects stay unchanged if no variable is defined.
     #[default]
@@ -37,10 +43,16 @@ pub enum SubstituteStrategy {
 }
 
 /// A ConfigMap or a Secret in the namespace of the Kustomization.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, HasSchema)]
+#[schema(required(&["kind", "name"]))]
 pub struct SubstituteReference {
+    /// Kind of the object.
+    #[schema(words(&["Secret", "ConfigMap"]))]
     pub kind: String,
+    /// Name of the object, in this namespace.
+    #[schema(not_empty)]
     pub name: String,
+    /// Treat a missing object as empty.
     #[serde(default)]
     pub optional: bool,
 }
@@ -53,36 +65,51 @@ pub struct Decryption {
 }
 
 /// The health of a kind, as expressions in CEL.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(required(&["apiVersion", "current"]))]
 pub struct HealthCheckExpr {
+    /// API version of the objects.
     pub api_version: String,
-    /// Empty for all kinds of the group.
+    /// Kind of the objects. The default is all kinds of the group.
     #[serde(default)]
     pub kind: String,
+    /// True if an object is healthy.
     pub current: String,
+    /// True if an object is not healthy yet.
     pub in_progress: Option<String>,
+    /// True if an object has failed.
     pub failed: Option<String>,
 }
 
 /// Fields whose changes on the hub are not drift.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
+#[schema(required(&["paths"]))]
 pub struct IgnoreRule {
-    /// JSON Pointers.
+    /// Fields.
+    #[schema(each("A JSON Pointer."))]
     pub paths: Vec<String>,
+    /// Objects of this rule. The default is all.
     pub target: Option<Selector>,
 }
 
 /// Selects objects as kustomize does. An empty field matches every object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Selector {
+    /// Regular expression for the API group.
     pub group: String,
+    /// Regular expression for the version.
     pub version: String,
+    /// Regular expression for the kind.
     pub kind: String,
+    /// Regular expression for the name.
     pub name: String,
+    /// Regular expression for the namespace.
     pub namespace: String,
+    /// Selector for the labels.
     pub label_selector: String,
+    /// Selector for the annotations.
     pub annotation_selector: String,
 }
 
@@ -115,24 +142,6 @@ impl KustomizationSpec {
     }
 }
 
-pub(super) fn post_build() -> Schema {
-    let reference = [
-        ("kind", one_of("Kind of the object.", &["Secret", "ConfigMap"])),
-        ("name", text("Name of the object, in this namespace.").not_empty()),
-        ("optional", boolean("Treat a missing object as empty.")),
-    ];
-    let reference = object("An object.", reference).required(&["kind", "name"]);
-    let strategy = "Whether to substitute also if no variable is defined.";
-    object(
-        "Variables to substitute in the built objects.",
-        [
-            ("substitute", map("Variables. They override all others.", text("Value."))),
-            ("substituteFrom", list("Objects whose data are variables.", reference)),
-            ("substituteStrategy", one_of(strategy, &["WithVariables", "Always"])),
-        ],
-    )
-}
-
 pub(super) fn decryption() -> Schema {
     object(
         "Decryption of secrets.",
@@ -148,32 +157,4 @@ pub(super) fn decryption() -> Schema {
 pub(super) fn build_metadata() -> Schema {
     let names = ["originAnnotations", "transformerAnnotations"];
     list("Annotations that kustomize adds.", one_of("A kind of annotation.", &names))
-}
-
-pub(super) fn health_check_exprs() -> Schema {
-    let rule = [
-        ("apiVersion", text("API version of the objects.")),
-        ("kind", text("Kind of the objects. The default is all kinds of the group.")),
-        ("current", text("True if an object is healthy.")),
-        ("inProgress", text("True if an object is not healthy yet.")),
-        ("failed", text("True if an object has failed.")),
-    ];
-    list("Rules for health, in CEL.", object("A rule.", rule).required(&["apiVersion", "current"]))
-}
-
-pub(super) fn ignore_rules() -> Schema {
-    let target = [
-        ("group", text("Regular expression for the API group.")),
-        ("version", text("Regular expression for the version.")),
-        ("kind", text("Regular expression for the kind.")),
-        ("name", text("Regular expression for the name.")),
-        ("namespace", text("Regular expression for the namespace.")),
-        ("labelSelector", text("Selector for the labels.")),
-        ("annotationSelector", text("Selector for the annotations.")),
-    ];
-    let rule = [
-        ("paths", list("Fields.", text("A JSON Pointer."))),
-        ("target", object("Objects of this rule. The default is all.", target)),
-    ];
-    list("Fields whose changes are not drift.", object("A rule.", rule).required(&["paths"]))
 }

@@ -5,9 +5,10 @@ use serde_json::Value;
 
 use super::source::{self, SourceStatus};
 use crate::{
+    kind,
     meta::{LocalReference, Object},
     row::Row,
-    schema::{HasSchema, Schema, anything, local_reference, object, one_of, root, text},
+    schema::{HasSchema, Schema, anything, local_reference, object, one_of, text},
 };
 
 pub type OciRepository = Object<OciRepositorySpec, SourceStatus<OciObserved>>;
@@ -112,24 +113,12 @@ pub(super) fn row() -> Row {
         ("observedLayerSelector", layer_selector()),
         ("url", text("URL of the last artifact.")),
     ]);
+    let about = "An artifact in a container registry, with objects to apply or a Helm chart.";
     Row {
-        group: "source.toolkit.fluxcd.io",
-        version: "v1",
-        kind: "OCIRepository",
-        plural: "ocirepositories",
-        singular: "ocirepository",
         short_names: &["ocirepo"],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "An artifact in a container registry, with objects to apply or a Helm chart.",
-            [("spec", OciRepositorySpec::schema()), ("status", status)],
-        )
-        .required(&["spec"])
-        .build(),
         columns: source::columns(),
+        ..Row::new(kind::OCI_REPOSITORY, about, OciRepositorySpec::schema(), status)
     }
 }
 

@@ -4,9 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::alert::{NOTIFICATION_GROUP, NotificationStatus};
 use crate::{
+    Kind,
     meta::{LocalReference, Object},
     row::{Column, Row},
-    schema::{HasSchema, duration, local_reference, root},
+    schema::{HasSchema, duration, local_reference},
 };
 
 const TYPES: [&str; 34] = [
@@ -101,28 +102,16 @@ pub struct ProviderSpec {
 }
 
 pub(super) fn row() -> Row {
+    let kind = Kind::namespaced(NOTIFICATION_GROUP, "v1beta3", "Provider", "providers");
+    let about = "A service that receives notifications.";
     Row {
-        group: NOTIFICATION_GROUP,
-        version: "v1beta3",
-        kind: "Provider",
-        plural: "providers",
-        singular: "provider",
-        short_names: &[],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "A service that receives notifications.",
-            [("spec", ProviderSpec::schema()), ("status", NotificationStatus::schema())],
-        )
-        .required(&["spec"])
-        .build(),
         columns: vec![
             Column::text("Type", ".spec.type"),
             Column::age(),
             Column::text("Delivered", r#".status.conditions[?(@.type=="Delivered")].status"#),
             Column::text("Status", r#".status.conditions[?(@.type=="Delivered")].message"#),
         ],
+        ..Row::new(kind, about, ProviderSpec::schema(), NotificationStatus::schema())
     }
 }

@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use super::alert::{NOTIFICATION_GROUP, ObjectSelector};
 use crate::{
-    Condition,
+    Condition, Kind,
     meta::{LocalReference, Object, is_zero},
     row::{Column, Row},
-    schema::{HasSchema, local_reference, root},
+    schema::{HasSchema, local_reference},
 };
 
 const TYPES: [&str; 13] = [
@@ -94,27 +94,11 @@ pub struct ReceiverStatus {
 }
 
 pub(super) fn row() -> Row {
+    let kind = Kind::namespaced(NOTIFICATION_GROUP, "v1", "Receiver", "receivers");
+    let about = "A webhook that makes the hub fetch sources at once.";
     Row {
-        group: NOTIFICATION_GROUP,
-        version: "v1",
-        kind: "Receiver",
-        plural: "receivers",
-        singular: "receiver",
-        short_names: &[],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "A webhook that makes the hub fetch sources at once.",
-            [("spec", ReceiverSpec::schema()), ("status", ReceiverStatus::schema())],
-        )
-        .required(&["spec"])
-        .build(),
-        columns: vec![
-            Column::age(),
-            Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
-            Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
-        ],
+        columns: vec![Column::age(), Column::ready(), Column::status()],
+        ..Row::new(kind, about, ReceiverSpec::schema(), ReceiverStatus::schema())
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     condition::conditions,
     meta::is_zero,
     row::Column,
-    schema::{HasSchema, Schema, integer, map, object, text, time},
+    schema::{HasSchema, Schema, integer, object, text},
 };
 
 /// The status of a source. `Observed` has the settings with which the artifact was made.
@@ -32,23 +32,32 @@ pub struct SourceStatus<Observed> {
     pub observed: Observed,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The last fetched revision.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Artifact {
+    /// Branch and commit, or tag and digest.
+    ///
     /// In Flux's format: `main@sha1:<commit>` or `<tag>@sha256:<digest>`.
     pub revision: String,
     /// Digest of the tree.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub digest: String,
+    /// Path of the artifact.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub path: String,
+    /// URL of the artifact.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub url: String,
+    /// Time of the fetch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_update_time: Option<Timestamp>,
+    /// Size in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<i64>,
+    /// Further properties of the artifact.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("Value."))]
     pub metadata: BTreeMap<String, String>,
 }
 
@@ -70,28 +79,13 @@ impl VerificationMode {
     }
 }
 
-fn artifact() -> Schema {
-    object(
-        "The last fetched revision.",
-        [
-            ("revision", text("Branch and commit, or tag and digest.")),
-            ("digest", text("Digest of the tree.")),
-            ("path", text("Path of the artifact.")),
-            ("url", text("URL of the artifact.")),
-            ("lastUpdateTime", time("Time of the fetch.")),
-            ("size", integer("Size in bytes.")),
-            ("metadata", map("Further properties of the artifact.", text("Value."))),
-        ],
-    )
-}
-
 pub(super) fn status() -> Schema {
     object(
         "State of the last fetch.",
         [
             ("observedGeneration", integer("Generation that this status is about.")),
             ("conditions", conditions()),
-            ("artifact", artifact()),
+            ("artifact", Artifact::schema()),
             ("observedIgnore", text("Ignore rules in use.")),
             ("lastHandledReconcileAt", text("Last handled request to reconcile.")),
         ],
@@ -99,10 +93,5 @@ pub(super) fn status() -> Schema {
 }
 
 pub(super) fn columns() -> Vec<Column> {
-    vec![
-        Column::text("URL", ".spec.url"),
-        Column::age(),
-        Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
-        Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
-    ]
+    vec![Column::text("URL", ".spec.url"), Column::age(), Column::ready(), Column::status()]
 }

@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Condition,
     fleet::ClusterAffinity,
+    kind,
     meta::{Object, is_zero},
     row::{Column, Row},
-    schema::{HasSchema, root},
+    schema::HasSchema,
 };
 
 pub type ClusterAutoscaler = Object<ClusterAutoscalerSpec, ClusterAutoscalerStatus>;
@@ -130,37 +131,27 @@ impl ClusterNodeCounts {
 }
 
 pub(super) fn row() -> Row {
+    let about = "Keeps the number of nodes in each selected cluster within bounds.";
     Row {
-        group: "autoscaling",
-        version: "v1beta2",
-        kind: "ClusterAutoscaler",
-        plural: "clusterautoscalers",
-        singular: "clusterautoscaler",
         short_names: &["ca"],
         categories: &["fleet"],
-        namespaced: false,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "Keeps the number of nodes in each selected cluster within bounds.",
-            [
-                ("spec", ClusterAutoscalerSpec::schema()),
-                ("status", ClusterAutoscalerStatus::schema()),
-            ],
-        )
-        .required(&["spec"])
-        .build(),
         columns: vec![
             Column::integer("Min", ".spec.minAvailable"),
             Column::integer("Max", ".spec.maxAvailable"),
             Column::integer("Clusters", ".status.clusterCount"),
             Column::integer("Nodes", ".status.currentNodeCount"),
             Column::integer("New", ".status.newNodeCount"),
-            Column::text("Ready", ".status.conditions[?(@.type==\"Ready\")].status"),
+            Column::ready(),
             Column::age(),
             Column::boolean("Scale-Down", ".spec.scaleDownUnneededWorkloads").wide(),
             Column::integer("Min-Pods", ".spec.minPods").wide(),
             Column::integer("Max-Pods", ".spec.maxPods").wide(),
         ],
+        ..Row::new(
+            kind::AUTOSCALER,
+            about,
+            ClusterAutoscalerSpec::schema(),
+            ClusterAutoscalerStatus::schema(),
+        )
     }
 }

@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Condition,
     fleet::Taint,
+    kind,
     meta::Object,
     row::{Column, Row},
-    schema::{HasSchema, quantities, root},
+    schema::{HasSchema, quantities},
 };
 
 pub type NodeGroup = Object<NodeGroupSpec, NodeGroupStatus>;
@@ -67,23 +68,10 @@ pub struct NodeGroupStatus {
 }
 
 pub(super) fn row() -> Row {
+    let about = "Equal nodes that a provider can add and remove.";
     Row {
-        group: "kogge.dev",
-        version: "v1alpha1",
-        kind: "NodeGroup",
-        plural: "nodegroups",
-        singular: "nodegroup",
         short_names: &["ng"],
         categories: &["fleet"],
-        namespaced: false,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "Equal nodes that a provider can add and remove.",
-            [("spec", NodeGroupSpec::schema()), ("status", NodeGroupStatus::schema())],
-        )
-        .required(&["spec"])
-        .build(),
         columns: vec![
             Column::text("Provider", ".spec.provider"),
             Column::integer("Min", ".spec.minSize"),
@@ -93,5 +81,6 @@ pub(super) fn row() -> Row {
             Column::age(),
             Column::text("Price", ".spec.price").wide(),
         ],
+        ..Row::new(kind::NODE_GROUP, about, NodeGroupSpec::schema(), NodeGroupStatus::schema())
     }
 }

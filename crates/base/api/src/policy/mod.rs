@@ -24,71 +24,44 @@ pub use taint::{ClusterTaintPolicy, ClusterTaintPolicySpec, MatchCondition, Tain
 
 pub(crate) use propagation::placement;
 
-use crate::Row;
 use crate::row::Column;
+use crate::{Kind, Row, kind};
 use crate::{
     meta::label_selector,
     schema::{Schema, list, object, root, text},
 };
 
 pub(crate) fn rows() -> Vec<Row> {
+    let namespaced = |name, plural| Kind::namespaced(kind::POLICIES, "v1alpha1", name, plural);
+    let global = |name, plural| Kind::global(kind::POLICIES, "v1alpha1", name, plural);
     vec![
-        row("PropagationPolicy", "propagationpolicies", &["pp"], true, propagation::spec()),
+        row(kind::POLICY, &["pp"], propagation::spec()),
+        row(kind::CLUSTER_POLICY, &["cpp"], propagation::spec()),
+        row(namespaced("OverridePolicy", "overridepolicies"), &["op"], overrides::spec()),
         row(
-            "ClusterPropagationPolicy",
-            "clusterpropagationpolicies",
-            &["cpp"],
-            false,
-            propagation::spec(),
+            global("ClusterOverridePolicy", "clusteroverridepolicies"),
+            &["cop"],
+            overrides::spec(),
         ),
-        row("OverridePolicy", "overridepolicies", &["op"], true, overrides::spec()),
-        row("ClusterOverridePolicy", "clusteroverridepolicies", &["cop"], false, overrides::spec()),
-        row("ClusterTaintPolicy", "clustertaintpolicies", &[], false, taint::spec()),
+        row(global("ClusterTaintPolicy", "clustertaintpolicies"), &[], taint::spec()),
         quota::row(),
     ]
 }
 
-fn row(
-    kind: &'static str,
-    plural: &'static str,
-    short_names: &'static [&'static str],
-    namespaced: bool,
-    (about, spec): (&'static str, Schema),
-) -> Row {
-    Row {
-        group: "policy.karmada.io",
-        version: "v1alpha1",
-        kind,
-        plural,
-        singular: singular(kind),
-        short_names,
-        categories: &["karmada-io", "fleet"],
-        namespaced,
-        has_status: false,
-        read_only: false,
-        schema: root(about, [("spec", spec)]).required(&["spec"]).build(),
-        columns: columns(kind),
-    }
-}
-
-fn singular(kind: &str) -> &'static str {
-    match kind {
-        "PropagationPolicy" => "propagationpolicy",
-        "ClusterPropagationPolicy" => "clusterpropagationpolicy",
-        "OverridePolicy" => "overridepolicy",
-        "ClusterOverridePolicy" => "clusteroverridepolicy",
-        _ => "clustertaintpolicy",
-    }
-}
-
-fn columns(kind: &str) -> Vec<Column> {
+fn row(kind: Kind, short_names: &'static [&'static str], (about, spec): (&str, Schema)) -> Row {
     let mut columns = Vec::new();
-    if kind.ends_with("PropagationPolicy") {
+    if kind.name.ends_with("PropagationPolicy") {
         columns.push(Column::text("Conflict-Resolution", ".spec.conflictResolution"));
         columns.push(Column::integer("Priority", ".spec.priority"));
     }
     columns.push(Column::age());
-    columns
+    Row {
+        short_names,
+        categories: &["karmada-io", "fleet"],
+        has_status: false,
+        columns,
+        ..Row::with_schema(kind, root(about, [("spec", spec)]).required(&["spec"]))
+    }
 }
 
 /// The schema of `resourceSelectors`, which select a policy's templates.

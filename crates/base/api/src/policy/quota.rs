@@ -1,29 +1,26 @@
 //! `FederatedResourceQuota`: limits of a namespace in the whole fleet and on single clusters.
 
-use crate::row::{Column, Row};
+use crate::{
+    Kind,
+    kind::POLICIES,
+    row::{Column, Row},
+};
 use crate::{
     condition::conditions,
-    schema::{Schema, list, map, object, quantity, root, text},
+    schema::{Schema, list, map, object, quantity, text},
 };
 
 pub(super) fn row() -> Row {
-    let fields = [("spec", spec()), ("status", status())];
+    let kind =
+        Kind::namespaced(POLICIES, "v1alpha1", "FederatedResourceQuota", "federatedresourcequotas");
+    let about = "Limits a namespace in the whole fleet.";
     Row {
-        group: "policy.karmada.io",
-        version: "v1alpha1",
-        kind: "FederatedResourceQuota",
-        plural: "federatedresourcequotas",
-        singular: "federatedresourcequota",
-        short_names: &[],
         categories: &["karmada-io"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root("Limits a namespace in the whole fleet.", fields).required(&["spec"]).build(),
         columns: vec![
             Column::text("OVERALL", ".status.overall"),
             Column::text("OVERALL_USED", ".status.overallUsed"),
         ],
+        ..Row::new(kind, about, spec(), status())
     }
 }
 

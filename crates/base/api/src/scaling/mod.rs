@@ -11,6 +11,7 @@ pub use self::{
     hpa::{Behavior, FederatedHpa, HpaSpec, HpaStatus, ScalingPolicy, ScalingRules},
 };
 use crate::{
+    Kind,
     row::{Column, Row},
     schema::{HasSchema, Schema, count, text},
 };
@@ -48,18 +49,12 @@ impl ScaleTarget {
 pub(crate) fn rows() -> Vec<Row> {
     let kind = Column::text("Reference-Kind", ".spec.scaleTargetRef.kind");
     let name = Column::text("Reference-Name", ".spec.scaleTargetRef.name");
-    let hpa = Row {
-        group: GROUP,
-        version: "v1alpha1",
-        kind: HPA_KIND,
-        plural: "federatedhpas",
-        singular: "federatedhpa",
-        short_names: &["fhpa"],
+    let row = |name, plural, schema| Row {
         categories: &["karmada-io"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: hpa::schema().build(),
+        ..Row::with_schema(Kind::namespaced(GROUP, "v1alpha1", name, plural), schema)
+    };
+    let hpa = Row {
+        short_names: &["fhpa"],
         columns: vec![
             kind.clone(),
             name.clone(),
@@ -70,15 +65,12 @@ pub(crate) fn rows() -> Vec<Row> {
             Column::text("Status", ".status.conditions[?(@.type==\"ScalingActive\")].message")
                 .wide(),
         ],
+        ..row(HPA_KIND, "federatedhpas", hpa::schema())
     };
     let cron = Row {
-        kind: CRON_KIND,
-        plural: "cronfederatedhpas",
-        singular: "cronfederatedhpa",
         short_names: &["cronfhpa"],
-        schema: cron::schema().build(),
         columns: vec![kind, name, Column::age()],
-        ..hpa
+        ..row(CRON_KIND, "cronfederatedhpas", cron::schema())
     };
     vec![hpa, cron]
 }

@@ -39,12 +39,6 @@ pub fn unsupported(kind: &str, object: &Value) -> Vec<&'static str> {
     found
 }
 
-/// Returns all unsupported fields of a kind.
-pub fn all_unsupported(kind: &str) -> Vec<&'static str> {
-    let fields = KINDS.get(kind).into_iter().flatten();
-    fields.filter(|(_, is_supported)| !**is_supported).map(|(path, _)| *path).collect()
-}
-
 fn collect(
     fields: &BTreeMap<&'static str, bool>,
     at: &str,

@@ -18,7 +18,7 @@ pub(super) fn row() -> Row {
         Column::text("Failure", ".status.failureReason").wide(),
     ];
     let about = "A backup of the objects of the hub or of one cluster.";
-    super::row([BACKUP, "backups", "backup"], about, [spec(), status()], columns)
+    super::row([BACKUP, "backups"], about, [spec(), status()], columns)
 }
 
 pub(super) fn spec() -> Schema {
@@ -89,7 +89,7 @@ pub(super) fn request_row() -> Row {
         ],
     );
     super::row(
-        [DELETE_REQUEST, "deletebackuprequests", "deletebackuprequest"],
+        [DELETE_REQUEST, "deletebackuprequests"],
         "A request to delete a Backup and its files.",
         [spec.required(&["backupName"]), status],
         vec![

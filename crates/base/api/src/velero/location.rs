@@ -14,7 +14,7 @@ pub(super) fn row() -> Row {
         Column::boolean("Default", ".spec.default"),
         Column::text("Message", ".status.message").wide(),
     ];
-    let names = [LOCATION, "backupstoragelocations", "backupstoragelocation"];
+    let names = [LOCATION, "backupstoragelocations"];
     let about = "A bucket or a directory for backups.";
     Row { short_names: &["bsl"], ..super::row(names, about, [spec(), status()], columns) }
 }

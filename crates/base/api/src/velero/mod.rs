@@ -13,15 +13,16 @@ mod schedule;
 use serde_json::Value;
 
 use crate::{
+    Kind, kind,
     meta::label_selector,
     row::{Column, Row},
     schema::{Schema, anything, boolean, integer, list, object, root, text, time},
 };
 
-pub const GROUP: &str = "velero.io";
+pub const GROUP: &str = kind::BACKUP.group;
 pub const API_VERSION: &str = "velero.io/v1";
 
-pub const BACKUP: &str = "Backup";
+pub const BACKUP: &str = kind::BACKUP.name;
 pub const DELETE_REQUEST: &str = "DeleteBackupRequest";
 pub const LOCATION: &str = "BackupStorageLocation";
 pub const RESTORE: &str = "Restore";
@@ -29,12 +30,6 @@ pub const SCHEDULE: &str = "Schedule";
 
 /// The subresource of Backups and Restores that serves their files.
 pub const FILES: &str = "files";
-
-/// The path of an object's files, without the query `?name=FILE`. `plural` is `backups` or
-/// `restores`.
-pub fn files_path(plural: &str, name: &str) -> String {
-    format!("/apis/{API_VERSION}/namespaces/kogge-system/{plural}/{name}/{FILES}")
-}
 
 /// Returns the paths of the fields in an object's spec that Velero 1.18 does not have.
 pub fn unknown_fields(kind: &str, object: &Value) -> Vec<String> {
@@ -64,26 +59,14 @@ pub(crate) fn rows() -> Vec<Row> {
 }
 
 /// `names` are the kind, the plural and the singular.
-fn row(names: [&'static str; 3], about: &str, parts: [Schema; 2], columns: Vec<Column>) -> Row {
-    let ([kind, plural, singular], [spec, status]) = (names, parts);
-    let mut schema = root(about, [("spec", spec), ("status", status)]).build();
+fn row(names: [&'static str; 2], about: &str, parts: [Schema; 2], columns: Vec<Column>) -> Row {
+    let ([name, plural], [spec, status]) = (names, parts);
+    let kind = Kind::namespaced(GROUP, "v1", name, plural);
+    let mut row = Row::with_schema(kind, root(about, [("spec", spec), ("status", status)]));
     for part in ["spec", "status"] {
-        keep_unknown_fields(&mut schema["properties"][part]);
+        keep_unknown_fields(&mut row.schema["properties"][part]);
     }
-    Row {
-        group: GROUP,
-        version: "v1",
-        kind,
-        plural,
-        singular,
-        short_names: &[],
-        categories: &[],
-        namespaced: true,
-        has_status: false,
-        read_only: false,
-        schema,
-        columns,
-    }
+    Row { has_status: false, columns, ..row }
 }
 
 fn keep_unknown_fields(schema: &mut Value) {

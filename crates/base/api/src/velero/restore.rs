@@ -17,7 +17,7 @@ pub(super) fn row() -> Row {
         Column::text("Message", ".status.message").wide(),
     ];
     let about = "A restore of a backup into the hub or into one cluster.";
-    super::row([RESTORE, "restores", "restore"], about, [spec(), status()], columns)
+    super::row([RESTORE, "restores"], about, [spec(), status()], columns)
 }
 
 fn spec() -> Schema {

@@ -39,5 +39,5 @@ pub(super) fn row() -> Row {
         Column::text("NextBackup", ".status.nextBackup").wide(),
     ];
     let parts = [spec.required(&["schedule", "template"]), status];
-    super::row([SCHEDULE, "schedules", "schedule"], "A schedule of backups.", parts, columns)
+    super::row([SCHEDULE, "schedules"], "A schedule of backups.", parts, columns)
 }

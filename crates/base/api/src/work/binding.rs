@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Condition,
+    Condition, Kind,
     meta::{Object, is_zero},
     policy::placement,
     row::{Column, Row},
-    schema::{HasSchema, anything, list, quantities, root, text},
+    schema::{HasSchema, anything, list, quantities, text},
 };
 
 /// Also the type of `ClusterResourceBinding`, for templates without a namespace.
@@ -261,35 +261,19 @@ pub struct AggregatedStatusItem {
     pub state: String,
 }
 
-pub(super) fn row(
-    kind: &'static str,
-    plural: &'static str,
-    singular: &'static str,
-    short_names: &'static [&'static str],
-    namespaced: bool,
-) -> Row {
+pub(super) fn row(kind: Kind, short_names: &'static [&'static str]) -> Row {
+    let about =
+        "Records where an object is placed, and its status on each cluster. Written by the hub.";
     Row {
-        group: "work.karmada.io",
-        version: "v1alpha2",
-        kind,
-        plural,
-        singular,
         short_names,
         categories: &["karmada-io", "fleet"],
-        namespaced,
-        has_status: true,
         read_only: true,
-        schema: root(
-            "Records where an object is placed, and its status on each cluster. Written by the hub.",
-            [("spec", BindingSpec::schema()), ("status", BindingStatus::schema())],
-        )
-        .required(&["spec"])
-        .build(),
         columns: vec![
             Column::text("Scheduled", r#".status.conditions[?(@.type=="Scheduled")].status"#),
             Column::text("FullyApplied", r#".status.conditions[?(@.type=="FullyApplied")].status"#),
             Column::text("Clusters", ".spec.clusters[*].name").wide(),
             Column::age(),
         ],
+        ..Row::new(kind, about, BindingSpec::schema(), BindingStatus::schema())
     }
 }

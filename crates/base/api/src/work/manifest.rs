@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Condition,
+    Condition, kind,
     meta::Object,
     row::{Column, Row},
-    schema::{HasSchema, root},
+    schema::HasSchema,
 };
 
 pub type Work = Object<WorkSpec, WorkStatus>;
@@ -80,28 +80,17 @@ pub struct ManifestIdentifier {
 }
 
 pub(super) fn row() -> Row {
+    let about = "Objects for one cluster. Computed when read, never stored.";
     Row {
-        group: "work.karmada.io",
-        version: "v1alpha1",
-        kind: "Work",
-        plural: "works",
-        singular: "work",
         short_names: &["wk"],
         categories: &["karmada-io", "fleet"],
-        namespaced: true,
-        has_status: true,
         read_only: true,
-        schema: root(
-            "Objects for one cluster. Computed when read, never stored.",
-            [("spec", WorkSpec::schema()), ("status", WorkStatus::schema())],
-        )
-        .required(&["spec"])
-        .build(),
         columns: vec![
             Column::text("Workload-Kind", ".spec.workload.manifests[*].kind"),
             Column::text("Workload-Name", ".spec.workload.manifests[*].metadata.name"),
             Column::text("Applied", r#".status.conditions[?(@.type=="Applied")].status"#),
             Column::age(),
         ],
+        ..Row::new(kind::WORK, about, WorkSpec::schema(), WorkStatus::schema())
     }
 }

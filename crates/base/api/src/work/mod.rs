@@ -11,18 +11,12 @@ pub use binding::{
 };
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
 
-use crate::Row;
+use crate::{Row, kind};
 
 pub(crate) fn rows() -> Vec<Row> {
     vec![
-        binding::row("ResourceBinding", "resourcebindings", "resourcebinding", &["rb"], true),
-        binding::row(
-            "ClusterResourceBinding",
-            "clusterresourcebindings",
-            "clusterresourcebinding",
-            &["crb"],
-            false,
-        ),
+        binding::row(kind::BINDING, &["rb"]),
+        binding::row(kind::CLUSTER_BINDING, &["crb"]),
         manifest::row(),
     ]
 }

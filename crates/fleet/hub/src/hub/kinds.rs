@@ -33,7 +33,7 @@ fn row(kind: kogge_api::Row) -> KindRow {
         group: kind.group.to_owned(),
         kind: kind.kind.to_owned(),
         plural: kind.plural.to_owned(),
-        singular: kind.singular.to_owned(),
+        singular: kind.singular,
         short_names: owned(kind.short_names),
         categories: owned(kind.categories),
         scope: if kind.namespaced { Scope::Namespaced } else { Scope::Cluster },

@@ -3,6 +3,8 @@
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::schema::HasSchema;
+
 /// The options of `install`, `upgrade`, `rollback` or `uninstall`. The schema of each allows only a
 /// part of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -37,12 +39,16 @@ pub struct Action {
     pub deletion_propagation: String,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// The response to a failure.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["name"]))]
 pub struct RetryStrategy {
-    /// `RemediateOnFailure` or `RetryOnFailure`.
+    /// Name of the strategy.
+    #[schema(words(&["RemediateOnFailure", "RetryOnFailure"]))]
     pub name: String,
-    /// Go duration.
+    /// Time between two attempts. The default is 5m.
+    #[schema(duration)]
     pub retry_interval: String,
 }
 
@@ -57,20 +63,30 @@ pub struct Remediation {
     pub strategy: String,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// Options of `helm test`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Test {
+    /// Test each new revision.
     pub enable: bool,
-    /// Go duration.
+    /// Time limit of each test. The default is `spec.timeout`.
+    #[schema(duration)]
     pub timeout: String,
+    /// Stay ready if a test fails.
     pub ignore_failures: bool,
+    /// Tests to run or skip.
     pub filters: Vec<TestFilter>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// A test.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(default)]
+#[schema(required(&["name"]))]
 pub struct TestFilter {
+    /// Name of the test hook.
+    #[schema(not_empty)]
     pub name: String,
+    /// Skip this hook.
     pub exclude: bool,
 }
 

@@ -17,7 +17,7 @@ pub use self::{
     status::{HelmReleaseStatus, ReleaseSnapshot, TestHook},
 };
 use super::{Dependency, HealthCheckExpr, IgnoreRule, SourceRef};
-use crate::meta::Object;
+use crate::{meta::Object, schema::HasSchema};
 
 pub type HelmRelease = Object<HelmReleaseSpec, HelmReleaseStatus>;
 
@@ -70,22 +70,35 @@ pub struct ChartTemplateSpec {
     pub rest: Map<String, Value>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
 #[serde(default)]
 pub struct Metadata {
+    /// Annotations.
+    #[schema(each("Value."))]
     pub annotations: BTreeMap<String, String>,
+    /// Labels.
+    #[schema(each("Value."))]
     pub labels: BTreeMap<String, String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// A ConfigMap or a Secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
+#[schema(required(&["kind", "name"]))]
 pub struct ValuesReference {
-    /// `ConfigMap` or `Secret`.
+    /// Kind of the object.
+    #[schema(words(&["Secret", "ConfigMap"]))]
     pub kind: String,
+    /// Name of the object.
+    #[schema(not_empty)]
     pub name: String,
+    /// Key of its data. The default is values.yaml.
     pub values_key: String,
+    /// Path of the one value that the data sets, as for `helm --set`.
     pub target_path: String,
+    /// Ignore an object or a key that does not exist.
     pub optional: bool,
+    /// Use the data as one text. Needs `targetPath`.
     pub literal: bool,
 }
 

@@ -2,13 +2,11 @@
 
 use serde_json::json;
 
-use super::HelmReleaseStatus;
+use super::{HelmReleaseStatus, Metadata, RetryStrategy, Test, ValuesReference};
 use crate::{
+    kind,
     row::{Column, Row},
-    schema::{
-        HasSchema, Schema, anything, boolean, duration, integer, list, map, object, one_of, root,
-        text,
-    },
+    schema::{HasSchema, Schema, anything, boolean, duration, integer, list, object, one_of, text},
 };
 
 /// Helm's rule for the name of a release.
@@ -18,28 +16,12 @@ const NAMESPACE: &str = "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$";
 pub(in crate::flux) fn row() -> Row {
     // Tools that wait for objects would take a HelmRelease without a status for ready.
     let status = HelmReleaseStatus::schema().default(json!({"observedGeneration": -1}));
+    let about = "Installs a chart with Helm, and keeps the release up to date.";
     Row {
-        group: "helm.toolkit.fluxcd.io",
-        version: "v2",
-        kind: "HelmRelease",
-        plural: "helmreleases",
-        singular: "helmrelease",
         short_names: &["hr"],
         categories: &["flux"],
-        namespaced: true,
-        has_status: true,
-        read_only: false,
-        schema: root(
-            "Installs a chart with Helm, and keeps the release up to date.",
-            [("spec", spec()), ("status", status)],
-        )
-        .required(&["spec"])
-        .build(),
-        columns: vec![
-            Column::age(),
-            Column::text("Ready", r#".status.conditions[?(@.type=="Ready")].status"#),
-            Column::text("Status", r#".status.conditions[?(@.type=="Ready")].message"#),
-        ],
+        columns: vec![Column::age(), Column::ready(), Column::status()],
+        ..Row::new(kind::HELM_RELEASE, about, spec(), status)
     }
 }
 
@@ -64,12 +46,12 @@ fn spec() -> Schema {
         ("driftDetection", drift_detection()),
         ("install", install()),
         ("upgrade", upgrade()),
-        ("test", test()),
+        ("test", Test::schema()),
         ("rollback", rollback()),
         ("uninstall", uninstall()),
         ("values", anything("Values of the chart.")),
-        ("valuesFrom", values_from()),
-        ("commonMetadata", metadata("Metadata for all objects.")),
+        ("valuesFrom", list("Objects with values. Later ones win.", ValuesReference::schema())),
+        ("commonMetadata", Metadata::schema().about("Metadata for all objects.")),
         ("postRenderers", post_renderers()),
         ("postRenderStrategy", one_of("How post-renderers get the hooks.", &strategies)),
         ("waitStrategy", object("How Helm waits for objects.", wait).required(&["name"])),
@@ -80,11 +62,6 @@ fn spec() -> Schema {
 
 fn namespace(about: &str) -> Schema {
     text(&format!("{about} The default is this one.")).pattern(NAMESPACE)
-}
-
-fn metadata(about: &str) -> Schema {
-    let pairs = |about: &str| map(about, text("Value."));
-    object(about, [("labels", pairs("Labels.")), ("annotations", pairs("Annotations."))])
 }
 
 fn source(about: &str, kinds: &[&str]) -> Schema {
@@ -110,7 +87,8 @@ fn chart() -> Schema {
         ("verify", anything("Verification of the chart's signature.")),
     ];
     let spec = object("Spec of the HelmChart.", spec).required(&["chart", "sourceRef"]);
-    let fields = [("metadata", metadata("Metadata of the HelmChart.")), ("spec", spec)];
+    let fields =
+        [("metadata", Metadata::schema().about("Metadata of the HelmChart.")), ("spec", spec)];
     object("The HelmChart that the hub creates for this release.", fields).required(&["spec"])
 }
 
@@ -122,19 +100,6 @@ fn depends_on() -> Schema {
     ];
     let item = object("A HelmRelease.", fields).required(&["name"]);
     list("HelmReleases that must be ready first.", item)
-}
-
-fn values_from() -> Schema {
-    let fields = [
-        ("kind", one_of("Kind of the object.", &["Secret", "ConfigMap"])),
-        ("name", text("Name of the object.").not_empty()),
-        ("valuesKey", text("Key of its data. The default is values.yaml.")),
-        ("targetPath", text("Path of the one value that the data sets, as for `helm --set`.")),
-        ("optional", boolean("Ignore an object or a key that does not exist.")),
-        ("literal", boolean("Use the data as one text. Needs `targetPath`.")),
-    ];
-    let item = object("A ConfigMap or a Secret.", fields).required(&["kind", "name"]);
-    list("Objects with values. Later ones win.", item)
 }
 
 fn target() -> Schema {
@@ -199,13 +164,9 @@ fn action(about: &str) -> Schema {
 
 /// The options that `install` and `upgrade` share.
 fn release(about: &str) -> Schema {
-    let strategy = [
-        ("name", one_of("Name of the strategy.", &["RemediateOnFailure", "RetryOnFailure"])),
-        ("retryInterval", duration("Time between two attempts. The default is 5m.")),
-    ];
     let crds = ["Skip", "Create", "CreateReplace"];
     action(about).fields([
-        ("strategy", object("The response to a failure.", strategy).required(&["name"])),
+        ("strategy", RetryStrategy::schema()),
         ("disableWaitForJobs", boolean("Do not wait for Jobs to complete.")),
         ("disableTakeOwnership", boolean("Fail if an object exists outside of the release.")),
         ("disableOpenAPIValidation", boolean("Do not validate the objects first.")),
@@ -266,18 +227,4 @@ fn uninstall() -> Schema {
         ("keepHistory", boolean("Keep Helm's Secrets.")),
         ("deletionPropagation", one_of("Deletion of dependents.", &modes).default("background")),
     ])
-}
-
-fn test() -> Schema {
-    let filter = [
-        ("name", text("Name of the test hook.").not_empty()),
-        ("exclude", boolean("Skip this hook.")),
-    ];
-    let fields = [
-        ("enable", boolean("Test each new revision.")),
-        ("timeout", duration("Time limit of each test. The default is `spec.timeout`.")),
-        ("ignoreFailures", boolean("Stay ready if a test fails.")),
-        ("filters", list("Tests to run or skip.", object("A test.", filter).required(&["name"]))),
-    ];
-    object("Options of `helm test`.", fields)
 }

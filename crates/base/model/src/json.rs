@@ -23,3 +23,12 @@ pub fn strings(list: &Value) -> Vec<String> {
 pub fn entries(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
     map.as_object().into_iter().flatten()
 }
+
+/// The number of levels of maps and lists.
+pub fn levels(value: &Value) -> usize {
+    match value {
+        Value::Object(map) => 1 + map.values().map(levels).max().unwrap_or(0),
+        Value::Array(list) => 1 + list.iter().map(levels).max().unwrap_or(0),
+        _ => 0,
+    }
+}

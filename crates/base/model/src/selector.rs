@@ -1,6 +1,6 @@
 //! Label and field selectors, read from objects or from the API's query parameters.
 
-use crate::{Error, names};
+use crate::{Error, json, names};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -53,7 +53,7 @@ impl Requirement {
 
     /// Reads `{key, operator, values}`. `Gt` and `Lt` are valid only if `numeric`.
     pub fn from_value(value: &Value, numeric: bool) -> Result<Self, Error> {
-        let key = value["key"].as_str().unwrap_or_default().to_owned();
+        let key = json::text(&value["key"]).to_owned();
         names::qualified_name(&key).map_err(|e| Error::new("key", e))?;
         let operator = match value["operator"].as_str() {
             Some("In") => Operator::In,
@@ -70,12 +70,7 @@ impl Requirement {
                 ));
             }
         };
-        let values: Vec<String> = value["values"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(|v| v.as_str().map(str::to_owned))
-            .collect();
+        let values: Vec<String> = json::strings(&value["values"]);
         let wrong = match operator {
             Operator::In | Operator::NotIn if values.is_empty() => {
                 "must be specified when `operator` is 'In' or 'NotIn'"
@@ -119,9 +114,7 @@ impl Selector {
             names::qualified_name(&r.key)
                 .map_err(|e| Error::new(format!("matchLabels[{}]", r.key), e))?;
         }
-        for (at, expression) in
-            value["matchExpressions"].as_array().into_iter().flatten().enumerate()
-        {
+        for (at, expression) in json::items(&value["matchExpressions"]).iter().enumerate() {
             let read = Requirement::from_value(expression, false);
             all.0.push(read.map_err(|e| e.within(&format!("matchExpressions[{at}]")))?);
         }

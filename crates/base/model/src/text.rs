@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 /// Returns `1 rule` or `2 rules`.
 pub fn count(number: impl Display, noun: &str) -> String {
@@ -47,6 +47,33 @@ pub fn age(seconds: i64) -> String {
 /// Returns the [`age`] of a time in the format of RFC 3339, and `?` for any other text.
 pub fn age_of(time: &str, now: Timestamp) -> String {
     time.parse().map_or_else(|_| "?".to_owned(), |time| age(now.duration_since(time).as_secs()))
+}
+
+/// Formats a duration as kubectl does: `5s`, `3m4s`, `2h`, `4d7h`, `2y`. Small numbers of a unit are followed by a
+/// second unit.
+pub fn human_duration(duration: SignedDuration) -> String {
+    let seconds = duration.as_secs();
+    if seconds < -1 {
+        return "<invalid>".into();
+    }
+    let (minutes, hours) = (seconds / 60, seconds / 3600);
+    let two = |first: i64, unit: char, second: i64, small: char| match second {
+        0 => format!("{first}{unit}"),
+        second => format!("{first}{unit}{second}{small}"),
+    };
+    let days = hours / 24;
+    match (seconds, minutes, hours, days) {
+        (i64::MIN..0, ..) => "0s".into(),
+        (..120, ..) => format!("{seconds}s"),
+        (_, ..10, ..) => two(minutes, 'm', seconds % 60, 's'),
+        (_, ..180, ..) => format!("{minutes}m"),
+        (_, _, ..8, _) => two(hours, 'h', minutes % 60, 'm'),
+        (_, _, ..48, _) => format!("{hours}h"),
+        (_, _, _, ..8) => two(days, 'd', hours % 24, 'h'),
+        (_, _, _, ..730) => format!("{days}d"),
+        (_, _, _, ..2920) => two(days / 365, 'y', days % 365, 'd'),
+        _ => format!("{}y", days / 365),
+    }
 }
 
 /// Returns `5 min ago` or `in 3 days`.
@@ -144,5 +171,31 @@ mod tests {
         let rows = [["é", "1"], ["ab", "200"], ["too long", ""]].map(|row| row.map(String::from));
         let layout = Table { indent: 1, gap: 2, widest: 3, has_numbers: true };
         assert_eq!(layout.format(&rows), " é     1\n ab  200\n too long\n");
+    }
+
+    #[test]
+    fn durations_match_kubectl() {
+        let check = |seconds, expected: &str| {
+            assert_eq!(human_duration(SignedDuration::from_secs(seconds)), expected, "{seconds}");
+        };
+        check(-2, "<invalid>");
+        check(-1, "0s");
+        check(0, "0s");
+        check(119, "119s");
+        check(120, "2m");
+        check(599, "9m59s");
+        check(600, "10m");
+        check(3 * 3600 - 1, "179m");
+        check(3 * 3600, "3h");
+        check(3 * 3600 + 60, "3h1m");
+        check(8 * 3600, "8h");
+        check(48 * 3600 - 1, "47h");
+        check(48 * 3600, "2d");
+        check(51 * 3600, "2d3h");
+        check(8 * 86_400, "8d");
+        check(729 * 86_400, "729d");
+        check(730 * 86_400, "2y");
+        check(735 * 86_400, "2y5d");
+        check(2920 * 86_400, "8y");
     }
 }

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_model::well_known::DEFINITION_GROUP;
+use kogge_model::{json, well_known::DEFINITION_GROUP};
 use serde_json::{Value, json};
 
 use crate::{
@@ -94,7 +94,7 @@ pub(crate) fn texts(value: &Value) -> Vec<String> {
 
 fn kind_row(spec: &Value) -> KindRow {
     let names = &spec["names"];
-    let versions = spec["versions"].as_array().into_iter().flatten();
+    let versions = json::items(&spec["versions"]).iter();
     KindRow {
         group: text(&spec["group"]),
         kind: text(&names["kind"]),
@@ -124,16 +124,9 @@ fn version_row(version: &Value) -> VersionRow {
             status_replicas: text(&scale["statusReplicasPath"]),
             label_selector: text(&scale["labelSelectorPath"]),
         }),
-        columns: version["additionalPrinterColumns"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(column)
-            .collect(),
-        selectable: version["selectableFields"]
-            .as_array()
-            .into_iter()
-            .flatten()
+        columns: json::items(&version["additionalPrinterColumns"]).iter().map(column).collect(),
+        selectable: json::items(&version["selectableFields"])
+            .iter()
             .map(|it| text(&it["jsonPath"]).trim_start_matches('.').to_owned())
             .collect(),
     }
@@ -175,19 +168,19 @@ pub(crate) fn check(definition: &Value) -> Vec<Cause> {
     let expected = format!("{}.{}", text(&spec["names"]["plural"]), text(&spec["group"]));
     let name = object::meta(definition, "name");
     if name != expected {
-        causes.push(invalid(
+        causes.push(Cause::invalid(
             "metadata.name",
             format!("Invalid value: {name:?}: must be spec.names.plural+\".\"+spec.group"),
         ));
     }
     if text(&spec["names"]["kind"]).is_empty() {
-        causes.push(invalid("spec.names.kind", "Required value".into()));
+        causes.push(Cause::invalid("spec.names.kind", "Required value"));
     }
-    let versions: Vec<&Value> = spec["versions"].as_array().into_iter().flatten().collect();
+    let versions: Vec<&Value> = json::items(&spec["versions"]).iter().collect();
     if versions.iter().filter(|it| it["storage"] == true).count() != 1 {
-        causes.push(invalid(
+        causes.push(Cause::invalid(
             "spec.versions",
-            "Invalid value: must have exactly one version marked as storage version".into(),
+            "Invalid value: must have exactly one version marked as storage version",
         ));
     }
     for (index, version) in versions.iter().enumerate() {
@@ -196,16 +189,12 @@ pub(crate) fn check(definition: &Value) -> Vec<Cause> {
         if schema.is_object() {
             causes.extend(check_structural(schema, &field));
         } else {
-            causes.push(invalid(&field, "Required value: schemas are required".into()));
+            causes.push(Cause::invalid(&field, "Required value: schemas are required"));
         }
     }
     if !matches!(spec["scope"].as_str(), Some("Namespaced" | "Cluster")) {
-        let message = "Unsupported value: supported values: \"Cluster\", \"Namespaced\"".to_owned();
-        causes.push(invalid("spec.scope", message));
+        let message = "Unsupported value: supported values: \"Cluster\", \"Namespaced\"";
+        causes.push(Cause::invalid("spec.scope", message));
     }
     causes
-}
-
-fn invalid(field: &str, message: String) -> Cause {
-    Cause { reason: "FieldValueInvalid", message, field: field.into() }
 }

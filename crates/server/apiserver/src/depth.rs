@@ -4,6 +4,7 @@
 //! The limit leaves space for the levels that a list or a watch event adds. The deepest public
 //! CustomResourceDefinitions (Argo Workflows) have 37 levels.
 
+use kogge_model::json::levels;
 use serde_json::{Map, Value, value::RawValue};
 
 use crate::status::Cause;
@@ -59,11 +60,10 @@ pub(crate) fn new_fault(object: &Value, live: Option<&Value>) -> Option<Cause> {
 fn cause(mut steps: Vec<String>, start: &str) -> Cause {
     steps.reverse();
     steps.truncate(MAX_STEPS - 1);
-    Cause {
-        reason: "FieldValueInvalid",
-        message: format!("Invalid value: an object may be at most {LIMIT} levels deep"),
-        field: format!("{start}{}", steps.concat()),
-    }
+    Cause::invalid(
+        format!("{start}{}", steps.concat()),
+        format!("Invalid value: an object may be at most {LIMIT} levels deep"),
+    )
 }
 
 /// Returns the path to a map or list that is nested in `levels` others, with the last step first.
@@ -83,15 +83,6 @@ fn below(value: &Value, levels: usize) -> Option<Vec<String>> {
             items.find_map(|(index, inner)| found(inner, &|| format!("[{index}]")))
         }
         _ => None,
-    }
-}
-
-/// The number of levels of maps and lists.
-fn levels(value: &Value) -> usize {
-    match value {
-        Value::Object(map) => 1 + map.values().map(levels).max().unwrap_or(0),
-        Value::Array(list) => 1 + list.iter().map(levels).max().unwrap_or(0),
-        _ => 0,
     }
 }
 

@@ -124,8 +124,7 @@ pub(crate) fn remove_meta(object: &mut Value, field: &str) -> Option<Value> {
 }
 
 pub(crate) fn finalizers(object: &Value) -> Vec<String> {
-    let listed = object["metadata"]["finalizers"].as_array().into_iter().flatten();
-    listed.filter_map(Value::as_str).map(str::to_owned).collect()
+    kogge_model::json::strings(&object["metadata"]["finalizers"])
 }
 
 pub(crate) fn set_finalizers(object: &mut Value, finalizers: Vec<String>) {

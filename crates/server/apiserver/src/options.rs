@@ -193,8 +193,7 @@ fn unsupported(field: &'static str, value: &str, supported: &str) -> Failure {
 }
 
 fn invalid_option(field: &'static str, message: &str) -> Failure {
-    let cause =
-        Cause { reason: "FieldValueInvalid", message: message.into(), field: field.to_owned() };
+    let cause = Cause::invalid(field, message);
     Failure::new(422, "Invalid", format!("{field}: {message}")).causes(vec![cause])
 }
 

@@ -1,6 +1,9 @@
 //! Finds mistakes in an override policy before it is stored.
 
-use kogge_model::names::{label_value, qualified_name};
+use kogge_model::{
+    json::levels,
+    names::{label_value, qualified_name},
+};
 use serde_json::Value;
 
 use super::{
@@ -171,12 +174,4 @@ fn operation_fault(operation: &PathOverrider) -> Option<&'static str> {
     let Some(steps) = steps(&operation.path) else { return Some(NO_POINTER) };
     let is_too_deep = MAX_LEVELS < steps.len() + levels(&operation.value);
     is_too_deep.then_some("the result would be nested too deeply")
-}
-
-fn levels(value: &Value) -> usize {
-    match value {
-        Value::Object(fields) => 1 + fields.values().map(levels).max().unwrap_or(0),
-        Value::Array(items) => 1 + items.iter().map(levels).max().unwrap_or(0),
-        _ => 0,
-    }
 }

@@ -53,10 +53,7 @@ impl Caller {
 
     /// Deletes an object. `options` are DeleteOptions or null. A missing object is not an error.
     pub async fn delete(&self, path: &str, options: &Value) -> Result<(), ResponseError> {
-        match self.ask(Method::DELETE, path, options).await {
-            Ok(_) | Err(ResponseError { code: 404, .. }) => Ok(()),
-            Err(error) => Err(error),
-        }
+        ignore_missing(self.ask(Method::DELETE, path, options).await)
     }
 
     async fn ask(&self, method: Method, path: &str, body: &Value) -> Result<Value, ResponseError> {
@@ -94,5 +91,13 @@ impl Caller {
         }
         let message = answer["message"].as_str().unwrap_or_default().to_owned();
         Err(ResponseError { code, message })
+    }
+}
+
+/// Treats an answer 404 as a success.
+pub(super) fn ignore_missing(answer: Result<Value, ResponseError>) -> Result<(), ResponseError> {
+    match answer {
+        Ok(_) | Err(ResponseError { code: 404, .. }) => Ok(()),
+        Err(error) => Err(error),
     }
 }

@@ -364,11 +364,11 @@ fn children(map: &Map<String, Value>, field: &str, causes: &mut Vec<Cause>) {
         check_node(schema, &format!("{field}.additionalProperties"), false, causes);
     }
     match map.get("items") {
-        Some(Value::Array(_)) => causes.push(Cause {
-            reason: "FieldValueForbidden",
-            message: "Forbidden: items must be a schema object and not an array".into(),
-            field: format!("{field}.items"),
-        }),
+        Some(Value::Array(_)) => causes.push(Cause::new(
+            "FieldValueForbidden",
+            format!("{field}.items"),
+            "Forbidden: items must be a schema object and not an array",
+        )),
         Some(schema) => check_node(schema, &format!("{field}.items"), false, causes),
         None => {}
     }

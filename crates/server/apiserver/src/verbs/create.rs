@@ -120,11 +120,11 @@ fn open_namespace(call: &Call, object: &Value) -> Result<Option<Entry>, Failure>
          it is being terminated",
         resource.qualified()
     );
-    let cause = Cause {
-        reason: "NamespaceTerminating",
-        message: format!("namespace {namespace} is being terminated"),
-        field: "metadata.namespace".into(),
-    };
+    let cause = Cause::new(
+        "NamespaceTerminating",
+        "metadata.namespace",
+        format!("namespace {namespace} is being terminated"),
+    );
     Err(Failure::forbidden(message)
         .details(crate::status::StatusDetails::named(&resource.group, &resource.plural, name))
         .causes(vec![cause]))

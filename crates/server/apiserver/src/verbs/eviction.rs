@@ -64,13 +64,13 @@ fn check_budgets(call: &Call, pod: &Value) -> Result<(), Failure> {
 
 fn refused(budget: &str, healthy: i64, required: i64) -> Failure {
     let message = "Cannot evict pod as it would violate the pod's disruption budget.";
-    let cause = Cause {
-        reason: "DisruptionBudget",
-        message: format!(
+    let cause = Cause::new(
+        "DisruptionBudget",
+        "",
+        format!(
             "The disruption budget {budget} needs {required} healthy pods and has {healthy} currently"
         ),
-        field: String::new(),
-    };
+    );
     Failure::new(429, "TooManyRequests", message).causes(vec![cause])
 }
 

@@ -175,11 +175,7 @@ pub(super) fn too_old(wanted: Revision, oldest: Revision) -> Failure {
 /// The client requests a revision that this store has not reached. It may retry soon.
 fn too_large(wanted: Revision, newest: Revision) -> Failure {
     let message = format!("Too large resource version: {wanted}, current: {newest}");
-    let cause = Cause {
-        reason: "ResourceVersionTooLarge",
-        message: "Too large resource version".into(),
-        field: String::new(),
-    };
+    let cause = Cause::new("ResourceVersionTooLarge", "", "Too large resource version");
     let mut failure = Failure::new(504, "Timeout", message).causes(vec![cause]);
     failure.retry_after_seconds = Some(1);
     failure

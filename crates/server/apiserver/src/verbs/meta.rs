@@ -157,14 +157,14 @@ pub(super) fn carry_over(call: &Call, object: &mut Value, live: &Value) -> Resul
 }
 
 fn forbidden_finalizer(added: &str) -> Cause {
-    Cause {
-        reason: "FieldValueForbidden",
-        message: format!(
+    Cause::new(
+        "FieldValueForbidden",
+        "metadata.finalizers",
+        format!(
             "Forbidden: no new finalizers can be added if the object is being deleted, found new \
              finalizers []string{{{added:?}}}"
         ),
-        field: "metadata.finalizers".into(),
-    }
+    )
 }
 
 /// Sets field owners and defaults, and validates. These are the last steps before the store.
@@ -264,21 +264,17 @@ fn check_meta(call: &Call, object: &Value, is_new: bool) -> Vec<Cause> {
         return validate::metadata(object);
     }
     if name.is_empty() {
-        causes.push(cause(
+        causes.push(Cause::new(
             "FieldValueRequired",
             "metadata.name",
-            "Required value: name or generateName is required".into(),
+            "Required value: name or generateName is required",
         ));
     } else if let Some(why) = call.resource.name_rule.check(name) {
         let message = format!("Invalid value: {name:?}: {why}");
-        causes.push(cause("FieldValueInvalid", "metadata.name", message));
+        causes.push(Cause::invalid("metadata.name", message));
     }
     causes.extend(validate::metadata(object));
     causes
-}
-
-fn cause(reason: &'static str, field: &str, message: String) -> Cause {
-    Cause { reason, message, field: field.to_owned() }
 }
 
 /// The entry of `managedFields` for this call.

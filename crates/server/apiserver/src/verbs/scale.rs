@@ -69,11 +69,10 @@ fn with_replicas(
         value => value.as_i64().unwrap_or(-1),
     };
     if replicas < 0 {
-        let cause = Cause {
-            reason: "FieldValueInvalid",
-            message: "Invalid value: must be a whole number greater than or equal to 0".into(),
-            field: "spec.replicas".into(),
-        };
+        let cause = Cause::invalid(
+            "spec.replicas",
+            "Invalid value: must be a whole number greater than or equal to 0",
+        );
         return Err(Failure::invalid("autoscaling", "Scale", call.name(), vec![cause]));
     }
     let mut object = live.clone();

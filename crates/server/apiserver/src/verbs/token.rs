@@ -121,7 +121,7 @@ fn check_uid(field: &str, given: &Value, object: &Value) -> Result<(), Failure> 
 
 fn invalid(call: &Call, field: &str, why: &str) -> Failure {
     let message = format!("Invalid value: {why}");
-    let cause = Cause { reason: "FieldValueInvalid", message, field: field.to_owned() };
+    let cause = Cause::invalid(field, message);
     Failure::invalid(GROUP, REQUEST.kind, call.name(), vec![cause])
 }
 

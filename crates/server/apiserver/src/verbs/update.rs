@@ -23,11 +23,10 @@ pub(super) async fn update(call: &mut Call) -> Result<Response<Body>, Failure> {
     let object = meta::read_object(call)?;
     let has_revision = !matches!(object::meta(&object, "resourceVersion"), "" | "0");
     if call.resource.custom && !has_revision {
-        let cause = Cause {
-            reason: "FieldValueInvalid",
-            message: "Invalid value: 0x0: must be specified for an update".into(),
-            field: "metadata.resourceVersion".into(),
-        };
+        let cause = Cause::invalid(
+            "metadata.resourceVersion",
+            "Invalid value: 0x0: must be specified for an update",
+        );
         let resource = &call.resource;
         return Err(Failure::invalid(&resource.group, &resource.kind, call.name(), vec![cause]));
     }

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use self::decide::{Effect, FOREGROUND, Observed, OwnerState, Propagation};
 use super::{
-    caller::{Caller, ResponseError},
+    caller::{Caller, ResponseError, ignore_missing},
     graph::{Graph, Item, OwnerRef, StorageKey},
     watch::Kinds,
 };
@@ -141,10 +141,7 @@ async fn edit(
     let Some(live) = live(caller, &path, uid).await? else { return Ok(()) };
     let mut meta = change(&live["metadata"]);
     meta["resourceVersion"] = live["metadata"]["resourceVersion"].clone();
-    match caller.patch(&path, &json!({ "metadata": meta })).await {
-        Ok(_) | Err(ResponseError { code: 404, .. }) => Ok(()),
-        Err(error) => Err(error),
-    }
+    ignore_missing(caller.patch(&path, &json!({ "metadata": meta })).await)
 }
 
 async fn live(caller: &Caller, path: &str, uid: &str) -> Result<Option<Value>, ResponseError> {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use self::decide::{Effect, Observed};
 use super::{
-    caller::{Caller, ResponseError},
+    caller::{Caller, ResponseError, ignore_missing},
     graph::Graph,
     watch::Kinds,
 };
@@ -78,12 +78,5 @@ pub(super) async fn apply(
             });
             ignore_missing(caller.put(&format!("{itself}/finalize"), &body).await)
         }
-    }
-}
-
-fn ignore_missing(answer: Result<Value, ResponseError>) -> Result<(), ResponseError> {
-    match answer {
-        Ok(_) | Err(ResponseError { code: 404, .. }) => Ok(()),
-        Err(error) => Err(error),
     }
 }

@@ -4,9 +4,10 @@ use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    Printer,
+    AGE, Printer,
     age::age,
-    cells::{NONE, UNSET, name, or},
+    cells::{NONE, UNSET, or},
+    integer, string, wide,
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -21,14 +22,7 @@ pub fn printer(kind: &str) -> Option<&'static Printer> {
 }
 
 static BINDING: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Role", "string", 0),
-        ("Age", "string", 0),
-        ("Users", "string", 1),
-        ("Groups", "string", 1),
-        ("ServiceAccounts", "string", 1),
-    ],
+    columns: &[string("Role"), AGE, wide("Users"), wide("Groups"), wide("ServiceAccounts")],
     cells: |object, now| {
         let role = &object["roleRef"];
         let of = |kind: &str, show: fn(&Value) -> String| -> Value {
@@ -37,7 +31,6 @@ static BINDING: Printer = Printer {
         };
         let plain = |it: &Value| text(it, "name").to_owned();
         vec![
-            name(object),
             format!("{}/{}", text(role, "kind"), text(role, "name")).into(),
             age(object, now),
             of("User", plain),
@@ -48,10 +41,8 @@ static BINDING: Printer = Printer {
 };
 
 static WEBHOOKS: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Webhooks", "integer", 0), ("Age", "string", 0)],
-    cells: |object, now| {
-        vec![name(object), items(object, "webhooks").len().into(), age(object, now)]
-    },
+    columns: &[integer("Webhooks"), AGE],
+    cells: |object, now| vec![items(object, "webhooks").len().into(), age(object, now)],
 };
 
 fn parameters(spec: &Value) -> Value {
@@ -63,40 +54,25 @@ fn parameters(spec: &Value) -> Value {
 }
 
 static VALIDATING: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Validations", "integer", 0),
-        ("ParamKind", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[integer("Validations"), string("ParamKind"), AGE],
     cells: |object, now| {
         let spec = &object["spec"];
         let count = items(spec, "validations").len();
-        vec![name(object), count.into(), parameters(spec), age(object, now)]
+        vec![count.into(), parameters(spec), age(object, now)]
     },
 };
 
 static MUTATING: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Mutations", "integer", 0),
-        ("ParamKind", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[integer("Mutations"), string("ParamKind"), AGE],
     cells: |object, now| {
         let spec = &object["spec"];
         let count = items(spec, "mutations").len();
-        vec![name(object), count.into(), parameters(spec), age(object, now)]
+        vec![count.into(), parameters(spec), age(object, now)]
     },
 };
 
 static POLICY_BINDING: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("PolicyName", "string", 0),
-        ("ParamRef", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("PolicyName"), string("ParamRef"), AGE],
     cells: |object, now| {
         let spec = &object["spec"];
         let parameter = &spec["paramRef"];
@@ -105,6 +81,6 @@ static POLICY_BINDING: Printer = Printer {
             ("", name) => or(name, NONE).to_owned(),
             (namespace, name) => format!("{namespace}/{name}"),
         };
-        vec![name(object), text(spec, "policyName").into(), shown.into(), age(object, now)]
+        vec![text(spec, "policyName").into(), shown.into(), age(object, now)]
     },
 };

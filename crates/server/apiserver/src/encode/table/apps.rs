@@ -5,9 +5,10 @@ use kogge_model::object::{count, group_of, items, text};
 use serde_json::Value;
 
 use super::{
-    Printer,
+    AGE, Printer,
     age::age,
-    cells::{containers, labels, name, selector},
+    cells::{containers, labels, selector},
+    integer, string, wide,
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -23,21 +24,19 @@ pub fn printer(kind: &str) -> Option<&'static Printer> {
 
 static DEPLOYMENT: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Ready", "string", 0),
-        ("Up-to-date", "string", 0),
-        ("Available", "string", 0),
-        ("Age", "string", 0),
-        ("Containers", "string", 1),
-        ("Images", "string", 1),
-        ("Selector", "string", 1),
+        string("Ready"),
+        string("Up-to-date"),
+        string("Available"),
+        AGE,
+        wide("Containers"),
+        wide("Images"),
+        wide("Selector"),
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
         let ready = format!("{}/{}", count(status, "readyReplicas"), count(spec, "replicas"));
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![
-            name(object),
             ready.into(),
             count(status, "updatedReplicas").into(),
             count(status, "availableReplicas").into(),
@@ -51,14 +50,13 @@ static DEPLOYMENT: Printer = Printer {
 
 pub(super) static REPLICA_SET: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Desired", "integer", 0),
-        ("Current", "integer", 0),
-        ("Ready", "integer", 0),
-        ("Age", "string", 0),
-        ("Containers", "string", 1),
-        ("Images", "string", 1),
-        ("Selector", "string", 1),
+        integer("Desired"),
+        integer("Current"),
+        integer("Ready"),
+        AGE,
+        wide("Containers"),
+        wide("Images"),
+        wide("Selector"),
     ],
     cells: replica_set,
 };
@@ -71,7 +69,6 @@ fn replica_set(object: &Value, now: Timestamp) -> Vec<Value> {
         _ => selector(&spec["selector"]),
     };
     vec![
-        name(object),
         count(spec, "replicas").into(),
         count(status, "replicas").into(),
         count(status, "readyReplicas").into(),
@@ -83,40 +80,32 @@ fn replica_set(object: &Value, now: Timestamp) -> Vec<Value> {
 }
 
 static STATEFUL_SET: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Ready", "string", 0),
-        ("Age", "string", 0),
-        ("Containers", "string", 1),
-        ("Images", "string", 1),
-    ],
+    columns: &[string("Ready"), AGE, wide("Containers"), wide("Images")],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
         let ready = format!("{}/{}", count(status, "readyReplicas"), count(spec, "replicas"));
         let [names, images] = containers(&spec["template"]["spec"]);
-        vec![name(object), ready.into(), age(object, now), names, images]
+        vec![ready.into(), age(object, now), names, images]
     },
 };
 
 static DAEMON_SET: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Desired", "integer", 0),
-        ("Current", "integer", 0),
-        ("Ready", "integer", 0),
-        ("Up-to-date", "integer", 0),
-        ("Available", "integer", 0),
-        ("Node Selector", "string", 0),
-        ("Age", "string", 0),
-        ("Containers", "string", 1),
-        ("Images", "string", 1),
-        ("Selector", "string", 1),
+        integer("Desired"),
+        integer("Current"),
+        integer("Ready"),
+        integer("Up-to-date"),
+        integer("Available"),
+        string("Node Selector"),
+        AGE,
+        wide("Containers"),
+        wide("Images"),
+        wide("Selector"),
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![
-            name(object),
             count(status, "desiredNumberScheduled").into(),
             count(status, "currentNumberScheduled").into(),
             count(status, "numberReady").into(),
@@ -132,12 +121,7 @@ static DAEMON_SET: Printer = Printer {
 };
 
 static CONTROLLER_REVISION: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Controller", "string", 0),
-        ("Revision", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("Controller"), string("Revision"), AGE],
     cells: |object, now| {
         let owners = items(&object["metadata"], "ownerReferences");
         let owner = owners.iter().find(|it| it["controller"] == true);
@@ -150,6 +134,6 @@ static CONTROLLER_REVISION: Printer = Printer {
                 format!("{kind}{dot}{group}/{}", text(reference, "name"))
             },
         );
-        vec![name(object), controller.into(), object["revision"].clone(), age(object, now)]
+        vec![controller.into(), object["revision"].clone(), age(object, now)]
     },
 };

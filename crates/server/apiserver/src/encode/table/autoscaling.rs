@@ -4,9 +4,10 @@ use kogge_model::object::{count, items, text};
 use serde_json::Value;
 
 use super::{
-    Printer,
+    AGE, Printer,
     age::age,
-    cells::{NONE, UNSET, name, plain, some},
+    cells::{NONE, UNSET, plain, some},
+    integer, string,
 };
 
 const UNKNOWN: &str = "<unknown>";
@@ -21,19 +22,17 @@ pub fn printer(kind: &str) -> Option<&'static Printer> {
 
 static AUTOSCALER: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Reference", "string", 0),
-        ("Targets", "string", 0),
-        ("MinPods", "string", 0),
-        ("MaxPods", "string", 0),
-        ("Replicas", "string", 0),
-        ("Age", "string", 0),
+        string("Reference"),
+        string("Targets"),
+        string("MinPods"),
+        string("MaxPods"),
+        string("Replicas"),
+        AGE,
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
         let target = &spec["scaleTargetRef"];
         vec![
-            name(object),
             format!("{}/{}", text(target, "kind"), text(target, "name")).into(),
             targets(spec, status).into(),
             plain(&spec["minReplicas"], UNSET).into(),
@@ -90,16 +89,14 @@ fn metric(spec: &Value, status: Option<&Value>) -> String {
 
 static BUDGET: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Min Available", "string", 0),
-        ("Max Unavailable", "string", 0),
-        ("Allowed Disruptions", "integer", 0),
-        ("Age", "string", 0),
+        string("Min Available"),
+        string("Max Unavailable"),
+        integer("Allowed Disruptions"),
+        AGE,
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
         vec![
-            name(object),
             plain(&spec["minAvailable"], "N/A").into(),
             plain(&spec["maxUnavailable"], "N/A").into(),
             count(status, "disruptionsAllowed").into(),

@@ -1,13 +1,17 @@
 //! Jobs and CronJobs.
 
 use jiff::Timestamp;
-use kogge_model::object::{count, items, text};
+use kogge_model::{
+    object::{count, items, text},
+    text::human_duration,
+};
 use serde_json::Value;
 
 use super::{
-    Printer,
-    age::{age, human_duration, since},
-    cells::{NONE, boolean, condition, containers, name, or, selector},
+    AGE, Printer,
+    age::{age, since},
+    cells::{NONE, boolean, condition, containers, or, selector},
+    integer, string, wide,
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -20,20 +24,18 @@ pub fn printer(kind: &str) -> Option<&'static Printer> {
 
 static JOB: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Status", "string", 0),
-        ("Completions", "string", 0),
-        ("Duration", "string", 0),
-        ("Age", "string", 0),
-        ("Containers", "string", 1),
-        ("Images", "string", 1),
-        ("Selector", "string", 1),
+        string("Status"),
+        string("Completions"),
+        string("Duration"),
+        AGE,
+        wide("Containers"),
+        wide("Images"),
+        wide("Selector"),
     ],
     cells: |object, now| {
         let spec = &object["spec"];
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![
-            name(object),
             job_status(object).into(),
             completions(object).into(),
             duration(&object["status"], now).into(),
@@ -83,16 +85,15 @@ fn duration(status: &Value, now: Timestamp) -> String {
 
 static CRON_JOB: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Schedule", "string", 0),
-        ("Timezone", "string", 0),
+        string("Schedule"),
+        string("Timezone"),
         ("Suspend", "boolean", 0),
-        ("Active", "integer", 0),
-        ("Last Schedule", "string", 0),
-        ("Age", "string", 0),
-        ("Containers", "string", 1),
-        ("Images", "string", 1),
-        ("Selector", "string", 1),
+        integer("Active"),
+        string("Last Schedule"),
+        AGE,
+        wide("Containers"),
+        wide("Images"),
+        wide("Selector"),
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
@@ -100,7 +101,6 @@ static CRON_JOB: Printer = Printer {
         let last = since(&status["lastScheduleTime"], now);
         let [names, images] = containers(&job["template"]["spec"]);
         vec![
-            name(object),
             text(spec, "schedule").into(),
             or(text(spec, "timeZone"), NONE).into(),
             boolean(&spec["suspend"], "<unset>").into(),

@@ -102,6 +102,5 @@ pub fn access_modes(modes: &[Value]) -> String {
 
 /// The status of the condition of that type. Empty if it is missing.
 pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a str {
-    let conditions = items(&object["status"], "conditions");
-    conditions.iter().find(|it| it["type"] == kind).map_or("", |it| text(it, "status"))
+    kogge_model::object::condition(object, kind).map_or("", |it| text(it, "status"))
 }

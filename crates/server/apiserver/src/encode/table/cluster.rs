@@ -1,12 +1,16 @@
 //! CustomResourceDefinitions, APIServices, Leases, PriorityClasses and similar kinds.
 
-use kogge_model::object::{count, items, text};
+use kogge_model::{
+    object::{count, items, text},
+    text::human_duration,
+};
 use serde_json::Value;
 
 use super::{
-    Printer,
-    age::{age, human_duration},
-    cells::{NONE, condition, name},
+    AGE, Printer,
+    age::age,
+    cells::{NONE, condition},
+    integer, string, wide,
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -23,13 +27,12 @@ pub fn printer(kind: &str) -> Option<&'static Printer> {
 
 static DEFINITION: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Scope", "string", 0),
-        ("Versions", "string", 0),
+        string("Scope"),
+        string("Versions"),
         ("Created At", "date", 0),
-        ("Group", "string", 1),
-        ("Kind", "string", 1),
-        ("ShortNames", "string", 1),
+        wide("Group"),
+        wide("Kind"),
+        wide("ShortNames"),
         ("Established", "boolean", 1),
     ],
     cells: |object, _| {
@@ -52,7 +55,6 @@ static DEFINITION: Printer = Printer {
         let shorts: Vec<&str> =
             items(&spec["names"], "shortNames").iter().filter_map(Value::as_str).collect();
         vec![
-            name(object),
             text(spec, "scope").into(),
             versions.join(",").into(),
             object["metadata"]["creationTimestamp"].clone(),
@@ -65,12 +67,7 @@ static DEFINITION: Printer = Printer {
 };
 
 static API_SERVICE: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Service", "string", 0),
-        ("Available", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("Service"), string("Available"), AGE],
     cells: |object, now| {
         let service = &object["spec"]["service"];
         let place = if service.is_object() {
@@ -85,33 +82,24 @@ static API_SERVICE: Printer = Printer {
             Some(("True", _)) => "True".to_owned(),
             Some((status, reason)) => format!("{status} ({reason})"),
         };
-        vec![name(object), place.into(), available.into(), age(object, now)]
+        vec![place.into(), available.into(), age(object, now)]
     },
 };
 
 static LEASE: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Holder", "string", 0), ("Age", "string", 0)],
-    cells: |object, now| {
-        vec![name(object), text(&object["spec"], "holderIdentity").into(), age(object, now)]
-    },
+    columns: &[string("Holder"), AGE],
+    cells: |object, now| vec![text(&object["spec"], "holderIdentity").into(), age(object, now)],
 };
 
 static RUNTIME_CLASS: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Handler", "string", 0), ("Age", "string", 0)],
-    cells: |object, now| vec![name(object), text(object, "handler").into(), age(object, now)],
+    columns: &[string("Handler"), AGE],
+    cells: |object, now| vec![text(object, "handler").into(), age(object, now)],
 };
 
 static PRIORITY_CLASS: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Value", "integer", 0),
-        ("Global-Default", "boolean", 0),
-        ("Age", "string", 0),
-        ("PreemptionPolicy", "string", 0),
-    ],
+    columns: &[integer("Value"), ("Global-Default", "boolean", 0), AGE, string("PreemptionPolicy")],
     cells: |object, now| {
         vec![
-            name(object),
             count(object, "value").into(),
             (object["globalDefault"] == true).into(),
             age(object, now),
@@ -122,12 +110,11 @@ static PRIORITY_CLASS: Printer = Printer {
 
 static SIGNING: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Age", "string", 0),
-        ("SignerName", "string", 0),
-        ("Requestor", "string", 0),
-        ("RequestedDuration", "string", 0),
-        ("Condition", "string", 0),
+        AGE,
+        string("SignerName"),
+        string("Requestor"),
+        string("RequestedDuration"),
+        string("Condition"),
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
@@ -143,7 +130,6 @@ static SIGNING: Printer = Printer {
             said.push("Issued");
         }
         vec![
-            name(object),
             age(object, now),
             text(spec, "signerName").into(),
             text(spec, "username").into(),

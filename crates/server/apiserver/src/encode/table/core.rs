@@ -4,11 +4,12 @@ use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    Printer,
+    AGE, Printer,
     age::age,
     apps::REPLICA_SET,
-    cells::{NONE, UNSET, access_modes, condition, containers, labels, name, or, plain, some},
+    cells::{NONE, UNSET, access_modes, condition, containers, labels, or, plain, some},
     networking::{balancer, service_ports},
+    string, wide,
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -31,19 +32,17 @@ pub fn printer(kind: &str) -> Option<&'static Printer> {
 
 static SERVICE: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Type", "string", 0),
-        ("Cluster-IP", "string", 0),
-        ("External-IP", "string", 0),
-        ("Port(s)", "string", 0),
-        ("Age", "string", 0),
-        ("Selector", "string", 1),
+        string("Type"),
+        string("Cluster-IP"),
+        string("External-IP"),
+        string("Port(s)"),
+        AGE,
+        wide("Selector"),
     ],
     cells: |object, now| {
         let spec = &object["spec"];
         let address = or(text(&spec["clusterIPs"], ""), text(spec, "clusterIP"));
         vec![
-            name(object),
             text(spec, "type").into(),
             or(address, NONE).into(),
             external(object).into(),
@@ -70,8 +69,8 @@ fn external(service: &Value) -> String {
 }
 
 static ENDPOINTS: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Endpoints", "string", 0), ("Age", "string", 0)],
-    cells: |object, now| vec![name(object), endpoints(object).into(), age(object, now)],
+    columns: &[string("Endpoints"), AGE],
+    cells: |object, now| vec![endpoints(object).into(), age(object, now)],
 };
 
 fn endpoints(object: &Value) -> String {
@@ -95,48 +94,36 @@ fn count(object: &Value, fields: &[&str]) -> Value {
 }
 
 static CONFIG_MAP: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Data", "string", 0), ("Age", "string", 0)],
-    cells: |object, now| {
-        vec![name(object), count(object, &["data", "binaryData"]), age(object, now)]
-    },
+    columns: &[string("Data"), AGE],
+    cells: |object, now| vec![count(object, &["data", "binaryData"]), age(object, now)],
 };
 
 static SECRET: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Type", "string", 0),
-        ("Data", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("Type"), string("Data"), AGE],
     cells: |object, now| {
-        vec![name(object), text(object, "type").into(), count(object, &["data"]), age(object, now)]
+        vec![text(object, "type").into(), count(object, &["data"]), age(object, now)]
     },
 };
 
 static NAMESPACE: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Status", "string", 0), ("Age", "string", 0)],
-    cells: |object, now| {
-        vec![name(object), text(&object["status"], "phase").into(), age(object, now)]
-    },
+    columns: &[string("Status"), AGE],
+    cells: |object, now| vec![text(&object["status"], "phase").into(), age(object, now)],
 };
 
-static SERVICE_ACCOUNT: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Age", "string", 0)],
-    cells: |object, now| vec![name(object), age(object, now)],
-};
+static SERVICE_ACCOUNT: Printer =
+    Printer { columns: &[AGE], cells: |object, now| vec![age(object, now)] };
 
 static NODE: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Status", "string", 0),
-        ("Roles", "string", 0),
-        ("Age", "string", 0),
-        ("Version", "string", 0),
-        ("Internal-IP", "string", 1),
-        ("External-IP", "string", 1),
-        ("OS-Image", "string", 1),
-        ("Kernel-Version", "string", 1),
-        ("Container-Runtime", "string", 1),
+        string("Status"),
+        string("Roles"),
+        AGE,
+        string("Version"),
+        wide("Internal-IP"),
+        wide("External-IP"),
+        wide("OS-Image"),
+        wide("Kernel-Version"),
+        wide("Container-Runtime"),
     ],
     cells: |object, now| {
         let info = &object["status"]["nodeInfo"];
@@ -146,7 +133,6 @@ static NODE: Printer = Printer {
             architecture => format!("{} ({architecture})", unknown("kernelVersion")),
         };
         vec![
-            name(object),
             node_status(object).into(),
             roles(object).into(),
             age(object, now),
@@ -201,17 +187,16 @@ fn phase(object: &Value) -> Value {
 
 static VOLUME: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Capacity", "string", 0),
-        ("Access Modes", "string", 0),
-        ("Reclaim Policy", "string", 0),
-        ("Status", "string", 0),
-        ("Claim", "string", 0),
-        ("StorageClass", "string", 0),
-        ("VolumeAttributesClass", "string", 0),
-        ("Reason", "string", 0),
-        ("Age", "string", 0),
-        ("VolumeMode", "string", 1),
+        string("Capacity"),
+        string("Access Modes"),
+        string("Reclaim Policy"),
+        string("Status"),
+        string("Claim"),
+        string("StorageClass"),
+        string("VolumeAttributesClass"),
+        string("Reason"),
+        AGE,
+        wide("VolumeMode"),
     ],
     cells: |object, now| {
         let spec = &object["spec"];
@@ -222,7 +207,6 @@ static VOLUME: Printer = Printer {
             String::new()
         };
         vec![
-            name(object),
             plain(&spec["capacity"]["storage"], "").into(),
             access_modes(items(spec, "accessModes")).into(),
             text(spec, "persistentVolumeReclaimPolicy").into(),
@@ -239,15 +223,14 @@ static VOLUME: Printer = Printer {
 
 static CLAIM: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Status", "string", 0),
-        ("Volume", "string", 0),
-        ("Capacity", "string", 0),
-        ("Access Modes", "string", 0),
-        ("StorageClass", "string", 0),
-        ("VolumeAttributesClass", "string", 0),
-        ("Age", "string", 0),
-        ("VolumeMode", "string", 1),
+        string("Status"),
+        string("Volume"),
+        string("Capacity"),
+        string("Access Modes"),
+        string("StorageClass"),
+        string("VolumeAttributesClass"),
+        AGE,
+        wide("VolumeMode"),
     ],
     cells: |object, now| {
         let (spec, status) = (&object["spec"], &object["status"]);
@@ -257,7 +240,6 @@ static CLAIM: Printer = Printer {
             if bound { plain(&status["capacity"]["storage"], "") } else { String::new() };
         let modes = if bound { access_modes(items(status, "accessModes")) } else { String::new() };
         vec![
-            name(object),
             phase(object),
             text(spec, "volumeName").into(),
             capacity.into(),
@@ -271,12 +253,7 @@ static CLAIM: Printer = Printer {
 };
 
 static QUOTA: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Request", "string", 0),
-        ("Limit", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("Request"), string("Limit"), AGE],
     cells: |object, now| {
         let used = &object["status"]["used"];
         let (mut requests, mut limits) = (Vec::new(), Vec::new());
@@ -285,20 +262,15 @@ static QUOTA: Printer = Printer {
             let list = if resource.starts_with("limits") { &mut limits } else { &mut requests };
             list.push(shown);
         }
-        vec![name(object), requests.join(", ").into(), limits.join(", ").into(), age(object, now)]
+        vec![requests.join(", ").into(), limits.join(", ").into(), age(object, now)]
     },
 };
 
 static POD_TEMPLATE: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Containers", "string", 0),
-        ("Images", "string", 0),
-        ("Pod Labels", "string", 0),
-    ],
+    columns: &[string("Containers"), string("Images"), string("Pod Labels")],
     cells: |object, _| {
         let template = &object["template"];
         let [names, images] = containers(&template["spec"]);
-        vec![name(object), names, images, labels(&template["metadata"]["labels"]).into()]
+        vec![names, images, labels(&template["metadata"]["labels"]).into()]
     },
 };

@@ -8,20 +8,21 @@ use super::{
     Printer,
     age::since,
     cells::{name, or},
+    string, wide,
 };
 
 pub static EVENT: Printer = Printer {
     columns: &[
-        ("Last Seen", "string", 0),
-        ("Type", "string", 0),
-        ("Reason", "string", 0),
-        ("Object", "string", 0),
-        ("Subobject", "string", 1),
-        ("Source", "string", 1),
-        ("Message", "string", 0),
-        ("First Seen", "string", 1),
-        ("Count", "string", 1),
-        ("Name", "string", 1),
+        string("Last Seen"),
+        string("Type"),
+        string("Reason"),
+        string("Object"),
+        wide("Subobject"),
+        wide("Source"),
+        string("Message"),
+        wide("First Seen"),
+        wide("Count"),
+        wide("Name"),
     ],
     cells,
 };

@@ -30,10 +30,32 @@ use crate::{registry::Resource, view::LabelColumn};
 /// Name, type and priority of a column.
 type Column = (&'static str, &'static str, u8);
 
-/// The columns and cells of a kind.
+const NAME: Column = string("Name");
+const AGE: Column = string("Age");
+
+const fn string(name: &'static str) -> Column {
+    (name, "string", 0)
+}
+
+const fn integer(name: &'static str) -> Column {
+    (name, "integer", 0)
+}
+
+/// A column of text that only `-o wide` shows.
+const fn wide(name: &'static str) -> Column {
+    (name, "string", 1)
+}
+
+/// The columns and cells of a kind. The name comes before them, unless they include it.
 pub(super) struct Printer {
     pub columns: &'static [Column],
     pub cells: fn(&Value, Timestamp) -> Vec<Value>,
+}
+
+impl Printer {
+    fn includes_name(&self) -> bool {
+        self.columns.iter().any(|column| column.0 == NAME.0)
+    }
 }
 
 /// The object that a row contains, next to its cells.
@@ -134,12 +156,13 @@ impl<'a> Tables<'a> {
             definition(name, kind, format, "", i32::from(*priority))
         };
         if let Some(printer) = self.printer {
-            return printer.columns.iter().map(plain).collect();
+            let name = (!printer.includes_name()).then_some(&NAME);
+            return name.into_iter().chain(printer.columns).map(plain).collect();
         }
         if !self.resource.custom {
-            return [("Name", "string", 0), ("Created At", "date", 0)].iter().map(plain).collect();
+            return [NAME, ("Created At", "date", 0)].iter().map(plain).collect();
         }
-        let name = plain(&("Name", "string", 0));
+        let name = plain(&NAME);
         let own = self.custom.iter().map(|custom_column| {
             let custom_column = custom_column.column;
             definition(
@@ -155,7 +178,10 @@ impl<'a> Tables<'a> {
 
     fn row(&self, object: &Value, now: Timestamp) -> Value {
         let mut cells = match self.printer {
-            Some(printer) => (printer.cells)(object, now),
+            Some(printer) => {
+                let name = (!printer.includes_name()).then(|| cells::name(object));
+                name.into_iter().chain((printer.cells)(object, now)).collect()
+            }
             None if self.resource.custom => custom::cells(&self.custom, object, now),
             None => vec![cells::name(object), object["metadata"]["creationTimestamp"].clone()],
         };

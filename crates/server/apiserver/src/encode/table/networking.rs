@@ -4,9 +4,10 @@ use kogge_model::object::{count, items, text};
 use serde_json::Value;
 
 use super::{
-    Printer,
+    AGE, Printer,
     age::age,
-    cells::{NONE, UNSET, name, or, plain, selector, some},
+    cells::{NONE, UNSET, or, plain, selector, some},
+    string,
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -22,14 +23,7 @@ pub fn printer(kind: &str) -> Option<&'static Printer> {
 }
 
 static INGRESS: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Class", "string", 0),
-        ("Hosts", "string", 0),
-        ("Address", "string", 0),
-        ("Ports", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("Class"), string("Hosts"), string("Address"), string("Ports"), AGE],
     cells: |object, now| {
         let spec = &object["spec"];
         let rules = items(spec, "rules");
@@ -40,7 +34,6 @@ static INGRESS: Printer = Printer {
             .collect();
         let ports = if items(spec, "tls").is_empty() { "80" } else { "80, 443" };
         vec![
-            name(object),
             or(text(spec, "ingressClassName"), NONE).into(),
             or(&some(&hosts, 3, ","), "*").into(),
             balancer(&object["status"]).into(),
@@ -58,12 +51,7 @@ pub fn balancer(status: &Value) -> String {
 }
 
 static INGRESS_CLASS: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Controller", "string", 0),
-        ("Parameters", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("Controller"), string("Parameters"), AGE],
     cells: |object, now| {
         let (spec, parameters) = (&object["spec"], &object["spec"]["parameters"]);
         let group = text(parameters, "apiGroup");
@@ -73,25 +61,17 @@ static INGRESS_CLASS: Printer = Printer {
         } else {
             NONE.into()
         };
-        vec![name(object), text(spec, "controller").into(), shown.into(), age(object, now)]
+        vec![text(spec, "controller").into(), shown.into(), age(object, now)]
     },
 };
 
 static POLICY: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Pod-Selector", "string", 0), ("Age", "string", 0)],
-    cells: |object, now| {
-        vec![name(object), selector(&object["spec"]["podSelector"]).into(), age(object, now)]
-    },
+    columns: &[string("Pod-Selector"), AGE],
+    cells: |object, now| vec![selector(&object["spec"]["podSelector"]).into(), age(object, now)],
 };
 
 static SLICE: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("AddressType", "string", 0),
-        ("Ports", "string", 0),
-        ("Endpoints", "string", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("AddressType"), string("Ports"), string("Endpoints"), AGE],
     cells: |object, now| {
         let port = |entry: &Value| match entry["port"].as_i64() {
             Some(port) => port.to_string(),
@@ -101,7 +81,6 @@ static SLICE: Printer = Printer {
         let points = items(object, "endpoints").iter().flat_map(|it| items(it, "addresses"));
         let points: Vec<String> = points.map(|it| plain(it, "")).collect();
         vec![
-            name(object),
             text(object, "addressType").into(),
             or(&some(&ports, 3, ","), UNSET).into(),
             or(&some(&points, 3, ","), UNSET).into(),
@@ -112,7 +91,7 @@ static SLICE: Printer = Printer {
 
 static ADDRESS: Printer = Printer {
     // As in Kubernetes, the rows have an age but no column for it.
-    columns: &[("Name", "string", 0), ("ParentRef", "string", 0)],
+    columns: &[string("ParentRef")],
     cells: |object, now| {
         let parent = &object["spec"]["parentRef"];
         let mut words =
@@ -122,16 +101,16 @@ static ADDRESS: Printer = Printer {
             if group.is_empty() { words[0].to_owned() } else { format!("{}.{group}", words[0]) };
         words[0] = &first;
         words.retain(|it| !it.is_empty());
-        vec![name(object), words.join("/").into(), age(object, now)]
+        vec![words.join("/").into(), age(object, now)]
     },
 };
 
 static CIDR: Printer = Printer {
-    columns: &[("Name", "string", 0), ("CIDRs", "string", 0), ("Age", "string", 0)],
+    columns: &[string("CIDRs"), AGE],
     cells: |object, now| {
         let ranges = items(&object["spec"], "cidrs").iter().map(|it| plain(it, ""));
         let ranges = ranges.collect::<Vec<_>>().join(",");
-        vec![name(object), ranges.into(), age(object, now)]
+        vec![ranges.into(), age(object, now)]
     },
 };
 

@@ -1,27 +1,30 @@
 //! Pods. Their status summarizes the states of all containers.
 
 use jiff::Timestamp;
-use kogge_model::object::{count, items, text};
+use kogge_model::{
+    object::{count, items, text},
+    text::human_duration,
+};
 use serde_json::{Value, json};
 
 use super::{
-    Printer,
-    age::{age, human_duration},
-    cells::{NONE, condition as condition_of, name, or},
+    AGE, Printer,
+    age::age,
+    cells::{NONE, condition as condition_of, or},
+    string, wide,
 };
 use crate::registry::Resource;
 
 pub static POD: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Ready", "string", 0),
-        ("Status", "string", 0),
-        ("Restarts", "string", 0),
-        ("Age", "string", 0),
-        ("IP", "string", 1),
-        ("Node", "string", 1),
-        ("Nominated Node", "string", 1),
-        ("Readiness Gates", "string", 1),
+        string("Ready"),
+        string("Status"),
+        string("Restarts"),
+        AGE,
+        wide("IP"),
+        wide("Node"),
+        wide("Nominated Node"),
+        wide("Readiness Gates"),
     ],
     cells,
 };
@@ -69,7 +72,6 @@ fn cells(pod: &Value, now: Timestamp) -> Vec<Value> {
     };
     let address = text(&status["podIPs"][0], "ip");
     vec![
-        name(pod),
         format!("{}/{total}", state.ready).into(),
         state.reason.into(),
         restarts.into(),

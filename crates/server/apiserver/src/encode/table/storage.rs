@@ -4,9 +4,10 @@ use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    Printer,
+    AGE, NAME, Printer,
     age::age,
-    cells::{UNSET, name, plain},
+    cells::{UNSET, plain},
+    integer, string,
 };
 
 pub fn printer(kind: &str) -> Option<&'static Printer> {
@@ -22,12 +23,12 @@ pub fn printer(kind: &str) -> Option<&'static Printer> {
 
 static CLASS: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
-        ("Provisioner", "string", 0),
-        ("ReclaimPolicy", "string", 0),
-        ("VolumeBindingMode", "string", 0),
-        ("AllowVolumeExpansion", "string", 0),
-        ("Age", "string", 0),
+        NAME,
+        string("Provisioner"),
+        string("ReclaimPolicy"),
+        string("VolumeBindingMode"),
+        string("AllowVolumeExpansion"),
+        AGE,
     ],
     cells: |object, now| {
         let marks = &object["metadata"]["annotations"];
@@ -51,14 +52,13 @@ static CLASS: Printer = Printer {
 
 static DRIVER: Printer = Printer {
     columns: &[
-        ("Name", "string", 0),
         ("AttachRequired", "boolean", 0),
         ("PodInfoOnMount", "boolean", 0),
         ("StorageCapacity", "boolean", 0),
-        ("TokenRequests", "string", 0),
+        string("TokenRequests"),
         ("RequiresRepublish", "boolean", 0),
-        ("Modes", "string", 0),
-        ("Age", "string", 0),
+        string("Modes"),
+        AGE,
     ],
     cells: |object, now| {
         let spec = &object["spec"];
@@ -68,7 +68,6 @@ static DRIVER: Printer = Printer {
         let modes: Vec<String> =
             items(spec, "volumeLifecycleModes").iter().map(|it| plain(it, "")).collect();
         vec![
-            name(object),
             (spec["attachRequired"] != false).into(),
             (spec["podInfoOnMount"] == true).into(),
             (spec["storageCapacity"] == true).into(),
@@ -81,25 +80,15 @@ static DRIVER: Printer = Printer {
 };
 
 static NODE: Printer = Printer {
-    columns: &[("Name", "string", 0), ("Drivers", "integer", 0), ("Age", "string", 0)],
-    cells: |object, now| {
-        vec![name(object), items(&object["spec"], "drivers").len().into(), age(object, now)]
-    },
+    columns: &[integer("Drivers"), AGE],
+    cells: |object, now| vec![items(&object["spec"], "drivers").len().into(), age(object, now)],
 };
 
 static ATTACHMENT: Printer = Printer {
-    columns: &[
-        ("Name", "string", 0),
-        ("Attacher", "string", 0),
-        ("PV", "string", 0),
-        ("Node", "string", 0),
-        ("Attached", "boolean", 0),
-        ("Age", "string", 0),
-    ],
+    columns: &[string("Attacher"), string("PV"), string("Node"), ("Attached", "boolean", 0), AGE],
     cells: |object, now| {
         let spec = &object["spec"];
         vec![
-            name(object),
             text(spec, "attacher").into(),
             text(&spec["source"], "persistentVolumeName").into(),
             text(spec, "nodeName").into(),
@@ -110,8 +99,6 @@ static ATTACHMENT: Printer = Printer {
 };
 
 static ATTRIBUTES: Printer = Printer {
-    columns: &[("Name", "string", 0), ("DriverName", "string", 0), ("Age", "string", 0)],
-    cells: |object, now| {
-        vec![name(object), Value::from(text(object, "driverName")), age(object, now)]
-    },
+    columns: &[string("DriverName"), AGE],
+    cells: |object, now| vec![Value::from(text(object, "driverName")), age(object, now)],
 };

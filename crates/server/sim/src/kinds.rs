@@ -2,18 +2,6 @@
 
 use kogge_model::{Resource, well_known::DEFINITION_GROUP};
 
-pub(crate) fn pods() -> Resource {
-    Resource::pods()
-}
-
-pub(crate) fn nodes() -> Resource {
-    Resource::nodes()
-}
-
-pub(crate) fn events() -> Resource {
-    Resource::events()
-}
-
 pub(crate) fn claims() -> Resource {
     Resource::new("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims", true)
 }
@@ -36,7 +24,7 @@ pub(crate) fn definitions() -> Resource {
 }
 
 pub(crate) fn node_groups() -> Resource {
-    Resource::new("kogge.dev", "v1alpha1", "NodeGroup", "nodegroups", false)
+    kogge_api::kind::NODE_GROUP.resource()
 }
 
 /// Label of a simulated node on a real cluster: `true`. Simulated volumes select it.

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_client::{Client, DeleteOptions, Error};
-use kogge_model::{Taint, Toleration, object, well_known::KUBE_NODE_LEASE};
+use kogge_model::{Resource, Taint, Toleration, object, well_known::KUBE_NODE_LEASE};
 use serde_json::{Value, json};
 
 use crate::{kinds, time::seconds};
@@ -79,7 +79,7 @@ async fn reconcile(client: &Client, now: Timestamp) -> Result<(), Error> {
         .iter()
         .filter_map(|it| Some((object::name(it), it["spec"]["renewTime"].as_str()?.parse().ok()?)))
         .collect();
-    for node in client.list(&kinds::nodes(), "", "").await? {
+    for node in client.list(&Resource::nodes(), "", "").await? {
         let name = object::name(&node);
         for effect in decide(&node, renewed.get(name).copied(), now) {
             match effect {
@@ -102,12 +102,13 @@ async fn mark_unknown(client: &Client, node: &Value, now: Timestamp) -> Result<(
         condition["lastTransitionTime"] = seconds(now).into();
     }
     let patch = json!({"status": {"conditions": conditions}});
-    client.merge(&kinds::nodes(), "", object::name(node), Some("status"), &patch).await?;
+    client.merge(&Resource::nodes(), "", object::name(node), Some("status"), &patch).await?;
     for pod in client.pods_on(object::name(node)).await? {
         let patch = json!({"metadata": {"uid": object::uid(&pod)},
             "status": {"conditions": unready(&pod, now)}});
         let (namespace, name) = (object::namespace(&pod), object::name(&pod));
-        let patched = client.merge(&kinds::pods(), namespace, name, Some("status"), &patch).await;
+        let patched =
+            client.merge(&Resource::pods(), namespace, name, Some("status"), &patch).await;
         patched.map(drop).or_else(ignore_not_found)?;
     }
     taint(client, node, Some(now)).await
@@ -122,7 +123,7 @@ async fn taint(client: &Client, node: &Value, since: Option<Timestamp>) -> Resul
         }
     }
     let patch = json!({"spec": {"taints": taints}});
-    client.merge(&kinds::nodes(), "", object::name(node), None, &patch).await.map(drop)
+    client.merge(&Resource::nodes(), "", object::name(node), None, &patch).await.map(drop)
 }
 
 /// Returns the pod's conditions with `Ready` set to `False`.
@@ -143,7 +144,7 @@ async fn evict(client: &Client, node: &str, silent: SignedDuration) -> Result<()
     for pod in client.pods_on(node).await? {
         if tolerated_silence(&pod).is_some_and(|it| it <= silent) {
             let (namespace, name) = (object::namespace(&pod), object::name(&pod));
-            let deleted = client.delete(&kinds::pods(), namespace, name, &options).await;
+            let deleted = client.delete(&Resource::pods(), namespace, name, &options).await;
             deleted.or_else(ignore_not_found)?;
         }
     }

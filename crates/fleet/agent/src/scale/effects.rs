@@ -3,12 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
+use kogge_api::kind::NODE_GROUP;
 use kogge_autoscale::{DRAINING_ANNOTATION, Effect, has_to_move};
 use kogge_client::{Client, Error, Fault};
 use kogge_model::{Pod, Resource, object, well_known::DELETE_NODE};
 use serde_json::{Value, json};
 
-use super::groups::{Groups, resource};
+use super::groups::Groups;
 use crate::{link::AgentEvent, meter::Meter};
 
 /// The number of evictions at a time.
@@ -106,7 +107,7 @@ pub(super) async fn resize(
     if let Some(group) = groups.get(name) {
         patch["metadata"] = json!({"resourceVersion": group["metadata"]["resourceVersion"]});
     }
-    groups.put(client.merge(&resource(), "", name, None, &patch).await?);
+    groups.put(client.merge(&NODE_GROUP.resource(), "", name, None, &patch).await?);
     Ok(())
 }
 

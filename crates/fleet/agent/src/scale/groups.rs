@@ -11,7 +11,7 @@ use kogge_api::{condition, nodes::NodeGroup};
 use kogge_autoscale::{Group, Observed, Plan, selects};
 use kogge_client::{Fault, watch::WatchEvent};
 use kogge_model::{
-    Labels, Node, Pod, Resource, ResourceName,
+    Labels, Node, Pod, ResourceName,
     backoff::Backoff,
     object,
     well_known::{ARCH_LABEL, HOSTNAME_LABEL, NODE_GROUP_LABEL, OS_LABEL},
@@ -31,10 +31,6 @@ const MAX_PODS: i64 = 110;
 
 /// The times for which a group gets no new nodes after it has failed.
 const RETRY: Backoff = Backoff::new(Duration::from_mins(5), Duration::from_mins(30));
-
-pub(super) fn resource() -> Resource {
-    Resource::new("kogge.dev", "v1alpha1", "NodeGroup", "nodegroups", false)
-}
 
 /// Counts a node as ready only when the controller manager has removed its taint `not-ready`. Until
 /// then no pod fits on a new node, so it would seem unneeded, and another one would be requested.

@@ -13,6 +13,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, StreamExt as _};
 use jiff::Timestamp;
+use kogge_api::kind::NODE_GROUP;
 use kogge_autoscale::{Observed, Plan, decide, is_draining};
 use kogge_client::{
     Client,
@@ -107,7 +108,7 @@ impl NodeScaler {
 
     /// Scales until no autoscaler remains.
     async fn scale(&mut self) {
-        let resource = groups::resource();
+        let resource = NODE_GROUP.resource();
         let mut events = Box::pin(watch(self.client.clone(), resource, Scope::default()));
         let mut changes = self.view.changes();
         let mut next = Instant::now();

@@ -35,7 +35,7 @@ use kogge_client::{
     Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::object;
+use kogge_model::{Resource, object};
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
@@ -44,7 +44,7 @@ use self::{
     kind::{Key, Kind},
     timers::Timers,
 };
-use crate::{events::Event, kinds};
+use crate::events::Event;
 
 const RETRY: Duration = Duration::from_millis(500);
 const MANAGER: &str = "kube-controller-manager";
@@ -227,7 +227,7 @@ impl Controllers {
         let Some(object) = self.cache.get(key) else { return };
         let event = Event { object, kind, reason, message, component: MANAGER };
         let event = event.to_value((self.now)());
-        if let Err(error) = self.client.create(&kinds::events(), &event).await {
+        if let Err(error) = self.client.create(&Resource::events(), &event).await {
             tracing::debug!(error = error.chain(), "could not record an event");
         }
     }

@@ -19,7 +19,7 @@ use kogge_client::{
     Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::object;
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 use tokio::{
     sync::Semaphore,
@@ -31,7 +31,7 @@ use self::{
     decide::{Step, decide},
     failure::Failure,
 };
-use crate::{Faults, config::NodesConfig, container::Sandboxes, kinds};
+use crate::{Faults, config::NodesConfig, container::Sandboxes};
 
 const RETRY: Duration = Duration::from_millis(500);
 /// Concurrent writes. To a real cluster each opens a connection, which then stays open.
@@ -98,7 +98,7 @@ impl Kubelet {
         let mut faults = self.faults.watch();
         let mut nodes = self.nodes.watch();
         loop {
-            let mut pods = Box::pin(watch(self.client.clone(), kinds::pods(), Scope::default()));
+            let mut pods = Box::pin(watch(self.client.clone(), Resource::pods(), Scope::default()));
             loop {
                 tokio::select! {
                     Some(event) = pods.next() => self.handle(event),
@@ -258,7 +258,7 @@ impl StepRunner {
         // With the uid, the write cannot reach a newer pod of the same name.
         let patch = json!({"metadata": {"uid": object::uid(pod)}, "status": status});
         let (namespace, name) = (object::namespace(pod), object::name(pod));
-        self.client.merge(&kinds::pods(), namespace, name, Some("status"), &patch).await?;
+        self.client.merge(&Resource::pods(), namespace, name, Some("status"), &patch).await?;
         match step {
             Step::Start(_) => self.recorder.containers(pod, "Started", "Started"),
             Step::Stop => self.record_stop(pod),
@@ -279,7 +279,7 @@ impl StepRunner {
             ..DeleteOptions::default()
         };
         let (namespace, name) = (object::namespace(pod), object::name(pod));
-        self.client.delete(&kinds::pods(), namespace, name, &options).await?;
+        self.client.delete(&Resource::pods(), namespace, name, &options).await?;
         // A grace period of 0 marks a pod that is already being removed.
         if pod["metadata"]["deletionGracePeriodSeconds"] != 0 {
             self.record_stop(pod);

@@ -2,11 +2,11 @@
 
 use jiff::Timestamp;
 use kogge_client::Client;
-use kogge_model::object;
+use kogge_model::{Resource, object};
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-use crate::{events::Event, kinds};
+use crate::events::Event;
 
 /// Further events are dropped, as client-go does.
 const QUEUE: usize = 1000;
@@ -23,7 +23,7 @@ impl Recorder {
         let (queue, mut events) = mpsc::channel(QUEUE);
         tokio::spawn(async move {
             while let Some(event) = events.recv().await.filter(|_| !events.is_closed()) {
-                if let Err(error) = client.create(&kinds::events(), &event).await {
+                if let Err(error) = client.create(&Resource::events(), &event).await {
                     tracing::debug!(error = error.chain(), "could not record an event");
                 }
             }

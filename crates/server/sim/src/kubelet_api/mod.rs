@@ -13,7 +13,7 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use http::{HeaderValue, Method, Response, header, request::Parts};
 use kogge_apiserver::{Body, serve::Draining, status::Failure, websocket};
-use kogge_model::object;
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
 pub(crate) use self::delegate::InProcess;
@@ -21,7 +21,6 @@ pub use self::listener::{KubeletListener, ListenError};
 use crate::{
     config::NodesConfig,
     container::{Log, LogOptions, Sandbox, Sandboxes},
-    kinds,
     kubelet::{EXIT_CODE, Kubelet, SimulatedNodes},
     metrics::Metrics,
     query::Query,
@@ -114,7 +113,7 @@ impl KubeletApi {
     }
 
     async fn pod(&self, target: &Target<'_>) -> Result<Value, Failure> {
-        match self.config.client.get(&kinds::pods(), target.namespace, target.pod).await {
+        match self.config.client.get(&Resource::pods(), target.namespace, target.pod).await {
             Err(error) if error.is_not_found() => Err(Failure::not_found("", "pods", target.pod)),
             found => found.map_err(|error| Failure::internal(error.chain())),
         }
@@ -176,7 +175,8 @@ impl KubeletApi {
             let patch = json!({"metadata": {
                 "uid": object::uid(&pod), "annotations": {EXIT_CODE: code.to_string()}}});
             let (namespace, name) = (object::namespace(&pod), object::name(&pod));
-            if let Err(error) = client.merge(&kinds::pods(), namespace, name, None, &patch).await {
+            if let Err(error) = client.merge(&Resource::pods(), namespace, name, None, &patch).await
+            {
                 tracing::debug!(error = %error.chain(), "could not end a pod");
             }
         };

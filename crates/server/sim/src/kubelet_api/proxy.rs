@@ -2,10 +2,9 @@
 
 use http::{HeaderValue, Response, header};
 use kogge_apiserver::{Body, RequestInfo, status::Failure};
-use kogge_model::object;
+use kogge_model::{Resource, object};
 
 use super::{KubeletApi, Target, not_running};
-use crate::kinds;
 
 pub(super) fn handles(info: &RequestInfo) -> bool {
     let is_served = matches!(info.resource.as_str(), "pods" | "nodes");
@@ -59,7 +58,7 @@ impl KubeletApi {
 
     /// The name of a node that exists.
     async fn node(&self, name: &str) -> Result<String, Failure> {
-        match self.config.client.get(&kinds::nodes(), "", name).await {
+        match self.config.client.get(&Resource::nodes(), "", name).await {
             Ok(_) => Ok(name.to_owned()),
             Err(error) if error.is_not_found() => Err(Failure::not_found("", "nodes", name)),
             Err(error) => Err(Failure::internal(error.chain())),

@@ -13,11 +13,11 @@ use kogge_apiserver::{
     status::Failure,
 };
 use kogge_client::Error;
-use kogge_model::{FieldSelector, Selector, names, object};
+use kogge_model::{FieldSelector, Resource, Selector, names, object};
 use serde_json::{Value, json};
 
 pub use self::service::{register_metrics, unregister_metrics};
-use crate::{config::NodesConfig, kinds, kubelet::SimulatedNodes, query::Query};
+use crate::{config::NodesConfig, kubelet::SimulatedNodes, query::Query};
 
 pub(crate) struct Metrics<'a> {
     pub config: &'a NodesConfig,
@@ -34,14 +34,14 @@ impl Metrics<'_> {
             let pods = self.running_pods(namespace, selector).await?;
             return Ok(pods.iter().map(|it| usage::pod_metrics(it, now)).collect());
         }
-        let nodes = self.config.client.list(&kinds::nodes(), "", selector).await;
+        let nodes = self.config.client.list(&Resource::nodes(), "", selector).await;
         let mut nodes = nodes.map_err(|it| failure(&it))?;
         nodes.retain(|it| self.nodes.is_running(object::name(it), &self.config.faults));
         Ok(usage::node_metrics(&nodes, &self.running_pods("", "").await?, now))
     }
 
     async fn running_pods(&self, namespace: &str, selector: &str) -> Result<Vec<Value>, Failure> {
-        let pods = self.config.client.list(&kinds::pods(), namespace, selector).await;
+        let pods = self.config.client.list(&Resource::pods(), namespace, selector).await;
         let mut pods = pods.map_err(|it| failure(&it))?;
         pods.retain(|pod| {
             let node = object::text(pod, "/spec/nodeName");

@@ -6,11 +6,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kogge_client::{Client, Error};
-use kogge_model::object;
+use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 use tokio::time::Instant;
-
-use crate::kinds;
 
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 
@@ -57,5 +55,5 @@ async fn remove(client: &Client, node: &Value) -> Result<(), Error> {
     let others: Vec<&Value> = others.collect();
     let patch = json!({"metadata": {"resourceVersion": object::resource_version(node)},
         "spec": {"taints": (!others.is_empty()).then_some(others)}});
-    client.merge(&kinds::nodes(), "", object::name(node), None, &patch).await.map(drop)
+    client.merge(&Resource::nodes(), "", object::name(node), None, &patch).await.map(drop)
 }

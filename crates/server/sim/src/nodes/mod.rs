@@ -23,7 +23,7 @@ use kogge_client::{
     Client, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::well_known;
+use kogge_model::{Resource, well_known};
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
@@ -119,7 +119,7 @@ async fn run_groups(mut state: State) {
     let labelled =
         Scope { label_selector: well_known::NODE_GROUP_LABEL.to_owned(), ..Scope::default() };
     let mut groups = Box::pin(watch(client.clone(), kinds::node_groups(), Scope::default()));
-    let mut nodes = Box::pin(watch(client, kinds::nodes(), labelled));
+    let mut nodes = Box::pin(watch(client, Resource::nodes(), labelled));
     let mut faults = state.config.faults.watch();
     let mut heartbeats = Heartbeats::default();
     let mut recheck = IDLE;

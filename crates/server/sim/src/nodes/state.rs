@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use kogge_api::{Condition, nodes::NodeGroupStatus, set_condition};
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::{
+    Resource,
     object::{self, is_ready},
     well_known::{DELETE_NODE, KUBE_NODE_LEASE, NODE_GROUP_LABEL},
 };
@@ -137,8 +138,11 @@ impl State {
     }
 
     async fn delete(&mut self, name: &str) -> Result<(), Error> {
-        let deleted =
-            self.config.client.delete(&kinds::nodes(), "", name, &DeleteOptions::default()).await;
+        let deleted = self
+            .config
+            .client
+            .delete(&Resource::nodes(), "", name, &DeleteOptions::default())
+            .await;
         match deleted {
             Err(error) if !error.is_not_found() => return Err(error),
             _ => drop(self.nodes.get_or_insert_default().remove(name)),
@@ -181,8 +185,8 @@ impl State {
         if self.tainted.is_some() && !group["status"].is_null() {
             first_taint::add(&mut node);
         }
-        let node = match client.create(&kinds::nodes(), &node).await {
-            Err(error) if error.is_conflict() => client.get(&kinds::nodes(), "", name).await?,
+        let node = match client.create(&Resource::nodes(), &node).await {
+            Err(error) if error.is_conflict() => client.get(&Resource::nodes(), "", name).await?,
             created => created?,
         };
         let lease = objects::lease(name, object::uid(&node), (self.config.now)());
@@ -225,7 +229,7 @@ impl State {
         if let Some(port) = self.port.filter(|_| !address.is_empty()) {
             objects::add_endpoint(&mut patch, address, port);
         }
-        self.config.client.merge(&kinds::nodes(), "", name, Some("status"), &patch).await
+        self.config.client.merge(&Resource::nodes(), "", name, Some("status"), &patch).await
     }
 
     async fn report_group(&mut self, group: &Value, out_of_stock: bool) -> Result<(), Error> {

@@ -14,7 +14,7 @@ use kogge_client::{
     Client, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::{Pod, object};
+use kogge_model::{Pod, Resource, object};
 use serde_json::json;
 
 use self::state::{Decision, NAME, State};
@@ -29,7 +29,7 @@ const IDLE: Duration = Duration::from_hours(24);
 pub async fn run(client: Client, now: fn() -> Timestamp) {
     let all = |resource| Box::pin(watch(client.clone(), resource, Scope::default()));
     let (mut pods, mut nodes, mut claims) =
-        (all(kinds::pods()), all(kinds::nodes()), all(kinds::claims()));
+        (all(Resource::pods()), all(Resource::nodes()), all(kinds::claims()));
     let mut classes = all(kinds::storage_classes());
     let mut scheduler = Scheduler {
         client: client.clone(),
@@ -177,7 +177,7 @@ impl Scheduler {
             "metadata": {"name": pod.name, "namespace": pod.namespace},
             "target": {"apiVersion": "v1", "kind": "Node", "name": node},
         });
-        self.client.post(&kinds::pods(), &pod.namespace, &pod.name, "binding", &binding).await?;
+        self.client.post(&Resource::pods(), &pod.namespace, &pod.name, "binding", &binding).await?;
         let message = format!("Successfully assigned {}/{} to {node}", pod.namespace, pod.name);
         self.record_event(pod, ("Normal", "Scheduled"), &message).await;
         Ok(())
@@ -189,7 +189,7 @@ impl Scheduler {
             "type": "PodScheduled", "status": "False", "reason": "Unschedulable",
             "message": message, "lastTransitionTime": now}]}});
         self.client
-            .merge(&kinds::pods(), &pod.namespace, &pod.name, Some("status"), &patch)
+            .merge(&Resource::pods(), &pod.namespace, &pod.name, Some("status"), &patch)
             .await?;
         self.record_event(pod, ("Warning", "FailedScheduling"), message).await;
         Ok(())
@@ -201,7 +201,7 @@ impl Scheduler {
             "metadata": {"name": pod.name, "namespace": pod.namespace, "uid": pod.uid}});
         let event = Event { object: &object, kind, reason, message, component: NAME };
         let event = event.to_value((self.now)());
-        if let Err(error) = self.client.create(&kinds::events(), &event).await {
+        if let Err(error) = self.client.create(&Resource::events(), &event).await {
             tracing::debug!(error = %error.chain(), "could not record an event");
         }
     }

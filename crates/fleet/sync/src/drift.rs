@@ -19,38 +19,6 @@ pub struct TakenField {
     pub removed: bool,
 }
 
-/// The last apply by kogge.
-#[derive(Clone, Copy, Debug)]
-pub struct Applied<'a> {
-    pub hash: &'a str,
-    /// The `FieldsV1` that kogge owned right after the apply.
-    pub fields: &'a Value,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum DriftState {
-    Clean,
-    Missing,
-    /// The desired state differs from the last apply.
-    Stale,
-    Drifted(Vec<TakenField>),
-}
-
-/// `live` is an object or only its metadata. `None` if it does not exist.
-pub fn drift_state(
-    desired_hash: &str,
-    applied: Option<Applied<'_>>,
-    live: Option<&Value>,
-    ours: &str,
-) -> DriftState {
-    let Some(live) = live else { return DriftState::Missing };
-    let Some(applied) = applied.filter(|it| it.hash == desired_hash) else {
-        return DriftState::Stale;
-    };
-    let taken = fields_taken(applied.fields, live, ours);
-    if taken.is_empty() { DriftState::Clean } else { DriftState::Drifted(taken) }
-}
-
 /// Returns the fields of `before` that manager `ours` has lost on `live`, sorted by path. Omits
 /// parents of lost fields.
 pub fn fields_taken(before: &Value, live: &Value, ours: &str) -> Vec<TakenField> {
@@ -152,12 +120,7 @@ mod tests {
             ("kogge", THEN, before()),
             ("hpa", LATER, json!({"f:spec": {"f:minReadySeconds": {}, "f:replicas": {}}})),
         ]);
-        let fields = before();
-        let applied = Applied { hash: "h", fields: &fields };
-        assert_eq!(drift_state("h", Some(applied), Some(&object), "kogge"), DriftState::Clean);
-        assert_eq!(drift_state("i", Some(applied), Some(&object), "kogge"), DriftState::Stale);
-        assert_eq!(drift_state("h", None, Some(&object), "kogge"), DriftState::Stale);
-        assert_eq!(drift_state("h", Some(applied), None, "kogge"), DriftState::Missing);
+        assert_eq!(fields_taken(&before(), &object, "kogge"), []);
     }
 
     #[test]

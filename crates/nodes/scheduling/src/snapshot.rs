@@ -53,10 +53,4 @@ impl Snapshot {
         info.free.subtract(&pod.spec.requests);
         info.pods.push(pod);
     }
-
-    /// Removes a node with its pods.
-    pub fn remove_node(&mut self, name: &str) -> Option<Arc<NodeInfo>> {
-        let at = self.nodes.iter().position(|p| p.node.name == name)?;
-        Some(self.nodes.remove(at))
-    }
 }

@@ -20,7 +20,7 @@ use crate::{
 };
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
-/// The longest wait after a failure, unless `retryInterval` is set.
+/// The longest wait after a failure, unless `retryInterval` is set. Delayed pruning waits as long.
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(15);
 /// The wait after a failure that may pass in a moment.
 const BLOCKED_RETRY: Duration = Duration::from_secs(1);

@@ -4,7 +4,8 @@
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
 //! and `takeover` those of an object. `build` reads Git, `apply` writes to the hub, and `waiting`
 //! observes the result. `changes` and `history` record the effect of each revision. `triggers` and
-//! `turns` decide when an attempt starts. `sandbox` and `masking` serve plans.
+//! `turns` decide which changes start an attempt, and `decide` the time until the next one.
+//! `sandbox` and `masking` serve plans.
 
 mod apply;
 mod build;

@@ -242,3 +242,51 @@ fn bindings_works_and_node_groups_round_trip() {
             "taints": [{"key": "not-ready", "effect": "NoExecute"}]},
     }));
 }
+
+/// Returns an object with every field of a schema, and with the least usual values that it allows.
+fn odd_sample(schema: &Value) -> Value {
+    if let Some(words) = schema["enum"].as_array() {
+        return words[0].clone();
+    }
+    match schema["type"].as_str() {
+        Some("array") => json!([odd_sample(&schema["items"])]),
+        Some("object") if schema["additionalProperties"].is_object() => {
+            json!({"a": odd_sample(&schema["additionalProperties"])})
+        }
+        Some("object") => {
+            let fields = kogge_model::json::entries(&schema["properties"]);
+            Value::Object(fields.map(|(name, field)| (name.clone(), odd_sample(field))).collect())
+        }
+        Some("string") if schema["format"] == "date-time" => json!("2026-01-01T00:00:00Z"),
+        Some("string") => json!("x"),
+        Some("boolean") => json!(true),
+        _ => schema.get("minimum").cloned().unwrap_or(json!(-1)),
+    }
+}
+
+#[test]
+fn types_read_all_that_their_schemas_accept() {
+    fn fault<T: serde::de::DeserializeOwned>(kind: &str) -> Option<String> {
+        let row = rows().into_iter().find(|it| it.kind == kind).unwrap();
+        let mut sample = odd_sample(&row.schema);
+        // The schema leaves this word of the hub open.
+        sample["status"]["sourceVerificationMode"] = "HEAD".into();
+        read::<T>(&sample).err().map(|it| format!("{kind}: {}", it.cause))
+    }
+    let faults = [
+        fault::<fleet::Cluster>("Cluster"),
+        fault::<fleet::Federation>("Federation"),
+        fault::<nodes::ClusterAutoscaler>("ClusterAutoscaler"),
+        fault::<nodes::NodeGroup>("NodeGroup"),
+        fault::<work::ResourceBinding>("ResourceBinding"),
+        fault::<policy::PropagationPolicy>("PropagationPolicy"),
+        fault::<rollout::StagedRollout>("StagedRollout"),
+        fault::<flux::GitRepository>("GitRepository"),
+        fault::<flux::OciRepository>("OCIRepository"),
+        fault::<flux::HelmRepository>("HelmRepository"),
+        fault::<flux::HelmChart>("HelmChart"),
+        fault::<flux::Kustomization>("Kustomization"),
+        fault::<flux::HelmRelease>("HelmRelease"),
+    ];
+    assert_eq!(faults.into_iter().flatten().collect::<Vec<_>>(), [""; 0]);
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::agent::AgentSummary;
 use crate::{
@@ -109,8 +110,7 @@ pub struct Taint {
 #[serde(rename_all = "camelCase", default)]
 pub struct ResourceModel {
     /// Number of the grade.
-    #[schema(with(integer))]
-    pub grade: u32,
+    pub grade: i64,
     /// Capacity of a node of this grade.
     pub ranges: Vec<ResourceModelRange>,
 }
@@ -123,10 +123,10 @@ pub struct ResourceModelRange {
     pub name: String,
     /// Smallest capacity, included.
     #[schema(with(quantity))]
-    pub min: String,
+    pub min: Value,
     /// Largest capacity, excluded.
     #[schema(with(quantity))]
-    pub max: String,
+    pub max: Value,
 }
 
 /// Last report of the cluster.
@@ -186,12 +186,15 @@ pub struct NodeSummary {
 #[serde(rename_all = "camelCase", default)]
 pub struct ResourceSummary {
     /// Capacity for pods.
+    #[serde(deserialize_with = "crate::meta::quantity_texts")]
     #[schema(with(quantities))]
     pub allocatable: BTreeMap<String, String>,
     /// Requests of pods that wait for a node.
+    #[serde(deserialize_with = "crate::meta::quantity_texts")]
     #[schema(with(quantities))]
     pub allocating: BTreeMap<String, String>,
     /// Requests of pods on nodes.
+    #[serde(deserialize_with = "crate::meta::quantity_texts")]
     #[schema(with(quantities))]
     pub allocated: BTreeMap<String, String>,
 }

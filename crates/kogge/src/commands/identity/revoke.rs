@@ -68,8 +68,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     }
     if let Some(name) = agent {
         let clusters = served(&hub, CLUSTER).await?;
+        let is_dialled = |cluster: Cluster| cluster.spec.sync_mode == SyncMode::Push;
         match hub.get(&clusters, "", name).await {
-            Ok(it) if read::<Cluster>(&it)?.spec.sync_mode == SyncMode::Pull => {}
+            Ok(it) if !read(&it).is_ok_and(is_dialled) => {}
             Ok(_) => eprintln!("warning: the hub dials cluster {name}, so it has no certificate"),
             Err(it) if it.is_not_found() => eprintln!("warning: the fleet has no cluster {name}"),
             // The revocation needs no right on the Cluster.

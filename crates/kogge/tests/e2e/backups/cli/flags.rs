@@ -7,7 +7,7 @@ fn bad_flags_of_backups_are_named() {
     let dir = tempfile::tempdir().unwrap();
     for (line, status, expected) in [
         ("backup create Night", 2, "lowercase letters"),
-        ("backup create --ttl=soon", 2, "such as 30d"),
+        ("backup create --ttl=soon", 2, "such as 30m, 12h or 30d"),
         ("backup create --cluster=eu-*", 2, "the name of one cluster"),
         ("backup create --cluster=eu --hub-only", 2, "cannot be used with"),
         ("backup create --selector=a>1", 2, "--selector"),

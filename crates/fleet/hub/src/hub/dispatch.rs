@@ -28,7 +28,7 @@ use crate::{
     controllers::{deletions, failover},
     reports::{ReportEvent, ReportEvents, placement_status::PlacementStatuses},
     state::{
-        kinds::{AUTOSCALER_GROUP, AUTOSCALER_KIND, cluster_key, is_cluster},
+        kinds::{cluster_key, is_cluster},
         overrides::{Overrides, may_affect},
         policies::Policies,
         quotas::is_quota,
@@ -255,7 +255,7 @@ impl Dispatch {
                     }
                 }
                 ReportEvent::Autoscaler { cluster, name, notes } => {
-                    let key = ObjectKey::new(AUTOSCALER_GROUP, AUTOSCALER_KIND, "", &name);
+                    let key = kogge_api::kind::AUTOSCALER.key("", &name);
                     self.record_notes(&cluster, &key, notes);
                     to.autoscaler.enqueue(key);
                 }

@@ -5,9 +5,6 @@ use kogge_model::ObjectKey;
 
 pub(crate) const CLUSTER_API_VERSION: &str = "cluster.karmada.io/v1alpha1";
 
-pub(crate) const AUTOSCALER_GROUP: &str = "autoscaling";
-pub(crate) const AUTOSCALER_KIND: &str = "ClusterAutoscaler";
-
 /// The taint of a cluster that is leaving the fleet. Workloads that can run elsewhere move away.
 pub(crate) const LEAVING: &str = "kogge.dev/leaving";
 

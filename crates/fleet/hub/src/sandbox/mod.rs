@@ -56,6 +56,8 @@ pub struct Sandbox {
     pub(crate) has_new_rules: bool,
     /// Deleted templates that a staged rollout still runs, until the scope reaches them.
     staged_deletions: BTreeSet<ObjectKey>,
+    /// The templates that placement has given up, each with the reason.
+    pub unplaced: BTreeMap<ObjectKey, String>,
     origin: HubState,
     statuses: PlacementStatuses,
     copied_at: Revision,
@@ -89,6 +91,7 @@ impl Sandbox {
             scope: Scope::default(),
             has_new_rules: false,
             staged_deletions,
+            unplaced: BTreeMap::new(),
             origin: live.clone(),
             statuses: PlacementStatuses::default(),
             copied_at,
@@ -123,7 +126,9 @@ impl Sandbox {
 
     /// Places and renders all objects that were written until now.
     pub async fn settle(&mut self) -> Result<(), Error> {
-        Placer::new(self).settle(self).await?;
+        let mut placer = Placer::new(self);
+        placer.goes_on = true;
+        placer.settle(self).await?;
         render::render(self).await?;
         let HubState { hub, policies, reports } = self.state.clone();
         let quotas = QuotaController::new(hub, policies, reports);

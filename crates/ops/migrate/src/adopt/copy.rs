@@ -9,7 +9,7 @@ use kogge_client::{
 };
 use kogge_engine::recovery::RECOVERED;
 use kogge_flux::kinds::ON_CLUSTERS;
-use kogge_hub::{handed_over, pull::RECOVERY_PATH};
+use kogge_hub::{Sandbox, handed_over, pull::RECOVERY_PATH};
 use kogge_model::{ObjectKey, object, well_known::LAST_APPLIED};
 use kogge_sync::{fields::entries, order, strip::strip};
 use serde_json::{Value, json};
@@ -20,6 +20,9 @@ const JOB_TTL: &str = "ttlSecondsAfterFinished";
 
 pub const POLICIES: [&str; 4] =
     ["ClusterOverridePolicy", "ClusterPropagationPolicy", "OverridePolicy", "PropagationPolicy"];
+
+/// The phase of quotas, autoscalers and the kinds of Flux.
+const LAST_PHASE: u8 = 6;
 
 /// An object to copy. It has no `Debug`, since it may be a Secret.
 #[derive(Clone)]
@@ -69,7 +72,7 @@ impl Item {
             "ClusterPropagationPolicy" => 2,
             "CustomResourceDefinition" | "Namespace" => 3,
             _ if self.is_policy() => 4,
-            _ if group.ends_with(".karmada.io") || group.ends_with(".fluxcd.io") => 6,
+            _ if group.ends_with(".karmada.io") || group.ends_with(".fluxcd.io") => LAST_PHASE,
             _ => 5,
         };
         (phase, order::stage(group, kind))
@@ -107,6 +110,20 @@ pub async fn write(
         for item in stage.iter().filter(|it| !refused.contains_key(&it.key)) {
             wait_until_served(hub, item).await?;
         }
+    }
+    Ok(refused)
+}
+
+/// Like [`write`], and places the objects. As on a hub, workloads are placed before a quota arrives.
+pub async fn write_to_sandbox(
+    sandbox: &mut Sandbox,
+    items: Vec<Item>,
+) -> Result<BTreeMap<ObjectKey, String>> {
+    let (client, mut refused) = (sandbox.client(), BTreeMap::new());
+    let parts: (Vec<_>, _) = items.into_iter().partition(|it| it.stage().0 < LAST_PHASE);
+    for part in [parts.0, parts.1] {
+        refused.extend(sandbox.run(write(&client, &part, true)).await?);
+        sandbox.settle().await?;
     }
     Ok(refused)
 }

@@ -71,6 +71,8 @@ impl Plan {
             self.risks.extend(steps.iter().filter_map(risk));
             self.steps.insert(name.clone(), steps);
         }
+        let unplaced = sandbox.unplaced.iter();
+        self.risks.extend(unplaced.map(|(key, why)| format!("{key} cannot be placed: {why}")));
         for name in &self.others {
             let new = sandbox.works(name).into_iter().filter(|it| !self.on_hub.contains(&it.key));
             self.risks.extend(new.map(|it| format!("{} on {name}: kogge would create it", it.key)));
@@ -81,9 +83,7 @@ impl Plan {
     /// Loads the objects that the hub will have, and waits for their works.
     async fn load(&mut self, hub: &Client, sandbox: &mut Sandbox) -> Result<()> {
         let expected = self.combine_with_hub(hub).await?;
-        let client = sandbox.client();
-        let refused = sandbox.run(copy::write(&client, &expected, true)).await?;
-        sandbox.settle().await?;
+        let refused = copy::write_to_sandbox(sandbox, expected).await?;
         for Item { key, .. } in &self.items {
             self.risks.extend(refused.get(key).map(|why| format!("{key} is not copied: {why}")));
             let fields = sandbox.unsupported(key).into_iter();

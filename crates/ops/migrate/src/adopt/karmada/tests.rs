@@ -1,6 +1,6 @@
 use kogge_agent::link::Mode;
-use kogge_api::fleet::SyncMode;
-use kogge_hub::Hub;
+use kogge_api::{fleet::SyncMode, kind::CLUSTER};
+use kogge_hub::{Hub, Sandbox};
 use serde_json::{Value, json};
 
 use super::{
@@ -200,4 +200,46 @@ fn cluster_gets_the_facts_that_it_lacks_on_the_hub() {
         "spec": {"region": "eu", "taints": [{"key": "gpu"}]}});
     assert_eq!(facts(&original, &json!({"metadata": {"labels": {"b": "2"}}})), want);
     assert_eq!(facts(&original, &want), want);
+}
+
+/// Returns a sandbox with the cluster `a`, and with these objects under a policy for their kind.
+async fn predict(objects: &[Value]) -> Sandbox {
+    let mut sandbox = Hub::empty_sandbox(|| jiff::Timestamp::UNIX_EPOCH).await.unwrap();
+    let (client, clusters) = (sandbox.client(), CLUSTER.resource());
+    let mut cluster = named(&CLUSTER.api_version(), "Cluster", "", "a");
+    cluster["spec"] = json!({"syncMode": "Pull"});
+    sandbox.run(client.create(&clusters, &cluster)).await.unwrap();
+    let ready = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+    sandbox.run(client.merge(&clusters, "", "a", Some("status"), &ready)).await.unwrap();
+    let mut policy = named("policy.karmada.io/v1alpha1", "PropagationPolicy", "default", "all");
+    let selector = json!({"apiVersion": objects[0]["apiVersion"], "kind": objects[0]["kind"]});
+    policy["spec"] = json!({"resourceSelectors": [selector], "placement": {}});
+    let items = objects.iter().chain([&policy]).map(|it| copy::Item::new(it, None));
+    let refused = copy::write_to_sandbox(&mut sandbox, items.collect()).await.unwrap();
+    assert!(refused.is_empty(), "{refused:?}");
+    sandbox
+}
+
+#[tokio::test]
+async fn prediction_names_objects_without_a_binding_of_their_own_and_goes_on() {
+    let role = |name| named("rbac.authorization.k8s.io/v1", "Role", "default", name);
+    let sandbox = predict(&["a.b", "a:b", "read_only", "web"].map(role)).await;
+    let unplaced: Vec<&str> = sandbox.unplaced.keys().map(|it| it.name.as_str()).collect();
+    assert_eq!(unplaced, ["a.b", "a:b", "read_only"]);
+    assert!(sandbox.works("a").iter().any(|it| it.key.name == "web"));
+}
+
+#[tokio::test]
+async fn prediction_places_workloads_before_their_quota_arrives() {
+    let workload = |name| {
+        let mut deployment = named("apps/v1", "Deployment", "default", name);
+        let container = json!({"name": "a", "image": "a", "resources": {"requests": {"cpu": "2"}}});
+        deployment["spec"] = json!({"selector": {"matchLabels": {"a": name}},
+            "template": {"metadata": {"labels": {"a": name}}, "spec": {"containers": [container]}}});
+        deployment
+    };
+    let mut quota = named("policy.karmada.io/v1alpha1", "FederatedResourceQuota", "default", "a");
+    quota["spec"] = json!({"overall": {"cpu": "3"}});
+    let works = predict(&[workload("one"), workload("two"), quota]).await.works("a");
+    assert_eq!(works.iter().filter(|it| it.key.kind == "Deployment").count(), 2);
 }

@@ -4,13 +4,14 @@
 use std::{collections::BTreeMap, sync::Mutex};
 
 use kogge_model::{ObjectKey, locks};
+use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 type ByOwner<T> = Mutex<BTreeMap<ObjectKey, BTreeMap<ObjectKey, T>>>;
 
 #[derive(Default)]
 pub(crate) struct Creations {
-    /// The fingerprint of each new object.
+    /// The fingerprint of each object that is new or has no owner.
     reserved: ByOwner<String>,
     /// The manifest of each changed object.
     held: ByOwner<Value>,
@@ -52,6 +53,18 @@ impl Creations {
         let mut all = locks::lock(&self.held);
         all.insert(me.clone(), manifests);
         all.retain(|owner, it| !it.is_empty() && exists(owner));
+    }
+
+    /// Drops the manifests that an owner holds back.
+    pub fn withdraw(&self, me: &ObjectKey) {
+        locks::lock(&self.held).remove(me);
+    }
+
+    /// The ids of the objects that the selected owners wait to write.
+    pub fn awaited_ids(&self, counts: impl Fn(&ObjectKey) -> bool) -> Vec<String> {
+        let all = locks::lock(&self.held);
+        let manifests = all.iter().filter(|it| counts(it.0)).flat_map(|it| it.1.values());
+        manifests.map(|it| Id::of(it).to_string()).collect()
     }
 
     pub fn held(&self, owner: &ObjectKey, key: &ObjectKey) -> Option<Value> {

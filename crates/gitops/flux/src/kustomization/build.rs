@@ -1,7 +1,7 @@
 //! Renders the objects of a Kustomization from its source, and finds objects that moved from one
 //! Kustomization to another.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
@@ -20,14 +20,14 @@ use super::{
     decide::Attempt,
     has_applied,
     history::needs_commit,
-    inventory::entries,
+    inventory::{self, entries},
     prune::Elsewhere,
     source_of,
     spec::{inputs, render_options, unsupported},
 };
 use crate::{
     artifacts::sources::{SourceFiles, Unavailable},
-    rules::released,
+    rules::{ownership::release_of, released, sharers},
     source::time_until_fetch,
 };
 
@@ -160,8 +160,13 @@ impl KustomizationController {
         }
         let leaves = |key: &ObjectKey| departed.iter().any(|it| is_entry_of(it, key));
         let ids = departed.iter().map(|it| it.id.clone()).collect();
-        let releases = released::listing_any(&self.hub, &ids).into_iter().filter(|it| !leaves(it));
-        elsewhere.released.extend(releases.flat_map(|it| released::ids(&self.hub, &it)));
+        // An inventory lacks the objects that a running Helm has just taken.
+        let live = departed.iter().filter_map(|it| self.hub.cache.value(&inventory::key(it)?));
+        let mut releases: BTreeSet<_> = live.filter_map(|it| release_of(&it)).collect();
+        releases.extend(released::listing_any(&self.hub, &ids));
+        releases.retain(|it| !leaves(it));
+        elsewhere.released.extend(sharers::awaited_by_others(&self.hub, me, |it| !leaves(it)));
+        elsewhere.released.extend(releases.iter().flat_map(|it| released::ids(&self.hub, it)));
         for (key, other) in self.hub.cache.all(GROUP, "Kustomization") {
             let Ok(other) = serde_json::from_slice::<Kustomization>(&other.bytes) else { continue };
             // A Kustomization that also left Git takes over nothing, and no object waits until it

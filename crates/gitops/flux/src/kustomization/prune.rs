@@ -21,7 +21,7 @@ pub(super) struct Elsewhere {
     /// A Kustomization of the same source that cannot be built just now. It may have any of the
     /// objects.
     pub unknown: Option<ObjectKey>,
-    /// The ids of the objects that a HelmRelease has too.
+    /// The ids of the objects that a HelmRelease has too, or that another owner waits for.
     pub released: BTreeSet<String>,
 }
 
@@ -39,11 +39,12 @@ pub(super) enum Fate {
 
 pub(super) fn fate(id: &str, live: Option<&Value>, me: &ObjectKey, elsewhere: &Elsewhere) -> Fate {
     let is_mine = |it: &Value| !marks::is_kept(it) && owner(it).as_ref() == Some(me);
-    if !live.is_some_and(is_mine) || elsewhere.released.contains(id) {
+    if !live.is_some_and(is_mine) {
         return Fate::Ignored;
     }
     match (elsewhere.found.get(id), &elsewhere.unknown) {
         (Some(other), _) => Fate::HandedOver(other.clone()),
+        _ if elsewhere.released.contains(id) => Fate::Ignored,
         (None, Some(other)) => Fate::Waits(other.clone()),
         (None, None) => Fate::Deleted,
     }
@@ -319,6 +320,17 @@ mod tests {
         let unknown = Elsewhere { unknown: Some(key("three")), ..Elsewhere::default() };
         check(&labels("one"), &unknown, &Fate::Waits(key("three")));
         assert_eq!(fate("shop_web__ConfigMap", None, &key("one"), &unknown), Fate::Ignored);
+    }
+
+    #[test]
+    fn object_of_a_release_is_still_handed_over_to_a_kustomization() {
+        let id = || "shop_web__ConfigMap".to_owned();
+        let mine = json!({"labels": {"kustomize.toolkit.fluxcd.io/name": "one",
+            "kustomize.toolkit.fluxcd.io/namespace": "infra"}});
+        let mut elsewhere = Elsewhere { released: [id()].into(), ..Elsewhere::default() };
+        check(&mine, &elsewhere, &Fate::Ignored);
+        elsewhere.found.insert(id(), key("two"));
+        check(&mine, &elsewhere, &Fate::HandedOver(key("two")));
     }
 
     #[test]

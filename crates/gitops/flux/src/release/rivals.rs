@@ -99,10 +99,11 @@ fn check(
     sharers::check(hub, me, &changes, |_| true)
 }
 
-/// The ids of the objects of all other owners.
+/// The ids of the objects that other owners have or wait for.
 fn objects_of_others(hub: &Context, me: &ObjectKey) -> BTreeSet<String> {
     let releases = hub.cache.all(&me.group, &me.kind).into_iter().filter(|it| it.0 != *me);
     let kustomizations = hub.cache.values(KUSTOMIZATION.group, KUSTOMIZATION.name);
     let ids = releases.flat_map(|it| released::ids(hub, &it.0));
+    let ids = ids.chain(sharers::awaited_by_others(hub, me, |_| true));
     ids.chain(kustomizations.iter().flat_map(inventory_of)).collect()
 }

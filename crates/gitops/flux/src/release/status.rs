@@ -26,6 +26,10 @@ impl ReleaseController {
             generation,
             now,
         );
+        if find_condition(&status.conditions, condition::READY).is_some_and(Condition::is_true) {
+            // A change that waited for other owners may have been reverted without a run of Helm.
+            self.hub.creations.withdraw(&subject.key);
+        }
         lower_ready(&mut status, &subject.it.status, now);
         self.write_status(subject, &status).await?;
         let mut waits = locks::lock(&self.waits);

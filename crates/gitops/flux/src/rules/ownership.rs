@@ -3,7 +3,7 @@
 //!
 //! Two owners of one kind share a field manager, so their manifests must be equal: [`fingerprint`].
 //! A Kustomization and a release may add fields to each other's objects, but change none.
-//! [`reserve`] covers objects that do not exist yet, and `sharers` all that involve a release.
+//! [`reserve`] covers objects that have no owner yet, and `sharers` all that involve a release.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{
@@ -155,16 +155,20 @@ pub(crate) fn named(key: &ObjectKey) -> String {
     format!("{} {}/{}", key.kind, key.namespace, key.name)
 }
 
-/// Reserves those of the manifests that the hub lacks, or returns the conflict with another
-/// reservation. The caller checks the existing objects afterwards, so it misses none.
+/// Reserves the objects that the hub lacks or that have no owner, or returns the conflict with
+/// another reservation. The caller checks the existing objects afterwards, so it misses none.
 pub(crate) fn reserve<'a>(
     hub: &Context,
     me: &ObjectKey,
     manifests: impl Iterator<Item = &'a Value>,
 ) -> Result<(), String> {
     let all = manifests.map(|it| (ObjectKey::of(it), it));
-    let new = all.filter(|it| hub.cache.get(&it.0).is_none());
-    let own = new.map(|(key, it)| (key, fingerprint(it, &*hub.fleet)));
+    let has_owner = |live: Value| {
+        let mut owners = release_of(&live).into_iter().chain(kustomization_of(&live));
+        owners.any(|it| hub.cache.get(&it).is_some())
+    };
+    let free = all.filter(|it| !hub.cache.value(&it.0).is_some_and(has_owner));
+    let own = free.map(|(key, it)| (key, fingerprint(it, &*hub.fleet)));
     hub.creations.reserve(me, own).map_err(|it| conflict(&it.0, me, &it.1))
 }
 

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::condition;
+use kogge_api::kind::KUSTOMIZATION;
 use kogge_model::{ObjectKey, object};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
@@ -17,7 +17,7 @@ use super::{
     },
     released::{listing_any, released_by},
 };
-use crate::context::Context;
+use crate::{context::Context, tenancy::Identity};
 
 /// A manifest that is new for its owner, and the object on the hub.
 pub(crate) struct Change<'a> {
@@ -34,7 +34,7 @@ pub(crate) fn check(
     stays: impl Fn(&ObjectKey) -> bool,
 ) -> Result<(), String> {
     let releases = releases_with(hub, me, changes);
-    let (mut first, mut held) = (None, BTreeMap::new());
+    let mut first = None;
     for change in changes {
         let (key, Change { manifest, live }) = (ObjectKey::of(&change.live), change);
         let agrees = |other: &ObjectKey, theirs: &Value| {
@@ -48,13 +48,15 @@ pub(crate) fn check(
         };
         let differs = |it: &&(_, BTreeMap<_, _>)| it.1.get(&key).is_some_and(|x| !agrees(&it.0, x));
         let rivals = releases.iter().filter(differs).map(|it| it.0.clone());
-        let rivals = rivals.chain(changed_kustomization(hub, me, change));
-        let follows = |it: &ObjectKey| awaited(hub, it, &key).is_some_and(|x| agrees(it, &x));
+        let rivals = rivals.chain(changed_kustomizations(hub, me, change));
+        let follows = |it: &ObjectKey| hub.creations.held(it, &key).is_some_and(|x| agrees(it, &x));
         if let Some(other) = rivals.filter(&stays).find(|it| !follows(it)) {
             first.get_or_insert_with(|| conflict(&key, me, &other));
-            held.insert(key, (*manifest).clone());
         }
     }
+    // One conflict holds all changes back.
+    let held = changes.iter().filter(|_| first.is_some());
+    let held = held.map(|it| (ObjectKey::of(&it.live), it.manifest.clone())).collect();
     hub.creations.hold(me, held, |it| hub.cache.get(it).is_some());
     first.map_or(Ok(()), Err)
 }
@@ -75,18 +77,33 @@ fn releases_with(
     all.into_iter().filter_map(|it| released_by(hub, &it).map(|found| (it, found))).collect()
 }
 
-/// The Kustomization whose fields a release would change.
-fn changed_kustomization(hub: &Context, me: &ObjectKey, change: &Change<'_>) -> Option<ObjectKey> {
-    let other = kustomization_of(&change.live).filter(|other| other.kind != me.kind)?;
-    let has_it =
-        inventory_of(&hub.cache.value(&other)?).contains(&Id::of(&change.live).to_string());
-    let is_exempt = ObjectKey::of(&change.live).is_definition();
-    (has_it && !is_exempt && changes_applied(change.manifest, &change.live)).then_some(other)
+/// The Kustomizations whose fields a release would change.
+fn changed_kustomizations(hub: &Context, me: &ObjectKey, change: &Change<'_>) -> Vec<ObjectKey> {
+    let Change { manifest, live } = change;
+    let is_exempt = me.kind == KUSTOMIZATION.name || ObjectKey::of(live).is_definition();
+    if is_exempt || !changes_applied(manifest, live) {
+        return Vec::new();
+    }
+    let id = Id::of(live).to_string();
+    let has_it = |owner: &Value| inventory_of(owner).contains(&id);
+    let labelled = kustomization_of(live).and_then(|it| hub.cache.value(&it)).filter(has_it);
+    // The labels may name a Kustomization that has dropped the object.
+    let all = || hub.cache.values(KUSTOMIZATION.group, KUSTOMIZATION.name);
+    let owners = labelled.map_or_else(all, |it| vec![it]);
+    owners.iter().filter(|it| has_it(it)).map(ObjectKey::of).collect()
 }
 
-/// The manifest that an owner waits to write. One that is ready again has given it up.
-fn awaited(hub: &Context, owner: &ObjectKey, key: &ObjectKey) -> Option<Value> {
-    let is_ready =
-        object::condition(&hub.cache.value(owner)?, condition::READY)?["status"] == "True";
-    hub.creations.held(owner, key).filter(|_| !is_ready)
+/// The ids of the objects that other owners wait to write. `stays` selects the owners that count.
+/// A tenant keeps no object of another namespace's owner from being deleted.
+pub(crate) fn awaited_by_others(
+    hub: &Context,
+    me: &ObjectKey,
+    stays: impl Fn(&ObjectKey) -> bool,
+) -> Vec<String> {
+    hub.creations.awaited_ids(|other| {
+        let is_trusted = other.namespace == me.namespace
+            || hub.tenants.identity_in(&other.namespace, None) == Identity::Hub;
+        let exists = hub.cache.value(other).is_some_and(|it| !object::is_deleting(&it));
+        other != me && is_trusted && exists && stays(other)
+    })
 }

@@ -3,7 +3,7 @@
 use kogge_testkit::{kubectl, skip};
 
 use super::{config_map, git::Fleet, namespace, on, policy, runs_on};
-use crate::scenarios::helm::charts::apply;
+use crate::scenarios::helm::charts::{apply, watch};
 
 /// Adds a repository with a chart. Returns false without Helm.
 fn chart(fleet: &Fleet, name: &str, templates: &str) -> bool {
@@ -22,6 +22,32 @@ fn release(fleet: &Fleet, chart: &str, name: &str, values: &str) {
          chart: {{spec: {{chart: chart, sourceRef: {{kind: GitRepository, name: {chart}}}}}}}}}"
     );
     apply(&fleet.hub, &(namespace(chart) + &text));
+}
+
+fn hook(events: &str) -> String {
+    format!(
+        "apiVersion: batch/v1\nkind: Job\nmetadata: {{name: prepare, annotations: \
+         {{helm.sh/hook: '{events}', helm.sh/hook-delete-policy: hook-succeeded}}}}\n\
+         spec: {{template: {{metadata: {{annotations: {{kogge.dev/sim-duration: 1s}}}}, \
+         spec: {{restartPolicy: Never, containers: [{{name: job, image: busybox}}]}}}}}}\n---\n"
+    )
+}
+
+fn await_hook(fleet: &Fleet, namespace: &str) {
+    watch(&fleet.hub, namespace, "job/prepare", "{.metadata.name}", |it| it.contains("prepare"));
+}
+
+/// Helm keeps running while its hook is placed on a cluster that does not exist.
+fn place_hook(fleet: &Fleet, namespace: &str, cluster: &str) {
+    let jobs = "{apiVersion: batch/v1, kind: Job}";
+    apply(&fleet.hub, &policy(namespace, "own", jobs, &on(cluster)));
+}
+
+/// Waits until the inventory of a Kustomization has no ConfigMap.
+fn has_dropped_config_maps(fleet: &Fleet, name: &str) {
+    let (object, ids) = (format!("kustomization/{name}"), "{.status.inventory.entries[*].id}");
+    let is_done = |ids: &str| ids.contains("Namespace") && !ids.contains("ConfigMap");
+    watch(&fleet.hub, "kogge-system", &object, ids, is_done);
 }
 
 pub fn release_takes_no_object_of_another_owner(fleet: &Fleet) {
@@ -141,11 +167,116 @@ pub fn release_deletes_no_object_of_another_owner(fleet: &Fleet) {
     fleet.hub.line("get cm/web -n songs").fails("NotFound");
 }
 
+pub fn object_moves_into_a_release_that_still_runs(fleet: &Fleet) {
+    let web = config_map("maps", "web", "1");
+    if !chart(fleet, "maps", &(hook("post-install") + &web)) {
+        return;
+    }
+    let files = [("atlas/a.yaml", &*namespace("maps")), ("atlas/web.yaml", &web)];
+    let git = fleet.repository("atlas", &files);
+    fleet.follow("atlas", "atlas");
+    fleet.shows("kustomization/atlas", "Ready=True");
+    let uid = fleet.field("-n maps cm/web", ".metadata.uid");
+    place_hook(fleet, "maps", "absent");
+    release(fleet, "maps", "maps", "");
+    await_hook(fleet, "maps");
+    git.commit(&[("atlas/web.yaml", "")]);
+    has_dropped_config_maps(fleet, "atlas");
+    fleet.shows("hr/maps", "Ready=Unknown");
+    place_hook(fleet, "maps", "member1");
+    assert_eq!(fleet.field("-n maps cm/web", ".metadata.uid"), uid);
+}
+
+/// One object of a release has other content. Another one, and that of a Kustomization, are equal.
+pub fn objects_move_to_a_release_that_waits_for_them(fleet: &Fleet) {
+    let [web, equal, plain] = [("web", "{{ .Values.version }}"), ("equal", "1"), ("plain", "1")]
+        .map(|(name, value)| config_map("plays", name, value));
+    let parts =
+        ["{{ if .Values.version }}\n", &web, &equal, "{{ end }}{{ if .Values.plain }}\n", &plain];
+    if !chart(fleet, "plays", &(parts.concat() + "{{ end }}\n")) {
+        return;
+    }
+    let files = [("stage/a.yaml", &*namespace("plays")), ("stage/plain.yaml", &plain)];
+    let git = fleet.repository("stage", &files);
+    fleet.follow("stage", "stage");
+    release(fleet, "plays", "gives", "version: 1");
+    fleet.shows("kustomization/stage", "Ready=True");
+    fleet.shows("hr/gives", "Ready=True");
+    let uids = || fleet.field("-n plays cm web equal plain", ".items[*].metadata.uid");
+    let before = uids();
+    release(fleet, "plays", "takes", "version: 2, plain: true");
+    fleet.shows("hr/takes", "and HelmRelease kogge-system/gives both have");
+    git.commit(&[("stage/plain.yaml", "")]);
+    has_dropped_config_maps(fleet, "stage");
+    release(fleet, "plays", "gives", "version: 0");
+    fleet.shows("hr/gives", "succeeded for release plays/gives.v2");
+    fleet.shows("hr/takes", "Ready=True");
+    assert_eq!(uids(), before);
+}
+
+pub fn object_without_an_owner_goes_to_one_release(fleet: &Fleet) {
+    let web = config_map("notes", "web", "{{ .Values.version }}");
+    let parts = [&web, "{{ if .Values.waits }}\n", &hook("pre-install"), "{{ end }}\n"];
+    if !chart(fleet, "notes", &parts.concat()) {
+        return;
+    }
+    apply(&fleet.hub, &(namespace("notes") + &config_map("notes", "web", "1")));
+    place_hook(fleet, "notes", "absent");
+    release(fleet, "notes", "slow", "version: 1, waits: true");
+    await_hook(fleet, "notes");
+    release(fleet, "notes", "fast", "version: 2");
+    fleet.shows("hr/fast", "and HelmRelease kogge-system/slow both have");
+    fleet.shows("hr/slow", "Ready=Unknown");
+    place_hook(fleet, "notes", "member1");
+    assert_eq!(fleet.field("-n notes cm/web", ".data.value"), "1");
+}
+
+pub fn label_of_a_former_owner_hides_no_conflict(fleet: &Fleet) {
+    if !chart(fleet, "tales", &config_map("tales", "web", "2")) {
+        return;
+    }
+    let (space, web) = (namespace("tales"), config_map("tales", "web", "1"));
+    let files = [
+        ("keeps/a.yaml", &*(space.clone() + &web)),
+        ("former/a.yaml", &space),
+        ("former/web.yaml", &web),
+    ];
+    let git = fleet.repository("fables", &files);
+    for name in ["keeps", "former"] {
+        fleet.follow("fables", name);
+        fleet.shows(&format!("kustomization/{name}"), "Ready=True");
+    }
+    let keep = r#"--type=merge -p {"spec":{"prune":false}}"#;
+    fleet.hub.line(&format!("patch kustomization/former -n kogge-system {keep}")).ok();
+    git.commit(&[("former/web.yaml", "")]);
+    has_dropped_config_maps(fleet, "former");
+    release(fleet, "tales", "tales", "");
+    fleet.shows("hr/tales", "and Kustomization kogge-system/keeps both have");
+    assert_eq!(fleet.field("-n tales cm/web", ".data.value"), "1");
+}
+
+pub fn reverted_change_is_no_consent(fleet: &Fleet) {
+    if !chart(fleet, "votes", &config_map("votes", "web", "{{ .Values.version }}")) {
+        return;
+    }
+    for name in ["reverts", "insists"] {
+        release(fleet, "votes", name, "version: 1");
+        fleet.shows(&format!("hr/{name}"), "Ready=True");
+    }
+    release(fleet, "votes", "reverts", "version: 2");
+    fleet.shows("hr/reverts", "and HelmRelease kogge-system/insists both have");
+    release(fleet, "votes", "reverts", "version: 1");
+    fleet.shows("hr/reverts", "Ready=True");
+    let breaks = r#"{"spec":{"valuesFrom":[{"kind":"ConfigMap","name":"absent"}]}}"#;
+    fleet.hub.line(&format!("patch hr/reverts -n kogge-system --type=merge -p {breaks}")).ok();
+    fleet.shows("hr/reverts", "Ready=False");
+    release(fleet, "votes", "insists", "version: 2");
+    fleet.shows("hr/insists", "and HelmRelease kogge-system/reverts both have");
+    assert_eq!(fleet.field("-n votes cm/web", ".data.value"), "1");
+}
+
 pub fn later_cluster_needs_the_install_hooks(fleet: &Fleet) {
-    let hook = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: prepare, annotations: \
-        {helm.sh/hook: 'pre-install,pre-upgrade', helm.sh/hook-delete-policy: hook-succeeded}}\n\
-        spec: {template: {metadata: {annotations: {kogge.dev/sim-duration: 1s}}, \
-        spec: {restartPolicy: Never, containers: [{name: job, image: busybox}]}}}\n---\n";
+    let hook = hook("pre-install,pre-upgrade");
     if !chart(fleet, "hooks", &format!("{hook}{}", config_map("hooks", "web", "1"))) {
         return;
     }

@@ -59,7 +59,7 @@ pub fn sops_seeds() -> Vec<Vec<u8>> {
         let format = (0..).zip(FORMATS).find(|it| it.1 == Format::of_name(&name))?.0;
         file.windows(4).any(|it| it == b"ENC[").then(|| [vec![format, format], file].concat())
     };
-    files("sops/tests/files").into_iter().filter_map(seed).collect()
+    files("gitops/sops/tests/files").into_iter().filter_map(seed).collect()
 }
 
 /// The written text must have the values that were read.

@@ -17,7 +17,7 @@ const TARGETS: [Target; 9] = [
     ("age", formats::age, formats::age_seeds),
     ("archive", archive::run, archive::seeds),
     ("gossip", gossip::run, gossip::seeds),
-    ("goyaml", formats::goyaml, || fixtures("sops/tests/files", ".yaml.plain")),
+    ("goyaml", formats::goyaml, || fixtures("gitops/sops/tests/files", ".yaml.plain")),
     ("openpgp", signatures::openpgp, || signatures::seeds(".asc")),
     ("protobuf", formats::protobuf, formats::protobuf_seeds),
     ("sops", formats::sops, formats::sops_seeds),
@@ -41,9 +41,9 @@ pub fn sow(name: &str) {
     }
 }
 
-/// Returns the name and the content of each file in a folder below `crates/gitops`.
+/// Returns the name and the content of each file in a folder below `crates`.
 fn files(folder: &str) -> Vec<(String, Vec<u8>)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../gitops").join(folder);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(folder);
     let entries = fs::read_dir(folder).expect("the folder is in the repository").flatten();
     let read =
         |it: fs::DirEntry| Some((it.file_name().into_string().ok()?, fs::read(it.path()).ok()?));

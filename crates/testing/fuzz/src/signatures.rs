@@ -34,7 +34,7 @@ fn unarmored(text: &str) -> Vec<u8> {
 
 /// Pairs each key with the commit of the same name.
 pub fn seeds(suffix: &str) -> Vec<Vec<u8>> {
-    let all = files("git/tests/git/sources/signatures");
+    let all = files("gitops/git/tests/git/sources/signatures");
     let seed = |(name, key): &(String, Vec<u8>)| {
         let commit = format!("{}.commit", name.strip_suffix(suffix)?);
         let commit = str::from_utf8(&all.iter().find(|it| it.0 == commit)?.1).ok()?;

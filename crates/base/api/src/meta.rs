@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 
 use crate::schema::{HasSchema, Schema};
 
@@ -103,15 +102,6 @@ pub struct LocalReference {
     /// Namespace of the object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
-}
-
-/// Reads quantities as text. Their schema also allows numbers, which YAML users write often.
-pub(crate) fn quantity_texts<'de, D: Deserializer<'de>>(
-    input: D,
-) -> Result<BTreeMap<String, String>, D::Error> {
-    let text = |amount: Value| amount.as_str().map_or_else(|| amount.to_string(), str::to_owned);
-    let amounts = BTreeMap::<String, Value>::deserialize(input)?;
-    Ok(amounts.into_iter().map(|(name, amount)| (name, text(amount))).collect())
 }
 
 // serde's `skip_serializing_if` passes a reference.

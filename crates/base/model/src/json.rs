@@ -1,9 +1,25 @@
 //! Reads one JSON value. A value of another type counts as empty. [`crate::object`] reads by path.
 
+use std::collections::BTreeMap;
+
+use serde::{Deserialize as _, Deserializer};
 use serde_json::Value;
 
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+/// Returns a string without its quotes, and any other value as JSON.
+pub fn unquoted(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Reads quantities as text. Their schema also allows numbers, which YAML users write often.
+pub fn quantity_texts<'de, D: Deserializer<'de>>(
+    input: D,
+) -> Result<BTreeMap<String, String>, D::Error> {
+    let amounts = BTreeMap::<String, Value>::deserialize(input)?;
+    Ok(amounts.into_iter().map(|(name, amount)| (name, unquoted(&amount))).collect())
 }
 
 /// Returns a whole number, or 0.

@@ -186,15 +186,15 @@ pub struct NodeSummary {
 #[serde(rename_all = "camelCase", default)]
 pub struct ResourceSummary {
     /// Capacity for pods.
-    #[serde(deserialize_with = "crate::meta::quantity_texts")]
+    #[serde(deserialize_with = "kogge_model::json::quantity_texts")]
     #[schema(with(quantities))]
     pub allocatable: BTreeMap<String, String>,
     /// Requests of pods that wait for a node.
-    #[serde(deserialize_with = "crate::meta::quantity_texts")]
+    #[serde(deserialize_with = "kogge_model::json::quantity_texts")]
     #[schema(with(quantities))]
     pub allocating: BTreeMap<String, String>,
     /// Requests of pods on nodes.
-    #[serde(deserialize_with = "crate::meta::quantity_texts")]
+    #[serde(deserialize_with = "kogge_model::json::quantity_texts")]
     #[schema(with(quantities))]
     pub allocated: BTreeMap<String, String>,
 }

@@ -51,7 +51,7 @@ pub struct NodeTemplate {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub taints: Vec<Taint>,
     /// Capacity of the node.
-    #[serde(deserialize_with = "crate::meta::quantity_texts")]
+    #[serde(deserialize_with = "kogge_model::json::quantity_texts")]
     #[schema(with(quantities))]
     pub capacity: BTreeMap<String, String>,
 }

@@ -141,7 +141,7 @@ impl ObjectReference {
 pub struct ReplicaRequirements {
     /// Resource requests of one replica.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[serde(deserialize_with = "crate::meta::quantity_texts")]
+    #[serde(deserialize_with = "kogge_model::json::quantity_texts")]
     #[schema(with(quantities))]
     pub resource_request: BTreeMap<String, String>,
     /// Node selector, affinity and tolerations of a replica.

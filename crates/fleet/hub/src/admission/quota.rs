@@ -63,8 +63,11 @@ fn faults(spec: &Value) -> Vec<Cause> {
 }
 
 fn list_faults(list: &Value, field: &str) -> Vec<Cause> {
-    let texts =
-        list.as_object().into_iter().flatten().map(|it| (it.0.clone(), usage::as_text(it.1)));
+    let texts = list
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|it| (it.0.clone(), kogge_model::json::unquoted(it.1)));
     let mut causes = validate::quota_limits(&texts.clone().collect(), field);
     for (name, amount) in texts {
         if let Err(why) = amount.parse::<Quantity>() {

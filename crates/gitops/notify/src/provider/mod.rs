@@ -205,7 +205,7 @@ fn missing_token(kind: &str, secret: &SecretData) -> String {
 /// Reads the key `headers` of a Secret, a YAML map.
 fn headers(text: &str) -> Result<Headers, String> {
     let header = |(name, value): (&String, &Value)| {
-        let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let value = kogge_model::json::unquoted(value);
         let is_valid = name.parse::<HeaderName>().is_ok() && HeaderValue::from_str(&value).is_ok();
         is_valid.then(|| (name.clone(), value))
     };

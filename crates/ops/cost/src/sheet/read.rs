@@ -152,7 +152,7 @@ fn both<T>(values: [Option<T>; 2], [first, second]: [String; 2]) -> Result<Optio
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a checked range")]
 fn price(value: &Value) -> Result<Rate, &'static str> {
     const FORM: &str = "it must be a price such as 0.03 (for an hour) or 22/month";
-    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let text = kogge_model::json::unquoted(value);
     let (number, unit) = text.split_once('/').unwrap_or((&text, "hour"));
     let number = number.trim().parse().ok().filter(|it: &f64| it.is_finite()).ok_or(FORM)?;
     let monthly = match unit.trim() {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_api::work::{BindingSpec, ResourceBinding};
 use kogge_engine::cache::Object;
-use kogge_model::{Quantity, ResourceName, Resources, object::items};
+use kogge_model::{Quantity, ResourceName, Resources, json::unquoted, object::items};
 use serde_json::{Value, json};
 
 use crate::state::templates;
@@ -42,15 +42,10 @@ impl Capacity {
     }
 }
 
-/// The text of a quantity, which may be written as a number.
-pub(crate) fn as_text(quantity: &Value) -> String {
-    quantity.as_str().map_or_else(|| quantity.to_string(), str::to_owned)
-}
-
 /// Reads a resource list, without invalid quantities.
 pub(crate) fn amounts(list: &Value) -> Amounts {
     let all = list.as_object().into_iter().flatten();
-    all.filter_map(|(name, it)| Some((name.clone(), as_text(it).parse().ok()?))).collect()
+    all.filter_map(|(name, it)| Some((name.clone(), unquoted(it).parse().ok()?))).collect()
 }
 
 /// Adds up the resource lists in a field of each item.

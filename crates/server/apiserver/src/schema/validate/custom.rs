@@ -3,6 +3,7 @@
 //! Unchanged parts of a stored object are not validated again ("ratcheting"), so that a schema may
 //! become stricter.
 
+use kogge_model::json::unquoted;
 use serde_json::Value;
 
 use super::formats;
@@ -154,7 +155,7 @@ impl Walk {
         }
         if !rules.one_of_values.is_empty() && !rules.one_of_values.contains(value) {
             let supported: Vec<String> =
-                rules.one_of_values.iter().map(|it| format!("{:?}", plain(it))).collect();
+                rules.one_of_values.iter().map(|it| format!("{:?}", unquoted(it))).collect();
             let message =
                 format!("Unsupported value: {value}: supported values: {}", supported.join(", "));
             self.report("FieldValueNotSupported", path, message);
@@ -294,9 +295,4 @@ fn type_name(value: &Value) -> &'static str {
         Value::Array(_) => "array",
         Value::Object(_) => "object",
     }
-}
-
-/// Strings without quotes.
-fn plain(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

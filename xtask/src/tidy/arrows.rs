@@ -26,7 +26,7 @@ const WITH_IO: &[(&str, &str)] = &[
     ("git", "fetch"),
     ("charts", "fetch git"),
     ("release", "client fetch git"),
-    ("flux", "agent apiserver charts client engine fetch git metrics release"),
+    ("flux", "apiserver charts client engine fetch git metrics release"),
     ("bucket", "fetch files"),
     ("transfer", "bucket client"),
     ("backup-controllers", "apiserver bucket client engine store transfer"),

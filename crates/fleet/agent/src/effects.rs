@@ -16,7 +16,9 @@ use kogge_model::{
 use kogge_sync::{
     admission,
     cluster_fields::{self, Ownership, Scaler},
-    env, pod, retention, steered,
+    env, pod, retention,
+    secrets::{without_values, without_values_of},
+    steered,
 };
 use serde_json::{Value, json};
 
@@ -24,7 +26,6 @@ pub(crate) use self::removal::remove;
 use crate::{
     FIELD_MANAGER,
     link::{Mode, Work},
-    secrets::{without_values, without_values_of},
     tracked_object::{Content, Live, Meta},
 };
 

@@ -33,7 +33,6 @@ mod repair;
 pub mod rights;
 mod run;
 mod scale;
-mod secrets;
 mod state;
 pub mod summary;
 mod task_stream;
@@ -49,7 +48,6 @@ pub use kogge_sync::ownership::FIELD_MANAGER;
 pub use leave::{unmark, unmark_in};
 pub use namespaces::Namespaces;
 pub use run::{run, run_in};
-pub use secrets::{without_values, without_values_of};
 
 /// Karmada's label of an EndpointSlice that is a copy from another cluster, and its value.
 pub const IMPORTED_SLICE_LABEL: (&str, &str) =

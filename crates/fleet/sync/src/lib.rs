@@ -3,7 +3,8 @@
 //!
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
 //! `env`, `cluster_fields` (with `pod`), `steered` (with `pointer`). Then back: `admission`, `drift`
-//! (with `fields`), `health`, `fault`, `status`. Finally `ownership`, `inventory`, `prune` and `diff`.
+//! (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`, `inventory`, `prune`
+//! and `diff`.
 
 pub mod admission;
 pub mod canonical;
@@ -22,6 +23,7 @@ pub mod pod;
 pub mod pointer;
 pub mod prune;
 pub mod retention;
+pub mod secrets;
 pub mod status;
 pub mod steered;
 pub mod strip;

@@ -5,13 +5,13 @@ use kogge_model::{
     ObjectKey, Resource,
     well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
 };
+use kogge_sync::secrets::without_values;
 use serde_json::{Value, json};
 
 use super::{EffectResult, FailureKind, claims, users};
 use crate::{
     FIELD_MANAGER,
     link::Propagation,
-    secrets::without_values,
     tracked_object::{Content, Meta, Removal, STOP_MANAGER},
 };
 
@@ -148,4 +148,18 @@ pub(super) async fn resume(
 fn bare(resource: &Resource, key: &ObjectKey) -> Value {
     json!({"apiVersion": resource.api_version(), "kind": key.kind,
         "metadata": {"name": key.name, "namespace": key.namespace}})
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn faults_of_the_client_quote_no_secret_and_stay() {
+        use kogge_client::{Error, Fault};
+        let key = kogge_model::ObjectKey::new("", "Secret", "shop", "db");
+        let kind = Fault::NoSuchKind { api_version: "v1".into(), kind: "Secret".into() };
+        for fault in [Fault::Unreachable("refused".into()), Fault::Untrusted("CA".into()), kind] {
+            let message = Error { verb: "apply", target: "secrets/db".into(), fault }.chain();
+            assert_eq!(super::without_values(&key, message.clone()), message);
+        }
+    }
 }

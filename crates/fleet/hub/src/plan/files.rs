@@ -6,12 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::{Request, header};
 use http_body_util::{BodyExt as _, Full};
-use kogge_agent::without_values;
 use kogge_apiserver::{ApiServer, User};
 use kogge_client::{Error, encode};
 use kogge_model::{ObjectKey, object, well_known::LAST_APPLIED};
 use kogge_plan::{Files, Manifest, Plan, Remark};
-use kogge_sync::order;
+use kogge_sync::{order, secrets::without_values};
 use serde_json::{Value, json};
 
 use super::RawObject;

@@ -12,12 +12,12 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_agent::{
-    link::{ClusterState, MAX_FAULTS, MAX_NOTICES, Notice, Outcome, Report, WorkloadFault},
-    without_values,
+use kogge_agent::link::{
+    ClusterState, MAX_FAULTS, MAX_NOTICES, Notice, Outcome, Report, WorkloadFault,
 };
 use kogge_api::{fleet::AgentSummary, kind::AUTOSCALER};
 use kogge_model::{ObjectKey, locks, terminal::printable};
+use kogge_sync::secrets::without_values;
 use serde::{
     Deserializer as _,
     de::{SeqAccess, Visitor},

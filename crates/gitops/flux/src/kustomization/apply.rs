@@ -5,7 +5,6 @@
 
 use std::{borrow::Cow, collections::BTreeSet};
 
-use kogge_agent::without_values_of;
 use kogge_api::flux::InventoryEntry;
 use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
 use kogge_engine::cache::Object;
@@ -14,7 +13,7 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_sync::order;
+use kogge_sync::{order, secrets::without_values_of};
 use serde_json::{Value, json};
 
 use super::{

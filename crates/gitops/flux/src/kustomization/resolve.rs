@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use kogge_agent::without_values_of;
 use kogge_client::{Error, Fault};
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object};
-use kogge_sync::order;
+use kogge_sync::{order, secrets::without_values_of};
 use serde_json::Value;
 
 use super::{

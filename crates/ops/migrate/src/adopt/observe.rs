@@ -92,6 +92,8 @@ async fn dry_run(
     match cluster.apply(&resource_of(cluster, live).await?, &manifest, options).await {
         Ok(result) => Ok(Trial::Applied(result)),
         Err(error) if error.is_unreachable() => Err(error),
-        Err(error) => Ok(Trial::Failed(kogge_agent::without_values(&work.key, error.chain()))),
+        Err(error) => {
+            Ok(Trial::Failed(kogge_sync::secrets::without_values(&work.key, error.chain())))
+        }
     }
 }

@@ -89,8 +89,6 @@ fn field(word: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use kogge_client::{Error, Fault};
-
     use super::*;
 
     #[track_caller]
@@ -126,18 +124,9 @@ mod tests {
     }
 
     #[test]
-    fn messages_of_the_agent_itself_stay() {
-        let kind = Fault::NoSuchKind { api_version: "v1".into(), kind: "Secret".into() };
-        for fault in [Fault::Unreachable("refused".into()), Fault::Untrusted("CA".into()), kind] {
-            check_same(&Error { verb: "apply", target: "secrets/db".into(), fault }.chain());
-        }
-        check_same(
-            "secret/db -n shop exists already and belongs to helm; to take it over ask helm",
-        );
-    }
-
-    #[track_caller]
-    fn check_same(message: &str) {
+    fn message_about_another_owner_stays() {
+        let message =
+            "secret/db -n shop exists already and belongs to helm; to take it over ask helm";
         check(message, message);
     }
 

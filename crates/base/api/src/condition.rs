@@ -28,6 +28,9 @@ pub const FULLY_APPLIED: &str = "FullyApplied";
 pub const FAILOVER: &str = "Failover";
 pub const POD_FAILURE: &str = "PodFailure";
 
+// Deployments.
+pub const PROGRESSING: &str = "Progressing";
+
 // FederatedHPAs.
 pub const ABLE_TO_SCALE: &str = "AbleToScale";
 pub const SCALING_ACTIVE: &str = "ScalingActive";

@@ -48,6 +48,7 @@ pub const DEPENDENCY_NOT_READY: &str = "DependencyNotReady";
 pub const HEALTH_CHECK_FAILED: &str = "HealthCheckFailed";
 pub const INVALID_CEL_EXPRESSION: &str = "InvalidCELExpression";
 pub const OBJECT_CONFLICT: &str = "ObjectConflict";
+pub const PROGRESSING: &str = "Progressing";
 pub const PROGRESSING_WITH_RETRY: &str = "ProgressingWithRetry";
 pub const RECONCILIATION_SUCCEEDED: &str = "ReconciliationSucceeded";
 pub const SOURCE_NOT_READY: &str = "SourceNotReady";

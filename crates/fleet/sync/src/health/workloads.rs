@@ -30,7 +30,8 @@ pub fn own_replicas(kind: &str, status: &Value) -> u32 {
     if updated < all {
         return updated;
     }
-    let reason = condition_in(status, "Progressing").map_or("", |it| text(it, "/reason"));
+    let reason = condition_in(status, kogge_api::condition::PROGRESSING)
+        .map_or("", |it| text(it, "/reason"));
     let is_growing = reason.contains("ReplicaSet") && reason != "NewReplicaSetAvailable";
     let missing = count("unavailableReplicas").max(is_growing.into());
     updated.max(count("availableReplicas").saturating_add(missing))
@@ -54,7 +55,7 @@ pub(super) fn deployment(object: &Value) -> Health {
 
 fn rollout(object: &Value) -> Health {
     let (status, want) = (&object["status"], desired_replicas(object));
-    let progressing = condition_in(status, "Progressing");
+    let progressing = condition_in(status, kogge_api::condition::PROGRESSING);
     if let Some(stuck) = progressing.filter(|it| it["reason"] == "ProgressDeadlineExceeded") {
         return Health::new(State::Failed, text(stuck, "/message"));
     }

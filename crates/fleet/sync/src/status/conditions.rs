@@ -141,7 +141,7 @@ pub(super) fn of_deployment(
     }
 
     let late = |report: &&Report<'_>| {
-        let found = report.status.and_then(|status| condition_in(status, "Progressing"));
+        let found = report.status.and_then(|status| condition_in(status, condition::PROGRESSING));
         found.is_some_and(|condition| condition["reason"] == "ProgressDeadlineExceeded")
     };
     let stuck: Vec<&str> = reports.iter().filter(late).map(|it| it.cluster).collect();
@@ -150,11 +150,11 @@ pub(super) fn of_deployment(
     let message = format!("rolled out on {done} of {} clusters: {counts}", reports.len());
     if !stuck.is_empty() {
         let message = format!("no progress on {}; {message}", listed(&stuck));
-        push(status, "Progressing", false, "ProgressDeadlineExceeded", &message);
+        push(status, condition::PROGRESSING, false, "ProgressDeadlineExceeded", &message);
     } else if done == reports.len() {
-        push(status, "Progressing", true, "NewReplicaSetAvailable", &message);
+        push(status, condition::PROGRESSING, true, "NewReplicaSetAvailable", &message);
     } else {
-        push(status, "Progressing", true, "ReplicaSetUpdated", &message);
+        push(status, condition::PROGRESSING, true, "ReplicaSetUpdated", &message);
     }
 }
 

@@ -207,7 +207,9 @@ fn ready(attempt: &Attempt) -> (ConditionStatus, &'static str, String) {
             let message = format!("Applied revision: {}", attempt.revision);
             (ConditionStatus::True, reason::RECONCILIATION_SUCCEEDED, message)
         }
-        Outcome::Waiting(message) => (ConditionStatus::Unknown, "Progressing", message.clone()),
+        Outcome::Waiting(message) => {
+            (ConditionStatus::Unknown, reason::PROGRESSING, message.clone())
+        }
         Outcome::Failed { reason, message } | Outcome::Blocked { reason, message } => {
             (ConditionStatus::False, *reason, message.clone())
         }
@@ -220,7 +222,7 @@ type Holds = Option<(ConditionStatus, &'static str)>;
 /// The conditions beside Ready that an attempt changes. One that is not listed stays as it was.
 fn other_conditions(outcome: &Outcome) -> Vec<(&'static str, Holds)> {
     use ConditionStatus::{False, True, Unknown};
-    let progressing = (condition::RECONCILING, Some((True, "Progressing")));
+    let progressing = (condition::RECONCILING, Some((True, reason::PROGRESSING)));
     let retrying = (condition::RECONCILING, Some((True, reason::PROGRESSING_WITH_RETRY)));
     let moves = (condition::STALLED, None);
     match outcome {
@@ -232,7 +234,7 @@ fn other_conditions(outcome: &Outcome) -> Vec<(&'static str, Holds)> {
             ]
         }
         Outcome::Waiting(_) => {
-            vec![("Healthy", Some((Unknown, "Progressing"))), progressing, moves]
+            vec![("Healthy", Some((Unknown, reason::PROGRESSING))), progressing, moves]
         }
         Outcome::Failed {
             reason:

@@ -249,7 +249,7 @@ impl KustomizationController {
             self.hub.events.record(event(true, reason, message));
         }
         if let Some(message) = changes::summary(&attempt.details.changes) {
-            self.hub.events.record(event(false, "Progressing", message));
+            self.hub.events.record(event(false, reason::PROGRESSING, message));
         }
         if let Some((warning, reason, message)) = plan.event {
             self.hub.events.record(event(warning, reason, message).as_commit_status());

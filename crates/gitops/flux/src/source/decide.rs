@@ -169,7 +169,7 @@ pub(super) fn progressing<S: Clone>(
         (condition::READY, ConditionStatus::Unknown),
         (condition::RECONCILING, ConditionStatus::True),
     ] {
-        let it = Condition::new(kind, holds, "Progressing", "fetching the source");
+        let it = Condition::new(kind, holds, reason::PROGRESSING, "fetching the source");
         set_condition(&mut status.conditions, it.observed(generation), now);
     }
     Some(status)

@@ -183,7 +183,7 @@ pub fn blocked(release: &HelmRelease, obstacle: &Obstacle, now: Timestamp) -> Pl
         draft.set(condition::STALLED, true, reason, &message);
     } else {
         draft.remove(condition::STALLED);
-        draft.set(condition::RECONCILING, true, "Progressing", "Fulfilling prerequisites");
+        draft.set(condition::RECONCILING, true, reason::PROGRESSING, "Fulfilling prerequisites");
     }
     if is_new && reason != reason::SOURCE_NOT_READY {
         draft.event(reason != reason::DEPENDENCY_NOT_READY, reason, message);
@@ -279,10 +279,10 @@ fn start(draft: &mut Draft<'_>, action: Action, seen: &Observed<'_>) {
     let timeout = duration::format_millis(timeout(seen.release, action));
     let message = format!("Running '{}' action with timeout of {timeout}", action.name());
     draft.remove(condition::STALLED);
-    draft.set(condition::RECONCILING, true, "Progressing", &message);
+    draft.set(condition::RECONCILING, true, reason::PROGRESSING, &message);
     match action {
         Action::Install | Action::Upgrade | Action::Uninstall | Action::TakeOver => {
-            draft.set(condition::READY, Unknown, "Progressing", message);
+            draft.set(condition::READY, Unknown, reason::PROGRESSING, message);
         }
         Action::Test => {
             confirm_release(draft);

@@ -152,7 +152,7 @@ fn without_pods(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 
 fn is_stalled(workload: &Object) -> bool {
     let is_current = workload["status"]["observedGeneration"] == workload["metadata"]["generation"];
-    let progress = condition_is(workload, "Progressing", "False");
+    let progress = condition_is(workload, kogge_api::condition::PROGRESSING, "False");
     is_current && progress.is_some_and(|it| it["reason"] == "ProgressDeadlineExceeded")
 }
 

@@ -167,7 +167,7 @@ fn began_stuck_rollout(
 ) -> Option<bool> {
     let replica_set = cluster.find(&cluster.find(pod)?.controller()?)?;
     let deployment = cluster.find(workload).filter(|it| it.is(DEPLOYMENT))?;
-    let progress = object::condition(deployment, "Progressing")?;
+    let progress = object::condition(deployment, kogge_api::condition::PROGRESSING)?;
     let created: Timestamp =
         object::text(replica_set, "/metadata/creationTimestamp").parse().ok()?;
     Some(

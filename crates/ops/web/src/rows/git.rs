@@ -67,7 +67,7 @@ impl Commit {
         let status = match entry.last_reconciled_status.as_str() {
             reason::RECONCILIATION_SUCCEEDED => Status::new(Tone::Good, "applied"),
             condition::PRUNE_HELD => Status::new(Tone::Warn, "held"),
-            "Progressing" => Status::new(Tone::Busy, "syncing"),
+            reason::PROGRESSING => Status::new(Tone::Busy, "syncing"),
             reason => Status::new(Tone::Bad, reason),
         };
         Self {

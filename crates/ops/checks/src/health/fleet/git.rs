@@ -56,7 +56,7 @@ fn failure<'a>(
     let ready = unready(conditions)?;
     let has_lasted = |span| has_passed(ready.last_transition_time, span, now);
     let has_failed = match ready.reason.as_str() {
-        reason::DEPENDENCY_NOT_READY | "Progressing" => has_lasted(START),
+        reason::DEPENDENCY_NOT_READY | reason::PROGRESSING => has_lasted(START),
         reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => has_lasted(SETTLE),
         _ => true,
     };

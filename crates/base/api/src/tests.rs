@@ -280,6 +280,8 @@ fn types_read_all_that_their_schemas_accept() {
         fault::<nodes::NodeGroup>("NodeGroup"),
         fault::<work::ResourceBinding>("ResourceBinding"),
         fault::<policy::PropagationPolicy>("PropagationPolicy"),
+        fault::<policy::ClusterTaintPolicy>("ClusterTaintPolicy"),
+        fault::<policy::FederatedResourceQuota>("FederatedResourceQuota"),
         fault::<rollout::StagedRollout>("StagedRollout"),
         fault::<flux::GitRepository>("GitRepository"),
         fault::<flux::OciRepository>("OCIRepository"),

@@ -12,6 +12,10 @@ mod spec;
 mod taint;
 
 pub use marks::{DELETION_PROTECTED, PROTECTED, is_record, unsupported_marks};
+pub use quota::{
+    ClusterQuotaStatus, FederatedResourceQuota, QuotaSpec, QuotaStatus, ResourceList,
+    StaticAssignment,
+};
 pub use selector::{LabelSelector, Operator, Requirement};
 pub use spec::{
     ActivationPreference, AffinityTerm, ApplicationFailover, ClusterAffinity, ClusterFailover,

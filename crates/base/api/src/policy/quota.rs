@@ -1,14 +1,95 @@
 //! `FederatedResourceQuota`: limits of a namespace in the whole fleet and on single clusters.
 
+use std::collections::BTreeMap;
+
+use kogge_model::json::quantity_texts;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
 use crate::{
-    Kind,
+    Condition, Kind, ObjectMeta,
     kind::POLICIES,
     row::{Column, Row},
+    schema::{HasSchema, Schema, map, quantity},
 };
-use crate::{
-    condition::conditions,
-    schema::{Schema, list, map, object, quantity, text},
-};
+
+/// Quantities as text, by resource name.
+pub type ResourceList = BTreeMap<String, String>;
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct FederatedResourceQuota {
+    pub api_version: String,
+    pub metadata: ObjectMeta,
+    pub spec: QuotaSpec,
+    /// An unreadable status counts as empty, so that the limits stay in force.
+    #[serde(deserialize_with = "status_or_default")]
+    pub status: QuotaStatus,
+}
+
+fn status_or_default<'de, D: Deserializer<'de>>(input: D) -> Result<QuotaStatus, D::Error> {
+    Ok(QuotaStatus::deserialize(Value::deserialize(input)?).unwrap_or_default())
+}
+
+/// The limits.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[schema(required(&["overall"]))]
+pub struct QuotaSpec {
+    /// Limits for all clusters together. Placement enforces them.
+    #[serde(deserialize_with = "quantity_texts")]
+    #[schema(with(amounts))]
+    pub overall: ResourceList,
+    /// Clusters that get a ResourceQuota.
+    pub static_assignments: Vec<StaticAssignment>,
+}
+
+/// A cluster's share.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[schema(required(&["clusterName", "hard"]))]
+pub struct StaticAssignment {
+    /// Name of the cluster.
+    pub cluster_name: String,
+    /// Limits of the ResourceQuota on this cluster.
+    #[serde(deserialize_with = "quantity_texts")]
+    #[schema(with(amounts))]
+    pub hard: ResourceList,
+}
+
+/// The usage.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct QuotaStatus {
+    /// Limits in force.
+    #[serde(deserialize_with = "quantity_texts")]
+    #[schema(with(amounts))]
+    pub overall: ResourceList,
+    /// Usage in the whole fleet.
+    #[serde(deserialize_with = "quantity_texts")]
+    #[schema(with(amounts))]
+    pub overall_used: ResourceList,
+    /// Status of the ResourceQuota on each cluster.
+    pub aggregated_status: Vec<ClusterQuotaStatus>,
+    pub conditions: Vec<Condition>,
+}
+
+/// A cluster's report.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[schema(required(&["clusterName"]))]
+pub struct ClusterQuotaStatus {
+    /// Name of the cluster.
+    pub cluster_name: String,
+    /// Limits that the cluster enforces.
+    #[serde(deserialize_with = "quantity_texts")]
+    #[schema(with(amounts))]
+    pub hard: ResourceList,
+    /// Usage that the cluster reports.
+    #[serde(deserialize_with = "quantity_texts")]
+    #[schema(with(amounts))]
+    pub used: ResourceList,
+}
 
 pub(super) fn row() -> Row {
     let kind =
@@ -20,39 +101,10 @@ pub(super) fn row() -> Row {
             Column::text("OVERALL", ".status.overall"),
             Column::text("OVERALL_USED", ".status.overallUsed"),
         ],
-        ..Row::new(kind, about, spec(), status())
+        ..Row::new(kind, about, QuotaSpec::schema(), QuotaStatus::schema())
     }
 }
 
 fn amounts(about: &str) -> Schema {
     map(about, quantity("Amount of the resource."))
-}
-
-fn spec() -> Schema {
-    let assignment = [
-        ("clusterName", text("Name of the cluster.")),
-        ("hard", amounts("Limits of the ResourceQuota on this cluster.")),
-    ];
-    let assignment = object("A cluster's share.", assignment).required(&["clusterName", "hard"]);
-    let fields = [
-        ("overall", amounts("Limits for all clusters together. Placement enforces them.")),
-        ("staticAssignments", list("Clusters that get a ResourceQuota.", assignment)),
-    ];
-    object("The limits.", fields).required(&["overall"])
-}
-
-fn status() -> Schema {
-    let cluster = [
-        ("clusterName", text("Name of the cluster.")),
-        ("hard", amounts("Limits that the cluster enforces.")),
-        ("used", amounts("Usage that the cluster reports.")),
-    ];
-    let cluster = object("A cluster's report.", cluster).required(&["clusterName"]);
-    let fields = [
-        ("overall", amounts("Limits in force.")),
-        ("overallUsed", amounts("Usage in the whole fleet.")),
-        ("aggregatedStatus", list("Status of the ResourceQuota on each cluster.", cluster)),
-        ("conditions", conditions()),
-    ];
-    object("The usage.", fields)
 }

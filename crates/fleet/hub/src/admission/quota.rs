@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::{QuotaSpec, ResourceList};
 use kogge_apiserver::{
     AdmissionRequest,
     schema::validate,
     status::{Cause, Failure},
 };
-use kogge_model::{
-    Quantity, names,
-    object::{items, text},
-};
-use serde_json::Value;
+use kogge_model::{Quantity, names};
+use serde::Deserialize as _;
+use serde_json::json;
 
 use super::{invalid, invalid_value};
 use crate::state::{policies::Policies, quotas::usage};
@@ -20,30 +19,31 @@ pub(super) fn review(
     request: &AdmissionRequest,
     policies: &Policies,
 ) -> Result<Vec<String>, Failure> {
-    let spec = &request.object["spec"];
+    // The schema is checked next, and names each field of a wrong type.
+    let Ok(spec) = &QuotaSpec::deserialize(&request.object["spec"]) else { return Ok(Vec::new()) };
     let causes = faults(spec);
     // A quota may have been stored as a custom resource, without these checks.
-    if !causes.is_empty() && *spec != request.old["spec"] {
+    if !causes.is_empty() && request.object["spec"] != request.old["spec"] {
         return Err(invalid(request, causes));
     }
     let clusters = policies.clusters();
-    let named = items(spec, "/staticAssignments").iter().map(|it| text(it, "/clusterName"));
+    let named = spec.static_assignments.iter().map(|it| it.cluster_name.as_str());
     let unknown = named.filter(|name| !clusters.iter().any(|it| it.name == *name));
     let unknown =
         unknown.map(|it| format!("spec.staticAssignments: the fleet has no cluster {it}"));
     Ok(unknown.chain(usage::unenforced(spec)).collect())
 }
 
-fn faults(spec: &Value) -> Vec<Cause> {
-    let mut causes = list_faults(&spec["overall"], "spec.overall");
-    let (assignments, mut named) = (items(spec, "/staticAssignments"), BTreeSet::new());
-    for (index, it) in assignments.iter().enumerate() {
-        let (at, cluster) = (format!("spec.staticAssignments[{index}]"), text(it, "/clusterName"));
+fn faults(spec: &QuotaSpec) -> Vec<Cause> {
+    let mut causes = list_faults(&spec.overall, "spec.overall");
+    let mut named = BTreeSet::new();
+    for (index, it) in spec.static_assignments.iter().enumerate() {
+        let (at, cluster) = (format!("spec.staticAssignments[{index}]"), &it.cluster_name);
         let twice = (!named.insert(cluster)).then(|| "has an assignment already".to_owned());
         let why = names::cluster_name(cluster).err().or(twice);
         causes.extend(why.map(|why| invalid_value(format!("{at}.clusterName"), cluster, &why)));
-        causes.extend(list_faults(&it["hard"], &format!("{at}.hard")));
-        for name in usage::amounts(&it["hard"]).keys().filter(|it| spec["overall"][it].is_null()) {
+        causes.extend(list_faults(&it.hard, &format!("{at}.hard")));
+        for name in usage::amounts(&it.hard).keys().filter(|it| !spec.overall.contains_key(*it)) {
             causes.push(invalid_value(
                 format!("{at}.hard[{name}]"),
                 name,
@@ -51,8 +51,8 @@ fn faults(spec: &Value) -> Vec<Cause> {
             ));
         }
     }
-    let assigned = usage::sum(assignments, "hard");
-    for (name, limit) in usage::amounts(&spec["overall"]) {
+    let assigned = usage::assigned(spec);
+    for (name, limit) in usage::amounts(&spec.overall) {
         if let Some(sum) = assigned.get(&name).filter(|it| limit < **it) {
             let why =
                 format!("may not be less than the sum of spec.staticAssignments, which is {sum}");
@@ -62,16 +62,11 @@ fn faults(spec: &Value) -> Vec<Cause> {
     causes
 }
 
-fn list_faults(list: &Value, field: &str) -> Vec<Cause> {
-    let texts = list
-        .as_object()
-        .into_iter()
-        .flatten()
-        .map(|it| (it.0.clone(), kogge_model::json::unquoted(it.1)));
-    let mut causes = validate::quota_limits(&texts.clone().collect(), field);
-    for (name, amount) in texts {
+fn list_faults(list: &ResourceList, field: &str) -> Vec<Cause> {
+    let mut causes = validate::quota_limits(&json!(list), field);
+    for (name, amount) in list {
         if let Err(why) = amount.parse::<Quantity>() {
-            causes.push(invalid_value(format!("{field}[{name}]"), &amount, &why.to_string()));
+            causes.push(invalid_value(format!("{field}[{name}]"), amount, &why.to_string()));
         }
     }
     causes
@@ -79,7 +74,7 @@ fn list_faults(list: &Value, field: &str) -> Vec<Cause> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::Value;
 
     use super::*;
 
@@ -87,7 +82,8 @@ mod tests {
     fn check(overall: &Value, clusters: &[&str], want: Option<&str>) {
         let share = |it| json!({"clusterName": it, "hard": {"cpu": "600m"}});
         let assignments: Value = clusters.iter().map(share).collect();
-        let causes = faults(&json!({"overall": overall, "staticAssignments": assignments}));
+        let spec = json!({"overall": overall, "staticAssignments": assignments});
+        let causes = faults(&QuotaSpec::deserialize(spec).unwrap());
         assert_eq!(causes.first().map(|it| it.field.as_str()), want);
     }
 

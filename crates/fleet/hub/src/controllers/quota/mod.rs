@@ -18,9 +18,9 @@ use kogge_engine::{
     cache::{Changed, Object},
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, object::text};
+use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use self::decide::{Observed, Plan, decide};
 use crate::{
@@ -52,7 +52,7 @@ impl QuotaController {
         let copy = ObjectKey::new("", "ResourceQuota", &key.namespace, &key.name);
         let namespace = cache.value(&ObjectKey::new("", "Namespace", "", &key.namespace));
         let mut seen = Observed {
-            quota: cache.value(key)?,
+            quota: cache.read(key)?,
             namespace: namespace.map(|it| self.hub.written.of(&it)),
             is_reserved: self.policies.is_reserved(&key.namespace)
                 || !bindings::may_be_template(&copy),
@@ -108,20 +108,25 @@ impl Controller for QuotaController {
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let clusters = self.policies.clusters();
         let Some(seen) = self.observe(key, &clusters) else {
-            self.hub.works.set(key, DesiredObjects::default(), Some(Propagation::default()));
+            // An unreadable quota keeps its ResourceQuotas.
+            if self.hub.cache.get(key).is_none() {
+                self.hub.works.set(key, DesiredObjects::default(), Some(Propagation::default()));
+            }
             return Ok(None);
         };
-        let Plan { by_cluster, mut status } = decide(&seen);
+        let Plan { by_cluster, status } = decide(&seen);
         self.hub.works.set(key, DesiredObjects { by_cluster, ..DesiredObjects::default() }, None);
+        let (mut status, stored) = (json!(status), &seen.quota.status);
         // A merge patch removes a resource only if it is null.
-        for list in ["overall", "overallUsed"] {
-            for name in usage::amounts(&seen.quota["status"][list]).keys() {
+        for (list, stored) in [("overall", &stored.overall), ("overallUsed", &stored.overall_used)]
+        {
+            for name in stored.keys() {
                 if status[list].get(name).is_none() {
                     status[list][name] = Value::Null;
                 }
             }
         }
-        self.hub.patch_status(text(&seen.quota, "/apiVersion"), key, &status).await?;
+        self.hub.patch_status(&seen.quota.api_version, key, &status).await?;
         Ok(None)
     }
 }

@@ -3,7 +3,7 @@
 
 use kogge_api::{
     Condition, ConditionStatus, condition, find_condition, flux::NOTIFICATION_GROUP,
-    kind::AUTOSCALER, rollout,
+    kind::AUTOSCALER, policy::QuotaStatus, rollout,
 };
 use kogge_flux::kinds::is_flux;
 use kogge_model::{ObjectKey, object};
@@ -122,11 +122,10 @@ fn sums(key: &ObjectKey, object: &Value, conditions: &[Condition]) -> Series {
 }
 
 fn add_quota(series: &mut Series, key: &ObjectKey, quota: &Value) {
-    for (family, field) in [(HARD, "overall"), (USED, "overallUsed")] {
-        for (resource, quantity) in quota["status"][field].as_object().into_iter().flatten() {
-            let Some(value) = quantity.as_str().map_or_else(|| quantity.as_f64(), amount) else {
-                continue;
-            };
+    let status = QuotaStatus::deserialize(&quota["status"]).unwrap_or_default();
+    for (family, list) in [(HARD, status.overall), (USED, status.overall_used)] {
+        for (resource, quantity) in &list {
+            let Some(value) = amount(quantity) else { continue };
             let labels =
                 [("namespace", &*key.namespace), ("name", &key.name), ("resource", resource)];
             series.add(family, &labels, value);

@@ -11,13 +11,12 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_api::{kind::BINDING, work::ResourceBinding};
+use kogge_api::{kind::BINDING, policy::FederatedResourceQuota, work::ResourceBinding};
 use kogge_engine::{
     bindings,
     cache::{Cache, Object},
 };
-use kogge_model::{ObjectKey, Resources, locks, object};
-use serde_json::Value;
+use kogge_model::{ObjectKey, Resources, locks};
 
 use self::usage::{Amounts, Capacity};
 use super::policies::GROUP;
@@ -106,10 +105,10 @@ impl Quotas {
 
     fn read_limits(&self, cache: &Cache, namespace: &str) -> bool {
         let first = ObjectKey::new(GROUP, KIND, namespace, "");
-        let limit =
-            |it: Value| (object::name(&it).to_owned(), usage::amounts(&it["spec"]["overall"]));
+        let stored = cache.with_prefix(&first, |_| true);
+        let quotas = stored.iter().filter_map(Object::read::<FederatedResourceQuota>);
         let limits: BTreeMap<_, _> =
-            cache.with_prefix(&first, |_| true).iter().map(Object::value).map(limit).collect();
+            quotas.map(|it| (it.metadata.name, usage::amounts(&it.spec.overall))).collect();
         let mut all = locks::lock(&self.0);
         if limits.is_empty() {
             return all.remove(namespace).is_some();

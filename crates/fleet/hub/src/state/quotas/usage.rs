@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::work::{BindingSpec, ResourceBinding};
+use kogge_api::{
+    policy::{QuotaSpec, ResourceList},
+    work::{BindingSpec, ResourceBinding},
+};
 use kogge_engine::cache::Object;
-use kogge_model::{Quantity, ResourceName, Resources, json::unquoted, object::items};
+use kogge_model::{Quantity, ResourceName, Resources};
 use serde_json::{Value, json};
 
 use crate::state::templates;
@@ -43,15 +46,18 @@ impl Capacity {
 }
 
 /// Reads a resource list, without invalid quantities.
-pub(crate) fn amounts(list: &Value) -> Amounts {
-    let all = list.as_object().into_iter().flatten();
-    all.filter_map(|(name, it)| Some((name.clone(), unquoted(it).parse().ok()?))).collect()
+pub(crate) fn amounts(list: &ResourceList) -> Amounts {
+    list.iter().filter_map(|(name, it)| Some((name.clone(), it.parse().ok()?))).collect()
 }
 
-/// Adds up the resource lists in a field of each item.
-pub(crate) fn sum(items: &[Value], field: &str) -> Amounts {
+/// Adds up the limits of a quota's static assignments.
+pub(crate) fn assigned(spec: &QuotaSpec) -> Amounts {
+    sum(spec.static_assignments.iter().map(|it| &it.hard))
+}
+
+pub(crate) fn sum<'a>(lists: impl Iterator<Item = &'a ResourceList>) -> Amounts {
     let mut all = Amounts::new();
-    for (name, amount) in items.iter().flat_map(|it| amounts(&it[field])) {
+    for (name, amount) in lists.flat_map(amounts) {
         let sum = all.entry(name).or_default();
         *sum = sum.plus(amount);
     }
@@ -71,9 +77,9 @@ pub(crate) fn counted(key: &str) -> Option<ResourceName> {
 }
 
 /// Returns a message if a quota's spec has limits that neither the hub nor a cluster enforces.
-pub(crate) fn unenforced(spec: &Value) -> Option<String> {
-    let assigned = sum(items(spec, "/staticAssignments"), "hard");
-    let names = amounts(&spec["overall"]).into_keys();
+pub(crate) fn unenforced(spec: &QuotaSpec) -> Option<String> {
+    let assigned = assigned(spec);
+    let names = amounts(&spec.overall).into_keys();
     let names = names.filter(|it| counted(it).is_none() && !assigned.contains_key(it));
     let fields: Vec<String> = names.map(|it| format!("spec.overall[{it}]")).collect();
     (!fields.is_empty()).then(|| {

@@ -14,7 +14,8 @@ impl Life {
     }
 
     fn limit(&mut self, cpu: u32) -> &mut Self {
-        let limits = [("team".to_owned(), usage::amounts(&json!({"cpu": cpu})))].into();
+        let limits =
+            [("team".to_owned(), usage::amounts(&[("cpu".into(), cpu.to_string())].into()))].into();
         self.quota = Some(Capacity { limits, ..Capacity::default() });
         self
     }

@@ -1,15 +1,18 @@
 //! Checks the name of a new Cluster, warns about fields without effect, and records a removal.
 //! A cluster that has left returns only with a token.
 
-use kogge_api::kind::CLUSTER;
+use kogge_api::{
+    fleet::{ClusterSpec, SyncMode},
+    kind::CLUSTER,
+};
 use kogge_apiserver::{
     AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
-use kogge_model::{command, object::text};
+use kogge_model::{command, object};
 use serde_json::Value;
 
-use super::{invalid, invalid_value};
+use super::{invalid, invalid_value, policy::read};
 use crate::{context::Context, pull::ADMITTER, state::departures::Departure};
 
 /// Stores that a Cluster is being deleted. After a restart its agent could otherwise join again.
@@ -28,16 +31,19 @@ pub(super) fn announce_removal(
 /// Refuses a Cluster that would accept the certificate of an agent that has left. A join with a
 /// token revokes that certificate first.
 pub(super) fn refuse_return(request: &AdmissionRequest, hub: &Context) -> Result<(), Failure> {
-    fn agent(cluster: &Value) -> &str {
-        if cluster["spec"]["syncMode"] == "Pull" { text(cluster, "/spec/id") } else { "" }
+    fn agent(spec: &ClusterSpec) -> &str {
+        if spec.sync_mode == SyncMode::Pull { &spec.id } else { "" }
     }
-    let (resource, name) = (&request.resource, text(&request.object, "/metadata/name"));
+    let (resource, name) = (&request.resource, object::name(&request.object));
     let is_cluster = resource.group == CLUSTER.group && resource.kind == CLUSTER.name;
     if !is_cluster
-        || ["", agent(&request.old)].contains(&agent(&request.object))
         || request.user.name == ADMITTER
         || hub.departures.of(name, (hub.now)()) != Departure::Left
     {
+        return Ok(());
+    }
+    let new = spec(&request.object).map_err(|cause| invalid(request, vec![cause]))?;
+    if ["", agent(&spec(&request.old).unwrap_or_default())].contains(&agent(&new)) {
         return Ok(());
     }
     Err(Failure::forbidden(format!(
@@ -52,28 +58,38 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
     if is_new && let Some(cause) = misnamed(&request.object) {
         return Err(invalid(request, vec![cause]));
     }
-    Ok(unsupported(&request.object["spec"], &request.old["spec"]))
+    // The schema is checked next, and names each field of a wrong type.
+    let [new, old] = [&request.object, &request.old].map(|it| spec(it).unwrap_or_default());
+    Ok(unsupported(&new, &old))
+}
+
+/// Returns an empty spec for the side of a request that has no object.
+fn spec(cluster: &Value) -> Result<ClusterSpec, Cause> {
+    read(cluster.get("spec")).map(Option::unwrap_or_default)
 }
 
 /// With an invalid name the cluster's agent could never gossip, and the hub could never remove it
 /// for good.
 fn misnamed(cluster: &Value) -> Option<Cause> {
-    let name = kogge_model::object::name(cluster);
+    let name = object::name(cluster);
     kogge_model::names::cluster_name(name)
         .err()
         .map(|why| invalid_value("metadata.name".to_owned(), name, &why))
 }
 
 /// Returns a warning for each of Karmada's proxy fields that this write sets or changes.
-fn unsupported(spec: &Value, old: &Value) -> Vec<String> {
-    let is_set = |field: &&str| !spec[*field].is_null() && spec[*field] != old[*field];
-    let warning = |field| {
+fn unsupported(new: &ClusterSpec, old: &ClusterSpec) -> Vec<String> {
+    let fields = [
+        ("proxyURL", !new.proxy_url.is_empty() && new.proxy_url != old.proxy_url),
+        ("proxyHeader", !new.proxy_header.is_empty() && new.proxy_header != old.proxy_header),
+    ];
+    let warning = |(field, _)| {
         format!(
             "spec.{field} is not supported; set HTTPS_PROXY for the hub, or proxy-url in a \
              kubeconfig in the Cluster's Secret"
         )
     };
-    ["proxyURL", "proxyHeader"].into_iter().filter(is_set).map(warning).collect()
+    fields.into_iter().filter(|(_, is_set)| *is_set).map(warning).collect()
 }
 
 #[cfg(test)]
@@ -93,8 +109,10 @@ mod tests {
 
     #[test]
     fn only_a_new_proxy_causes_a_warning() {
-        let spec = json!({"proxyURL": "http://proxy:3128", "region": "eu"});
-        let warnings = unsupported(&spec, &Value::Null);
+        let old = spec(&Value::Null).unwrap();
+        let spec =
+            spec(&json!({"spec": {"proxyURL": "http://proxy:3128", "region": "eu"}})).unwrap();
+        let warnings = unsupported(&spec, &old);
         assert!(matches!(&warnings[..], [it] if it.starts_with("spec.proxyURL is not supported")));
         assert!(unsupported(&spec, &spec).is_empty());
     }

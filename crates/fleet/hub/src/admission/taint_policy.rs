@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use kogge_api::policy::ClusterTaintPolicySpec;
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
-use kogge_model::{
-    names,
-    object::{annotation, items, text},
-};
+use kogge_model::{names, object::annotation};
+use serde::Deserialize as _;
 
 use super::{invalid, invalid_value};
 use crate::state::overrides::INACTIVE;
@@ -16,10 +15,12 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
         let warning = "clusters keep the taints of this policy; to remove one, run: kubectl edit cluster NAME";
         return Ok(vec![warning.to_owned()]);
     }
+    // The schema is checked next, and names each field of a wrong type.
+    let spec = ClusterTaintPolicySpec::deserialize(&request.object["spec"]).unwrap_or_default();
     let (mut causes, mut listed) = (Vec::new(), BTreeSet::new());
-    for (index, taint) in items(&request.object, "/spec/taints").iter().enumerate() {
-        let key = text(taint, "/key");
-        let is_new = listed.insert((key, text(taint, "/effect")));
+    for (index, taint) in spec.taints.iter().enumerate() {
+        let key = &taint.key;
+        let is_new = listed.insert((key, &taint.effect));
         let twice = (!is_new).then(|| "is listed twice with the same effect".to_owned());
         let why = names::qualified_name(key).err().or(twice);
         causes.extend(why.map(|it| invalid_value(format!("spec.taints[{index}].key"), key, &it)));

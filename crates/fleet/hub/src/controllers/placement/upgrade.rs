@@ -6,12 +6,16 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::{ObjectMeta, kind::BINDING};
+use kogge_api::{
+    ObjectMeta,
+    kind::BINDING,
+    policy::{ActivationPreference, PropagationPolicy},
+};
 use kogge_client::{Client, Error};
 use kogge_engine::upgrades::{is_done, list, mark_done};
 use kogge_model::{
     ObjectKey,
-    object::{name, namespace, text},
+    object::{name, namespace},
 };
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -50,9 +54,12 @@ pub(crate) async fn record_spread(client: &Client) -> Result<(), Error> {
 
 /// The bindings of a lazy policy keep their own placement until their templates change.
 fn binding_patch(policy: &Value) -> Option<Value> {
-    let all = policy.pointer("/spec/placement/spreadConstraints")?.as_array()?;
-    let lacks_field = all.iter().any(|it| text(it, "/spreadByField").is_empty());
-    let is_lazy = policy["spec"]["activationPreference"] == "Lazy";
+    let spec = kogge_api::read::<PropagationPolicy>(policy).ok()?.spec;
+    let lacks_field =
+        spec.placement.spread_constraints.iter().any(|it| it.spread_by_field.is_empty());
+    let is_lazy = spec.activation_preference == Some(ActivationPreference::Lazy);
+    // The type would add the fields that the author has left out.
+    let all = &policy["spec"]["placement"]["spreadConstraints"];
     (lacks_field && !is_lazy).then(|| json!({"spec": {"placement": {"spreadConstraints": all}}}))
 }
 
@@ -64,7 +71,8 @@ mod tests {
     fn only_spread_without_a_field_is_copied_to_bindings() {
         let by = |key: &str| json!({"spec": {"placement": {"spreadConstraints": [{key: "zone"}]}}});
         assert_eq!(binding_patch(&by("spreadByLabel")), Some(by("spreadByLabel")));
-        assert!(binding_patch(&by("maxGroups")).is_some());
+        let bounded = json!({"spec": {"placement": {"spreadConstraints": [{"maxGroups": 2}]}}});
+        assert!(binding_patch(&bounded).is_some());
         assert_eq!(binding_patch(&by("spreadByField")), None);
     }
 }

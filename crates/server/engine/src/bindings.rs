@@ -5,7 +5,6 @@ use kogge_model::{
     ObjectKey,
     well_known::{self, CLUSTER_ADMINS, RBAC_GROUP, ROOT_CA},
 };
-use serde::Deserialize as _;
 use serde_json::Value;
 
 pub const GROUP: &str = "work.karmada.io";
@@ -99,7 +98,7 @@ fn shortened(name: String) -> String {
 
 /// The template of a binding.
 pub fn template_of(binding: &Value) -> Option<ObjectKey> {
-    Some(ObjectReference::deserialize(binding["spec"].get("resource")?).ok()?.key())
+    Some(ObjectReference::in_binding(binding)?.key())
 }
 
 #[cfg(test)]

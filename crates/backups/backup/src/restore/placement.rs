@@ -3,12 +3,17 @@
 //! The template follows a new ResourceBinding with the policy and the placement of the saved one.
 //! The earlier clusters are only an annotation: the hub prefers them if the policy still allows them.
 
-use kogge_api::reason;
+use kogge_api::{
+    policy::{ClusterAffinity, Placement, PropagationPolicy, ResourceSelector},
+    read, reason,
+    work::{ObjectReference, ResourceBinding},
+};
 use kogge_model::{
-    json::{items, text},
+    json::text,
     object::{annotation, name, namespace},
     well_known::{AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
+use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use super::{Prepared, RestoreRules};
@@ -30,6 +35,8 @@ pub struct EarlierPlacement {
     pub saved_policy: ObjectRef,
     /// The place of its policy in the target.
     pub policy: ObjectRef,
+    /// The template in the target.
+    template: ObjectReference,
     /// Whether the template gets another namespace.
     is_mapped: bool,
     /// Whether the policy existed, and allowed only some clusters.
@@ -72,29 +79,40 @@ impl RestoreRules {
         let kept = KEPT.iter().filter_map(|it| Some(((*it).into(), annotation(saved, it)?.into())));
         let mut annotations = Value::Object(kept.collect::<Map<_, _>>());
         annotations[HANDED_OVER] = "true".into();
-        annotations[EARLIER_CLUSTERS] = json!(items(&saved["spec"]["clusters"])).to_string().into();
+        let earlier = read::<ResourceBinding>(saved).ok();
+        let clusters = earlier.as_ref().map_or(&[][..], |it| &it.spec.clusters);
+        annotations[EARLIER_CLUSTERS] = json!(clusters).to_string().into();
         let mut policy = saved_policy.clone();
         if policy.resource == POLICIES {
             annotations[POLICY_NAMESPACE] = new.into();
             new.clone_into(&mut policy.namespace);
         }
         let object = &template.object;
+        let template = ObjectReference {
+            api_version: text(&object["apiVersion"]).to_owned(),
+            kind: text(&object["kind"]).to_owned(),
+            namespace: new.to_owned(),
+            name: name(object).to_owned(),
+            ..ObjectReference::default()
+        };
+        // The placement passes unread, so that an unreadable binding keeps it too.
         let binding = json!({"apiVersion": saved["apiVersion"], "kind": saved["kind"],
             "metadata": {"name": name(saved), "namespace": new, "annotations": annotations},
-            "spec": {"placement": saved["spec"]["placement"], "resource": {
-                "apiVersion": object["apiVersion"], "kind": object["kind"],
-                "namespace": new, "name": name(object)}}});
-        let (is_mapped, is_confined) = (old != new, is_confined(saved));
-        Some(EarlierPlacement { binding, saved_policy, policy, is_mapped, is_confined })
+            "spec": {"placement": saved["spec"]["placement"], "resource": template}});
+        let (is_mapped, is_confined) = (old != new, earlier.as_ref().is_none_or(is_confined));
+        Some(EarlierPlacement { binding, saved_policy, policy, template, is_mapped, is_confined })
     }
 }
 
-fn is_confined(binding: &Value) -> bool {
-    let placement = &binding["spec"]["placement"];
-    let has_affinity = placement["clusterAffinity"].as_object().is_some_and(|it| !it.is_empty())
-        || !items(&placement["clusterAffinities"]).is_empty();
-    let conditions = items(&binding["status"]["conditions"]);
-    has_affinity && conditions.iter().all(|it| it["reason"] != reason::POLICY_GONE)
+/// An unreadable placement counts as confined.
+fn is_confined(binding: &ResourceBinding) -> bool {
+    let has_affinity = |placement: Placement| {
+        placement.cluster_affinity.is_some_and(|it| it != ClusterAffinity::default())
+            || !placement.cluster_affinities.is_empty()
+    };
+    let placement = binding.spec.placement.as_ref().map(Placement::deserialize);
+    placement.is_some_and(|it| it.ok().is_none_or(has_affinity))
+        && binding.status.conditions.iter().all(|it| it.reason != reason::POLICY_GONE)
 }
 
 impl EarlierPlacement {
@@ -102,7 +120,7 @@ impl EarlierPlacement {
     /// stead. `is_saved` is true if the backup has the policy. Returns a warning, or the reason not
     /// to restore the template.
     pub fn check(&self, live: Option<&Value>, is_saved: bool) -> Result<Option<Problem>, Problem> {
-        let (policy, template) = (&self.policy, &self.binding["spec"]["resource"]);
+        let (policy, template) = (&self.policy, &self.template);
         let Some(live) = live else {
             let missing = format!("the hub lacks {policy}, which had placed it");
             if is_saved && (self.is_confined || policy.resource == POLICIES) {
@@ -117,13 +135,14 @@ impl EarlierPlacement {
                 missing + "; another policy may place it",
             )));
         };
-        let new = text(&template["namespace"]);
-        let covers = |selector: &Value| {
-            ["", new].contains(&text(&selector["namespace"]))
-                && ["*", text(&template["kind"])].contains(&text(&selector["kind"]))
-                && ["", text(&template["name"])].contains(&text(&selector["name"]))
+        let new = template.namespace.as_str();
+        let covers = |selector: &ResourceSelector| {
+            ["", new].contains(&selector.namespace.as_str())
+                && ["*", &template.kind].contains(&selector.kind.as_str())
+                && ["", &template.name].contains(&selector.name.as_str())
         };
-        if !self.is_mapped || items(&live["spec"]["resourceSelectors"]).iter().any(covers) {
+        let selects = |it: PropagationPolicy| it.spec.resource_selectors.iter().any(covers);
+        if !self.is_mapped || read(live).is_ok_and(selects) {
             return Ok(None);
         }
         let message = format!(

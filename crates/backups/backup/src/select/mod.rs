@@ -28,6 +28,7 @@ use crate::{
     },
     restore::is_agents_own,
 };
+use kogge_api::work::ObjectReference;
 use kogge_model::{
     json::{items, text},
     object::{label, name, namespace},
@@ -194,7 +195,8 @@ impl BackupSelection {
             );
             subject["kind"] == "ServiceAccount" && self.saved.contains(&at)
         };
-        let has_template = self.templates.contains_key(text(&binding["spec"]["resource"]["uid"]));
+        let template = ObjectReference::in_binding(binding);
+        let has_template = template.is_some_and(|it| self.templates.contains_key(&it.uid));
         (has_template || items(&binding["subjects"]).iter().any(is_saved))
             && !self.saved.contains(&ObjectRef::of(resource, binding))
             && self.select_additional(resource, binding)

@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::work::ObjectReference;
 use kogge_backup::{EarlierPlacement, Prepared, Problem, RestoreRules};
 use kogge_bucket::Objects;
-use kogge_model::{
-    ObjectKey, Resource,
-    object::{group_of, text},
-};
+use kogge_model::{ObjectKey, Resource};
 use serde_json::Value;
 
 use super::{checkpoint::Retry, failure::Failure, plan::read};
@@ -72,10 +70,9 @@ impl Bindings {
                     continue;
                 }
                 let binding = read(objects, entry)?.unwrap_or_default();
-                let field = |name| text(&binding["spec"]["resource"], name);
-                let group = group_of(field("/apiVersion"));
-                let namespace = rules.target_namespace(entry.namespace());
-                let key = ObjectKey::new(group, field("/kind"), namespace, field("/name"));
+                let Some(template) = ObjectReference::in_binding(&binding) else { continue };
+                let namespace = rules.target_namespace(entry.namespace()).to_owned();
+                let key = ObjectKey { namespace, ..template.key() };
                 all.insert(key, (*id, index));
             }
         }

@@ -129,6 +129,11 @@ pub struct ObjectReference {
 }
 
 impl ObjectReference {
+    /// Reads the template of a binding, also if its other fields are unreadable.
+    pub fn in_binding(binding: &Value) -> Option<Self> {
+        Self::deserialize(binding["spec"].get("resource")?).ok()
+    }
+
     pub fn key(&self) -> ObjectKey {
         ObjectKey::new(group_of(&self.api_version), &self.kind, &self.namespace, &self.name)
     }

@@ -1,8 +1,10 @@
 //! A cluster of the installation, and its join to the fleet.
 
+use std::collections::BTreeMap;
+
 use kogge_api::{
-    Object, condition,
-    fleet::{ClusterSpec, SyncMode},
+    Condition, Object, condition,
+    fleet::{ClusterSpec, ClusterStatus, SyncMode},
     read, reason,
 };
 use kogge_client::{
@@ -53,8 +55,8 @@ impl Cluster {
             let object = join.check(hub, Facts::default()).await?;
             joining = Some((join, object));
         }
-        let facts = facts(original, stored.unwrap_or(&Value::Null));
-        let object = expected(joined.unwrap_or(original), &facts);
+        let facts = facts(original, stored)?;
+        let object = expected(joined.unwrap_or(original), &facts)?;
         Ok(Self { name, client, object, joining, facts, lockout: Vec::new() })
     }
 
@@ -94,39 +96,63 @@ pub fn spec(cluster: &Value) -> Result<ClusterSpec> {
     Ok(cluster.spec)
 }
 
-/// Combines the properties by which policies select a cluster. Values on the hub win.
-pub fn facts(original: &Value, on_hub: &Value) -> Value {
-    let mut facts = json!({"metadata": {"labels": {}}, "spec": {}});
-    let mut taints: Vec<&Value> = Vec::new();
-    for cluster in [original, on_hub] {
-        for (key, value) in cluster["metadata"]["labels"].as_object().into_iter().flatten() {
-            facts["metadata"]["labels"][key] = value.clone();
-        }
-        for field in ["provider", "region", "zone", "zones"] {
-            if let Some(value) = cluster["spec"].get(field) {
-                facts["spec"][field] = value.clone();
-            }
-        }
-        for taint in object::items(cluster, "/spec/taints") {
-            taints.retain(|it| (&it["key"], &it["effect"]) != (&taint["key"], &taint["effect"]));
-            taints.push(taint);
-        }
+/// Reads a Cluster. Its spec may be missing, since only Karmada has such objects of its own.
+fn typed(cluster: &Value) -> Result<Object<Option<ClusterSpec>, ClusterStatus>> {
+    read(cluster).map_err(CommandError::refused)
+}
+
+/// Returns a patch with the properties by which policies select a cluster. Values on the hub win.
+pub fn facts(original: &Value, on_hub: Option<&Value>) -> Result<Value> {
+    let (mut labels, mut facts) = (BTreeMap::new(), ClusterSpec::default());
+    for cluster in [original].into_iter().chain(on_hub) {
+        let Object { metadata, spec, .. } = typed(cluster)?;
+        labels.extend(metadata.labels);
+        add_facts(&mut facts, spec.unwrap_or_default());
     }
-    taints.retain(|it| !HEALTH_TAINTS.contains(&object::text(it, "/key")));
-    if !taints.is_empty() {
-        facts["spec"]["taints"] = json!(taints);
+    facts.taints.retain(|it| !HEALTH_TAINTS.contains(&it.key.as_str()));
+    let mut spec = json!(facts);
+    // The type always writes the mode, and a cluster of the fleet must keep its own.
+    if let Some(fields) = spec.as_object_mut() {
+        fields.remove("syncMode");
     }
-    facts
+    Ok(json!({"metadata": {"labels": labels}, "spec": spec}))
+}
+
+fn add_facts(facts: &mut ClusterSpec, spec: ClusterSpec) {
+    let texts = [
+        (&mut facts.provider, spec.provider),
+        (&mut facts.region, spec.region),
+        (&mut facts.zone, spec.zone),
+    ];
+    for (fact, text) in texts.into_iter().filter(|(_, text)| !text.is_empty()) {
+        *fact = text;
+    }
+    if !spec.zones.is_empty() {
+        facts.zones = spec.zones;
+    }
+    for taint in spec.taints {
+        facts.taints.retain(|it| (&it.key, &it.effect) != (&taint.key, &taint.effect));
+        facts.taints.push(taint);
+    }
 }
 
 /// Returns a ready Cluster with these facts, and with the APIs of `known`.
-fn expected(known: &Value, facts: &Value) -> Value {
-    let ready = json!({"type": condition::READY, "status": "True", "reason": reason::CLUSTER_READY, "message": "",
-        "lastTransitionTime": known["metadata"]["creationTimestamp"]});
-    let mut cluster = json!({"apiVersion": known["apiVersion"], "kind": known["kind"],
-        "metadata": known["metadata"], "spec": facts["spec"],
-        "status": {"apiEnablements": known["status"]["apiEnablements"], "conditions": [ready]}});
-    cluster["metadata"]["labels"] = facts["metadata"]["labels"].clone();
-    cluster["spec"]["syncMode"] = json!(SyncMode::Push);
-    cluster
+fn expected(known: &Value, facts: &Value) -> Result<Value> {
+    let (Object { api_version, kind, metadata, status, .. }, facts) =
+        (typed(known)?, typed(facts)?);
+    let ready = Condition {
+        last_transition_time: metadata.creation_timestamp,
+        ..Condition::new(condition::READY, true, reason::CLUSTER_READY, "")
+    };
+    let status = ClusterStatus {
+        api_enablements: status.api_enablements,
+        conditions: vec![ready],
+        ..ClusterStatus::default()
+    };
+    let spec = ClusterSpec { sync_mode: SyncMode::Push, ..facts.spec.unwrap_or_default() };
+    // The type lacks some fields of the metadata.
+    let mut cluster = json!({"apiVersion": api_version, "kind": kind,
+        "metadata": known["metadata"], "spec": spec, "status": status});
+    cluster["metadata"]["labels"] = json!(facts.metadata.labels);
+    Ok(cluster)
 }

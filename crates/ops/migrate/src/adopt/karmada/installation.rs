@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
+    Object,
     fleet::ClusterSpec,
     kind::{BINDING, CLUSTER, WORK},
-    services,
+    read, services,
+    work::{BindingSpec, WorkSpec},
 };
 use kogge_client::{
     Client,
-    command_error::{Context as _, Result, require},
+    command_error::{CommandError, Context as _, Result, require},
 };
 use kogge_hub::pull::IDENTITY_PATH;
 use kogge_model::{ObjectKey, object, well_known};
@@ -64,7 +66,7 @@ impl Installation {
         for it in objects {
             let key = ObjectKey::of(&it);
             match key {
-                _ if WORK.matches(&key) => installation.add_work(&it),
+                _ if WORK.matches(&key) => installation.add_work(&it)?,
                 _ if object::is_deleting(&it) => {}
                 _ if key.group == BINDING.group => {
                     bindings.extend(kogge_engine::bindings::template_of(&it).zip(Some(it)));
@@ -89,16 +91,21 @@ impl Installation {
         Ok(installation)
     }
 
-    fn add_work(&mut self, work: &Value) {
-        let Some(cluster) = object::namespace(work).strip_prefix("karmada-es-") else { return };
-        let manifests = object::items(work, "/spec/workload/manifests").iter();
-        let sent = self.sent.entry(cluster.to_owned()).or_default();
-        sent.extend(manifests.map(|it| (ObjectKey::of(it), it.clone())));
+    fn add_work(&mut self, work: &Value) -> Result<()> {
+        if let Some(cluster) = object::namespace(work).strip_prefix("karmada-es-") {
+            let work: Object<WorkSpec, Value> = read(work).map_err(CommandError::refused)?;
+            let sent = self.sent.entry(cluster.to_owned()).or_default();
+            sent.extend(
+                work.spec.workload.manifests.into_iter().map(|it| (ObjectKey::of(&it), it)),
+            );
+        }
+        Ok(())
     }
 
     fn add_item(&mut self, object: &Value, binding: Option<&Value>) -> Result<()> {
         // The binding of a mere dependency has no placement. The hub needs none for it.
-        let binding = binding.filter(|it| it["spec"]["placement"].is_object());
+        let is_dependency = |it: Object<BindingSpec, Value>| it.spec.placement.is_none();
+        let binding = binding.filter(|it| !read(it).is_ok_and(is_dependency));
         let binding = binding.map(kogge_hub::binding_from_karmada).transpose();
         let failed = || format!("could not read the binding of {}", ObjectKey::of(object));
         // A tenant of Karmada could set kogge's annotations that need an administrator on the hub.

@@ -195,11 +195,12 @@ async fn helm_releases_stay_templates_even_if_the_hub_has_their_definition() {
 #[test]
 fn cluster_gets_the_facts_that_it_lacks_on_the_hub() {
     let original = json!({"metadata": {"labels": {"a": "1", "b": "1"}}, "spec": {"region": "eu",
-        "taints": [{"key": "gpu"}, {"key": "cluster.karmada.io/not-ready"}]}});
+        "taints": [{"key": "gpu", "effect": "NoSchedule"}, {"key": "cluster.karmada.io/not-ready"}]}});
     let want = json!({"metadata": {"labels": {"a": "1", "b": "2"}},
-        "spec": {"region": "eu", "taints": [{"key": "gpu"}]}});
-    assert_eq!(facts(&original, &json!({"metadata": {"labels": {"b": "2"}}})), want);
-    assert_eq!(facts(&original, &want), want);
+        "spec": {"region": "eu", "taints": [{"key": "gpu", "effect": "NoSchedule"}]}});
+    let on_hub = json!({"metadata": {"labels": {"b": "2"}}, "spec": {"syncMode": "Pull"}});
+    assert_eq!(facts(&original, Some(&on_hub)).unwrap(), want);
+    assert_eq!(facts(&original, Some(&want)).unwrap(), want);
 }
 
 /// Returns a sandbox with the cluster `a`, and with these objects under a policy for their kind.

@@ -2,7 +2,7 @@
 
 use kogge_api::work::ObjectReference;
 use kogge_model::{
-    ObjectKey,
+    ObjectKey, names,
     well_known::{self, CLUSTER_ADMINS, RBAC_GROUP, ROOT_CA},
 };
 use serde_json::Value;
@@ -70,28 +70,77 @@ pub fn is_binding(key: &ObjectKey) -> bool {
     key.group == GROUP && (key.kind == "ResourceBinding" || key.kind == "ClusterResourceBinding")
 }
 
-/// The binding of a template: `web-deployment`, as Karmada names it.
+/// The longest name of a binding.
+const LONGEST: usize = 253;
+
+/// The first choice for the binding of a template: `web-deployment`, as Karmada names it. If that
+/// name is invalid, returns the [`hashed_key_for`] it.
 ///
-/// A kind of a group with a domain of its own has the group in the name, so that
-/// two groups with one kind do not share a binding.
+/// Another template may have this binding: `a:b` and `a.b` have the same first choice. So find a
+/// stored binding with [`crate::cache::Cache::binding_key`], or among the [`keys_for`] its template.
 pub fn key_for(template: &ObjectKey) -> ObjectKey {
-    let kind =
-        if template.namespace.is_empty() { "ClusterResourceBinding" } else { "ResourceBinding" };
+    let name = shortened(full_name(template));
+    if names::dns_subdomain(&name).is_ok() {
+        named(template, &name)
+    } else {
+        hashed_key_for(template)
+    }
+}
+
+/// The second choice, which is valid and unique for every template: `read-only-role-HASH`.
+pub fn hashed_key_for(template: &ObjectKey) -> ObjectKey {
+    let full = full_name(template).to_ascii_lowercase();
+    let words = full.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty());
+    // Without the namespace, since a restore into another one keeps the names of bindings.
+    let identity = format!("{}/{}/{}", template.group, template.kind, template.name);
+    named(template, &with_hash(&words.collect::<Vec<_>>().join("-"), &identity))
+}
+
+/// Both keys that the binding of a template may have. They are equal if the first name is invalid.
+pub fn keys_for(template: &ObjectKey) -> [ObjectKey; 2] {
+    [key_for(template), hashed_key_for(template)]
+}
+
+/// Selects the key of a template's binding. `owner` returns the template of a stored binding.
+///
+/// A stored binding keeps its name, also after the template that took the first choice is gone.
+pub(crate) fn choose<'a>(
+    template: &ObjectKey,
+    owner: impl Fn(&ObjectKey) -> Option<&'a ObjectKey>,
+) -> ObjectKey {
+    let first = key_for(template);
+    let is_taken = match owner(&first) {
+        Some(it) if it == template => return first,
+        other => other.is_some_and(|it| key_for(it) == first),
+    };
+    let hashed = hashed_key_for(template);
+    if is_taken || owner(&hashed).is_some() { hashed } else { first }
+}
+
+/// A kind of a group with a domain of its own has the group in the name, so that two groups with one
+/// kind need no hash.
+fn full_name(template: &ObjectKey) -> String {
     let mut name = format!("{}-{}", template.name.replace(':', "."), template.kind.to_lowercase());
     if template.group.contains('.') && !template.group.ends_with(".k8s.io") {
         name.push('.');
         name.push_str(&template.group);
     }
-    ObjectKey::new(GROUP, kind, &template.namespace, &shortened(name))
+    name
 }
 
-/// Names are at most 253 characters; a longer one ends in a hash of itself.
+fn named(template: &ObjectKey, name: &str) -> ObjectKey {
+    let kind =
+        if template.namespace.is_empty() { "ClusterResourceBinding" } else { "ResourceBinding" };
+    ObjectKey::new(GROUP, kind, &template.namespace, name)
+}
+
+/// A name that is too long ends in a hash of itself.
 fn shortened(name: String) -> String {
-    const LONGEST: usize = 253;
-    if name.len() <= LONGEST {
-        return name;
-    }
-    let hash = kogge_sync::canonical::hash(name.as_bytes());
+    if name.len() <= LONGEST { name } else { with_hash(&name, &name) }
+}
+
+fn with_hash(name: &str, identity: &str) -> String {
+    let hash = kogge_sync::canonical::hash(identity.as_bytes());
     let kept: String = name.chars().take(LONGEST - 11).collect();
     format!("{kept}-{}", &hash[..10])
 }
@@ -103,7 +152,10 @@ pub fn template_of(binding: &Value) -> Option<ObjectKey> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+    use crate::cache::{Cache, Object};
 
     #[test]
     fn objects_of_every_api_server_are_no_templates() {
@@ -137,6 +189,43 @@ mod tests {
         check(&ObjectKey::new("acme.io", "Deployment", "shop", "web"), "web-deployment.acme.io");
         let long = key_for(&ObjectKey::new("", "ConfigMap", "shop", &"a".repeat(250)));
         assert_eq!(long.name.len(), 253);
+    }
+
+    fn role(name: &str) -> ObjectKey {
+        ObjectKey::new(RBAC_GROUP, "Role", "shop", name)
+    }
+
+    #[test]
+    fn every_template_has_a_valid_binding_name_of_its_own() {
+        let (long, cut_at_dot) =
+            ("_".repeat(300), format!("{}.{}", "a".repeat(241), "b".repeat(11)));
+        let all =
+            ["read_only", "read-only", "MyRole", "myrole", "a::b", ":", "é", &long, &cut_at_dot];
+        let bindings = std::collections::BTreeSet::from(all.map(|it| key_for(&role(it)).name));
+        assert_eq!(bindings.len(), all.len());
+        for name in bindings {
+            assert_eq!(names::dns_subdomain(&name), Ok(()), "{name}");
+        }
+        check(&role("read_only"), "read-only-role-06f5209b40");
+    }
+
+    #[test]
+    fn stored_binding_stays_with_its_template() {
+        let (cache, colon, dot) = (Cache::default(), role("a:b"), role("a.b"));
+        let store = |template: &ObjectKey| {
+            let resource = json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "Role",
+                "namespace": "shop", "name": template.name});
+            let bytes = json!({"spec": {"resource": resource}}).to_string().into();
+            let key = cache.binding_key(template);
+            cache.update(&key, Some(Object { bytes, revision: 1 }));
+            key
+        };
+        let (first, second) = (store(&colon), store(&dot));
+        assert_eq!(first.name, "a.b-role");
+        assert_ne!(first, second);
+        assert_eq!(cache.binding_key(&colon), first);
+        cache.update(&first, None);
+        assert_eq!(cache.binding_key(&dot), second);
     }
 
     #[test]

@@ -42,7 +42,7 @@ pub(super) fn review_definition(
 
 /// The reason why the hub must not begin to run a stored object.
 fn why_not_run(key: &ObjectKey, cache: &Cache) -> Option<String> {
-    if cache.get(&bindings::key_for(key)).is_some() {
+    if cache.stored_binding(key).is_some() {
         return Some(format!(
             "{key} is placed on clusters, and the hub would run it too; delete it first"
         ));

@@ -3,7 +3,6 @@
 
 use kogge_api::flux::NOTIFICATION_GROUP;
 use kogge_apiserver::{RequestInfo, User};
-use kogge_engine::bindings;
 use kogge_flux::{KUSTOMIZATION_GROUP, SOURCE_GROUP};
 use kogge_model::ObjectKey;
 
@@ -42,7 +41,7 @@ impl Reader {
     /// its objects, so the bindings in it count.
     pub fn sees_placement(&self, key: &ObjectKey) -> bool {
         let inside = ObjectKey { namespace: namespace(key).to_owned(), ..key.clone() };
-        self.may("get", key) && self.may("get", &bindings::key_for(&inside))
+        self.may("get", key) && self.may("get", &self.live.hub.cache.binding_key(&inside))
     }
 
     /// Whether the caller may read each override policy that can set values of an object.

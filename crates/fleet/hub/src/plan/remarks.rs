@@ -167,7 +167,7 @@ fn delays(reader: &Reader, plan: &Plan) -> Vec<Remark> {
             if clusters.iter().any(|it| it.name == *name && !it.ready) {
                 unready.push(name.clone());
             }
-            let is_placed = |it: &ObjectKey| cache.get(&bindings::key_for(it)).is_some();
+            let is_placed = |it: &ObjectKey| cache.stored_binding(it).is_some();
             let deleted =
                 equal.changes.iter().filter(|it| it.action == Action::Delete && !it.suspended);
             let unrequested =

@@ -119,7 +119,7 @@ impl Routes {
         } else {
             ("resourcebindings", "propagationpolicies")
         };
-        self.require(user, "get", bindings, &bindings::key_for(key))?;
+        self.require(user, "get", bindings, &self.hub.cache.binding_key(key))?;
         let any_policy = ObjectKey::new(policies::GROUP, "", &key.namespace, "");
         let creates_policies = self.require(user, "create", policies, &any_policy);
         if has_policy {

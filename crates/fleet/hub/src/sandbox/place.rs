@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::fleet::{ApiEnablement, ApiResource, Cluster};
 use kogge_client::{Error, Fault};
-use kogge_engine::{bindings, cache::Changed, runner::Controller};
+use kogge_engine::{cache::Changed, runner::Controller};
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
@@ -69,7 +69,9 @@ impl Placer {
             }
             *writes += usize::from(logged < sandbox.log.len());
             let has_changed = |it: &ObjectKey| sandbox.originals.contains_key(it);
-            if key.is_definition() && (has_changed(&key) || has_changed(&bindings::key_for(&key))) {
+            if key.is_definition()
+                && (has_changed(&key) || has_changed(&hub.cache.binding_key(&key)))
+            {
                 sandbox.run(report_kind(&hub, &key)).await?;
             }
         }

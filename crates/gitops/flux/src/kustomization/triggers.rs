@@ -90,7 +90,7 @@ impl Triggers {
 
     /// Sets the objects whose every change triggers a Kustomization. Call it before they are read.
     pub fn await_health(&self, me: &ObjectKey, objects: &[ObjectKey]) {
-        let keys = objects.iter().flat_map(|it| [it.clone(), bindings::key_for(it)]);
+        let keys = objects.iter().flat_map(bindings::keys_for).chain(objects.iter().cloned());
         locks::lock(&self.0).awaited.set(me, keys.collect());
     }
 

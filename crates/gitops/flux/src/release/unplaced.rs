@@ -83,7 +83,7 @@ impl ReleaseController {
     }
 
     fn is_placed(&self, object: &Value) -> bool {
-        self.hub.cache.get(&bindings::key_for(&ObjectKey::of(object))).is_some()
+        self.hub.cache.stored_binding(&ObjectKey::of(object)).is_some()
     }
 
     /// Hooks of all releases count, since they may lack the labels of their HelmRelease.

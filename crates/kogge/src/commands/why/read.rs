@@ -98,9 +98,14 @@ async fn missing(client: &Client, resource: &Resource, namespace: &str, name: &s
 
 /// Returns the binding of an object, or null if no policy selects it.
 async fn binding(client: &Client, key: &ObjectKey) -> Result<Value, Error> {
-    let binding = kogge_engine::bindings::key_for(key);
-    let resource = client.resource(&BINDING.api_version(), &binding.kind).await?;
-    or_null(client.get(&resource, &binding.namespace, &binding.name).await)
+    for binding in kogge_engine::bindings::keys_for(key) {
+        let resource = client.resource(&BINDING.api_version(), &binding.kind).await?;
+        let found = or_null(client.get(&resource, &binding.namespace, &binding.name).await)?;
+        if kogge_engine::bindings::template_of(&found).as_ref() == Some(key) {
+            return Ok(found);
+        }
+    }
+    Ok(Value::Null)
 }
 
 /// Returns the workloads that need an object on their clusters, each with the clusters.

@@ -10,12 +10,15 @@ use std::{
 };
 
 use bytes::Bytes;
-use kogge_api::{Kind, Unreadable, work::ResourceBinding};
+use kogge_api::{
+    Kind, Unreadable,
+    work::{ObjectReference, ResourceBinding},
+};
 use kogge_model::{ObjectKey, locks, well_known::DEPLOYMENT_REVISION};
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::bindings::{key_for, template_of};
+use crate::bindings::{choose, is_binding, template_of};
 
 /// Kinds that no controller reads, and that change too often to be cached.
 pub const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
@@ -50,6 +53,19 @@ impl Object {
     /// Whether the object's JSON contains a text. That is much quicker than parsing it.
     pub fn mentions(&self, text: &str) -> bool {
         str::from_utf8(&self.bytes).is_ok_and(|it| it.contains(text))
+    }
+
+    /// The template of a binding. Skips the status, which grows with the number of clusters.
+    fn template(&self) -> Option<ObjectKey> {
+        #[derive(Deserialize)]
+        struct Spec {
+            resource: ObjectReference,
+        }
+        #[derive(Deserialize)]
+        struct Binding {
+            spec: Spec,
+        }
+        Some(serde_json::from_slice::<Binding>(&self.bytes).ok()?.spec.resource.key())
     }
 
     pub fn is_deleting(&self) -> bool {
@@ -134,11 +150,23 @@ pub fn without_status(mut object: Value) -> Value {
 #[derive(Clone, Default)]
 pub struct Cache {
     kinds: Arc<RwLock<BTreeMap<GroupKind, Objects>>>,
+    /// The template of each binding.
+    owners: Arc<RwLock<BTreeMap<ObjectKey, ObjectKey>>>,
 }
 
 impl Cache {
     /// Inserts an object, or removes it if it is `None`. Returns the previous one.
     pub fn update(&self, key: &ObjectKey, object: Option<Object>) -> Option<Object> {
+        // The owner changes with its binding, so that no reader finds the binding of another template.
+        let _owners = is_binding(key).then(|| {
+            let owner = object.as_ref().and_then(Object::template);
+            let mut owners = locks::write(&self.owners);
+            match owner {
+                Some(owner) => owners.insert(key.clone(), owner),
+                None => owners.remove(key),
+            };
+            owners
+        });
         let mut kinds = locks::write(&self.kinds);
         let id = (key.group.clone(), key.kind.clone());
         match object {
@@ -167,7 +195,19 @@ impl Cache {
 
     /// The binding of a template.
     pub fn binding(&self, template: &ObjectKey) -> Option<ResourceBinding> {
-        self.read(&key_for(template))
+        self.stored_binding(template)?.read()
+    }
+
+    /// Like [`Cache::binding`], but unparsed.
+    pub fn stored_binding(&self, template: &ObjectKey) -> Option<Object> {
+        let owners = locks::read(&self.owners);
+        self.get(&choose(template, |it| owners.get(it)))
+    }
+
+    /// The key of a template's binding, or the key for a new one.
+    pub fn binding_key(&self, template: &ObjectKey) -> ObjectKey {
+        let owners = locks::read(&self.owners);
+        choose(template, |it| owners.get(it))
     }
 
     /// All objects of a kind, sorted by key.

@@ -168,7 +168,7 @@ impl FailoverController {
         known: Option<((u64, u64), Arc<Subject>)>,
     ) -> Option<((u64, u64), Arc<Subject>)> {
         let template = self.hub.cache.get(&key)?;
-        let binding = self.hub.cache.get(&bindings::key_for(&key))?;
+        let binding = self.hub.cache.stored_binding(&key)?;
         let revisions = (template.revision, binding.revision);
         let unhealthy = locks::lock(&self.memory).unhealthy.get(&key).cloned().unwrap_or_default();
         let is_unchanged = |it: &((u64, u64), Arc<Subject>)| {
@@ -262,7 +262,7 @@ impl FailoverController {
     }
 
     async fn write_tasks(&self, subject: &Subject, tasks: &[EvictionTask]) -> Result<(), Error> {
-        let key = bindings::key_for(&subject.key);
+        let key = self.hub.cache.binding_key(&subject.key);
         let resource = self.hub.resource(&BINDING.api_version(), &key.kind).await?;
         let list = if tasks.is_empty() { Value::Null } else { json!(tasks) };
         let patch = json!({

@@ -9,7 +9,7 @@ use kogge_api::{
         TargetCluster,
     },
 };
-use kogge_engine::{bindings, cache::Cache};
+use kogge_engine::cache::Cache;
 use kogge_model::{
     ObjectKey, Resources,
     object::{self, text},
@@ -52,7 +52,7 @@ const OWN_ANNOTATIONS: [&str; 10] = [
 /// Reads the binding of a template. An unreadable one keeps its clusters, and the next decision
 /// replaces the other fields of its spec.
 pub(super) fn read(cache: &Cache, template: &ObjectKey) -> Option<ResourceBinding> {
-    let stored = cache.get(&bindings::key_for(template))?;
+    let stored = cache.stored_binding(template)?;
     stored.read().or_else(|| {
         let mut object = stored.value();
         object["spec"] = json!({"clusters": object["spec"]["clusters"]});

@@ -15,7 +15,7 @@ use kogge_api::{
 use kogge_backup::names::{EARLIER_CLUSTERS, HANDED_OVER};
 use kogge_engine::bindings;
 use kogge_model::{
-    object::{annotation, text},
+    object::{annotation, name, text},
     well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
 use serde_json::{Value, json};
@@ -58,7 +58,8 @@ pub fn from_karmada(original: &Value) -> Result<Value, InvalidCase> {
 
 /// Returns the binding to create before a copy of its template. `None` if it names no template.
 pub fn handed_over(binding: &Value) -> Option<Value> {
-    let key = bindings::key_for(&bindings::template_of(binding)?);
+    let [first, hashed] = bindings::keys_for(&bindings::template_of(binding)?);
+    let key = if name(binding) == hashed.name { hashed } else { first };
     let mut new = json!({"apiVersion": BINDING.api_version(), "kind": key.kind, "spec": binding["spec"],
         "metadata": {"name": key.name, "namespace": key.namespace,
             "annotations": binding["metadata"]["annotations"]}});

@@ -132,7 +132,9 @@ impl PlacementController {
             let Some((before, after)) = quota::usage_change(&seen, &plan) else {
                 return (seen, plan, None);
             };
-            if let Some(reservation) = self.policies.quotas().reserve(key, &before, after) {
+            if let Some(reservation) =
+                self.policies.quotas().reserve(&self.hub.cache, key, &before, after)
+            {
                 return (seen, plan, Some(reservation));
             }
             seen = self.observe(key);
@@ -154,7 +156,7 @@ impl PlacementController {
 
     /// Returns after the hub's caches have received the write, so that the next step finds it.
     async fn apply(&self, key: &ObjectKey, seen: &Observed, effect: Effect) -> Result<(), Error> {
-        let binding_key = bindings::key_for(key);
+        let binding_key = self.hub.cache.binding_key(key);
         let resource = self.hub.resource(&BINDING.api_version(), &binding_key.kind).await?;
         let log = log::PlacementLog::of(key, seen.binding.as_ref(), &effect);
         let client = self.hub.client.for_request(Some(&log.request));
@@ -257,7 +259,7 @@ pub(crate) fn observe_with(
     let available = |it: &Cluster| {
         available_replicas::count(reports.free_capacity(&it.name).as_deref(), &requirements)
     };
-    let quota = policies.quotas().capacity(key);
+    let quota = policies.quotas().capacity(&hub.cache, key);
     let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
     let needs_capacity = sole_policy.is_none_or(|it| changes::needs_capacity(&it.spec.placement));
     let counted = clusters.iter().filter(|_| needs_capacity);
@@ -288,7 +290,7 @@ impl Controller for PlacementController {
         }
         // An earlier release placed more kinds. Their bindings are deleted with them.
         let key = &change.key;
-        let is_placed = || self.hub.cache.get(&bindings::key_for(key)).is_some();
+        let is_placed = || self.hub.cache.stored_binding(key).is_some();
         if templates::is_template(&self.hub.cache, key) || is_placed() {
             vec![key.clone()]
         } else {
@@ -324,7 +326,8 @@ impl Controller for PlacementController {
         }
         // Capacity may have appeared before the template was recorded as waiting.
         let waits = plan.decision.is_some_and(|it| it.reason == QUOTA_EXCEEDED);
-        Ok((waits && self.policies.quotas().capacity(key) != seen.quota).then_some(QUOTA_CHECK))
+        Ok((waits && self.policies.quotas().capacity(&self.hub.cache, key) != seen.quota)
+            .then_some(QUOTA_CHECK))
     }
 }
 

@@ -6,7 +6,7 @@ use kogge_api::{
     policy::{ActivationPreference, Placement},
     work::ResourceBinding,
 };
-use kogge_engine::{bindings, cache::without_status};
+use kogge_engine::cache::without_status;
 use kogge_model::ObjectKey;
 use kogge_placement::{
     Cluster, Decision, Mode, Policy, Reason, Request, Target,
@@ -225,6 +225,6 @@ fn peers<'a>(seen: &'a Observed, template: &Value, placement: &Placement) -> Vec
     if placement.workload_affinity.is_none() {
         return Vec::new();
     }
-    let own = bindings::key_for(&ObjectKey::of(template)).name;
-    seen.peers.iter().filter(|it| *it.0 != own).map(|(_, (_, peer))| peer).collect()
+    let own = ObjectKey::of(template);
+    seen.peers.values().filter(|(key, _)| *key != own).map(|(_, peer)| peer).collect()
 }

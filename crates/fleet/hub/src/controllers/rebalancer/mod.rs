@@ -7,11 +7,10 @@ mod decide;
 
 use kogge_api::{
     rebalancer::{API_VERSION, GROUP, KIND, WorkloadRebalancer},
-    work::{ObjectReference, ResourceBinding},
+    work::ObjectReference,
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::{
-    bindings,
     cache::Changed,
     runner::{Controller, Requeue},
 };
@@ -35,7 +34,7 @@ impl RebalancerController {
         let cache = &self.hub.cache;
         let rebalancer: WorkloadRebalancer = cache.read(key)?;
         let triggered = |workload: &ObjectReference| {
-            let binding: ResourceBinding = cache.read(&binding_key(workload))?;
+            let binding = cache.binding(&template_key(workload))?;
             Some((workload.clone(), binding.spec.reschedule_triggered_at))
         };
         let triggered = rebalancer.spec.workloads.iter().filter_map(triggered).collect();
@@ -48,7 +47,7 @@ impl RebalancerController {
         let rebalancers = self.hub.resource(API_VERSION, KIND).await?;
         let written = match effect {
             Effect::Trigger { workload, at } => {
-                let key = binding_key(&workload);
+                let key = self.hub.cache.binding_key(&template_key(&workload));
                 let resource = self.hub.resource("work.karmada.io/v1alpha2", &key.kind).await?;
                 let patch = json!({"spec": {"rescheduleTriggeredAt": at}});
                 client.merge(&resource, &key.namespace, &key.name, None, &patch).await?
@@ -93,7 +92,7 @@ impl Controller for RebalancerController {
     }
 }
 
-fn binding_key(workload: &ObjectReference) -> ObjectKey {
+fn template_key(workload: &ObjectReference) -> ObjectKey {
     let group = group_of(&workload.api_version);
-    bindings::key_for(&ObjectKey::new(group, &workload.kind, &workload.namespace, &workload.name))
+    ObjectKey::new(group, &workload.kind, &workload.namespace, &workload.name)
 }

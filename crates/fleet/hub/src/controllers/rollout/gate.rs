@@ -3,7 +3,6 @@
 use jiff::Timestamp;
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::work::APPLICATION_FAILURE;
-use kogge_engine::bindings;
 use kogge_health::{FleetRules, UNJUDGED};
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
@@ -69,7 +68,7 @@ impl RolloutController {
     pub(super) fn gates(&self, rollout: &Rollout, clusters: &[Vec<&Cluster>]) -> Vec<Gate> {
         let status = &rollout.status;
         let Some(newest) = rollout.revision(status.revision) else { return Vec::new() };
-        let is_placed = |it: &&ObjectKey| self.hub.cache.get(&bindings::key_for(it)).is_some();
+        let is_placed = |it: &&ObjectKey| self.hub.cache.stored_binding(it).is_some();
         let stable = rollout.revision(status.stable_revision).into_iter();
         let deleted =
             stable.flat_map(|it| it.objects.keys()).filter(|it| self.hub.cache.get(it).is_none());

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
-use kogge_engine::{bindings, cache::Object};
+use kogge_engine::cache::Object;
 use kogge_model::ObjectKey;
 use kogge_placement::overrides::OverridePolicy;
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ impl RolloutController {
         let (mut objects, mut policies) = (BTreeMap::new(), BTreeSet::new());
         for key in templates.union(&dependencies) {
             let Some(stored) = cache.value(key) else { continue };
-            let binding = cache.get(&bindings::key_for(key));
+            let binding = cache.stored_binding(key);
             let mut version = Version::of(self.hub.written.of(&stored));
             kogge_model::object::uid(&stored).clone_into(&mut version.uid);
             version.is_dependency = dependencies.contains(key);
@@ -54,7 +54,7 @@ impl RolloutController {
     /// The placed templates of a rollout, and their placed dependencies.
     fn members(&self, rollout: &Rollout) -> (BTreeSet<ObjectKey>, BTreeSet<ObjectKey>) {
         let cache = &self.hub.cache;
-        let binding = |key: &ObjectKey| cache.get(&bindings::key_for(key));
+        let binding = |key: &ObjectKey| cache.stored_binding(key);
         let (mut templates, mut dependencies) = (BTreeSet::new(), BTreeSet::new());
         for key in templates::all(cache).into_iter().filter(|it| rollout.covers(it)) {
             let Some((own_binding, template)) = binding(&key).zip(cache.value(&key)) else {

@@ -107,7 +107,7 @@ impl StatusController {
             }
         }
         if let Some(status) = plan.binding {
-            let binding = bindings::key_for(key);
+            let binding = self.hub.cache.binding_key(key);
             self.hub.replace_status(&BINDING.api_version(), &binding, &json!(status)).await?;
         }
         Ok(())

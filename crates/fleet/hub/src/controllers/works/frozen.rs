@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use kogge_api::work::BindingSpec;
 use kogge_client::Error;
-use kogge_engine::{bindings, runner::Requeue};
+use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, locks, object};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -65,12 +65,12 @@ impl Freezer {
 
 /// Parses only the few bindings that contain the annotation's text.
 fn recorded(hub: &Context, template: &ObjectKey) -> Option<String> {
-    let binding = hub.cache.get(&bindings::key_for(template)).filter(|it| it.mentions(FROZEN))?;
+    let binding = hub.cache.stored_binding(template).filter(|it| it.mentions(FROZEN))?;
     object::annotation(&binding.value(), FROZEN).map(str::to_owned)
 }
 
 async fn record(hub: &Context, template: &ObjectKey, hash: Option<&str>) -> Result<(), Error> {
-    let key = bindings::key_for(template);
+    let key = hub.cache.binding_key(template);
     let resource = hub.resource("work.karmada.io/v1alpha2", &key.kind).await?;
     let patch = json!({"metadata": {"annotations": {FROZEN: hash}}});
     let written = hub.client.merge(&resource, &key.namespace, &key.name, None, &patch).await?;

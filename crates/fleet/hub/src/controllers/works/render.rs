@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use kogge_api::work::{BindingSpec, ResourceBinding};
-use kogge_engine::bindings;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::reserved::allows_overwrite;
 use serde_json::Value;
@@ -50,7 +49,7 @@ impl WorksController {
         let Some(rollout) = rollout else { return };
         let written = template.map(|it| self.hub.written.of(it));
         let takes_over = template.is_some_and(|it| self.takes_over(it));
-        let capacity = self.policies.quotas().capacity(key);
+        let capacity = self.policies.quotas().capacity(&self.hub.cache, key);
         let stored = self.hub.cache.binding(key).unwrap_or_default();
         let dependent_overrides = template.map(|it| self.dependent_overrides(it, &stored));
         let input = StagingInput {
@@ -59,7 +58,7 @@ impl WorksController {
             binding,
             rollout: &rollout,
             clusters: &self.policies.clusters(),
-            has_binding: &|it| self.hub.cache.get(&bindings::key_for(it)).is_some(),
+            has_binding: &|it| self.hub.cache.stored_binding(it).is_some(),
             dependent_overrides: &dependent_overrides.unwrap_or_default(),
             has_copy: &|cluster| has_copy(&stored, cluster),
             quota_refusal: &|it| admitted::refusal(capacity.as_ref()?, it, binding),

@@ -112,7 +112,7 @@ impl Summaries {
         for (group, kind) in WORKLOADS {
             let keys = cache.keys(|it| it.0 == group && it.1 == kind);
             let templates = keys.iter().filter(|it| bindings::may_be_template(it));
-            let count = templates.filter(|it| !kinds.bindings.has(&bindings::key_for(it))).count();
+            let count = templates.filter(|it| !kinds.bindings.has(&cache.binding_key(it))).count();
             series.add(UNSELECTED, &[("kind", kind)], u32::try_from(count).unwrap_or(u32::MAX));
         }
         series

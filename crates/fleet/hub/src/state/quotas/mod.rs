@@ -135,20 +135,21 @@ impl Quotas {
     }
 
     /// The capacity that other templates leave. `None` without a quota.
-    pub fn capacity(&self, template: &ObjectKey) -> Option<Capacity> {
+    pub fn capacity(&self, cache: &Cache, template: &ObjectKey) -> Option<Capacity> {
         let all = locks::lock(&self.0);
-        Some(all.get(&template.namespace)?.capacity(&bindings::key_for(template).name))
+        Some(all.get(&template.namespace)?.capacity(&cache.binding_key(template).name))
     }
 
     /// Reserves capacity for a change of a template's usage. `None` if others have taken it
     /// meanwhile.
     pub fn reserve(
         &self,
+        cache: &Cache,
         template: &ObjectKey,
         before: &Resources,
         mut after: Resources,
     ) -> Option<Reservation> {
-        let binding = bindings::key_for(template);
+        let binding = cache.binding_key(template);
         if let Some(ledger) = locks::lock(&self.0).get_mut(&binding.namespace) {
             ledger.capacity(&binding.name).check(before, &after).ok()?;
             // The write may fail, so it frees nothing yet.
@@ -180,7 +181,7 @@ mod tests {
         quotas.read(&cache);
         let reserve = |name| {
             let key = ObjectKey::new("apps", "Deployment", "shop", name);
-            quotas.reserve(&key, &Resources::default(), Resources::new(600, 0))
+            quotas.reserve(&cache, &key, &Resources::default(), Resources::new(600, 0))
         };
         let first = reserve("a");
         assert!(first.is_some() && reserve("b").is_none());

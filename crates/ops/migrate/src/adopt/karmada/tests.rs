@@ -222,12 +222,15 @@ async fn predict(objects: &[Value]) -> Sandbox {
 }
 
 #[tokio::test]
-async fn prediction_names_objects_without_a_binding_of_their_own_and_goes_on() {
+async fn prediction_places_roles_of_any_name() {
     let role = |name| named("rbac.authorization.k8s.io/v1", "Role", "default", name);
-    let sandbox = predict(&["a.b", "a:b", "read_only", "web"].map(role)).await;
-    let unplaced: Vec<&str> = sandbox.unplaced.keys().map(|it| it.name.as_str()).collect();
-    assert_eq!(unplaced, ["a.b", "a:b", "read_only"]);
-    assert!(sandbox.works("a").iter().any(|it| it.key.name == "web"));
+    let names = ["MyRole", "a.b", "a:b", "read_only", "web"];
+    let sandbox = predict(&names.map(role)).await;
+    let works = sandbox.works("a");
+    let mut placed: Vec<&str> = works.iter().map(|it| it.key.name.as_str()).collect();
+    placed.sort_unstable();
+    assert_eq!(placed, names);
+    assert!(sandbox.unplaced.is_empty());
 }
 
 #[tokio::test]

@@ -98,6 +98,7 @@ async fn run(
         }
         Request::Recovery => {
             approval::recover((&mut sandbox, &mut placer), &mut plan).await?;
+            remarks::add_unplaced(&reader, &sandbox, &mut plan);
             render::render(&mut sandbox).await?;
             let (clusters, works) = (reader.copy.policies.clusters(), &reader.copy.hub.works);
             let works = clusters.iter().map(|it| (it.name.clone(), works.of_cluster(&it.name)));
@@ -112,6 +113,7 @@ async fn run(
     }
     let rendered = render::render(&mut sandbox).await?;
     compare::describe(&reader, &sandbox, &rendered, &mut plan);
+    remarks::add_unplaced(&reader, &sandbox, &mut plan);
     if is_approval {
         // These changes are the approval itself, and the taints that follow from it.
         plan.hub.retain(|it| it.action != Action::Change);

@@ -63,6 +63,16 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
     }
 }
 
+/// Adds an error for each template with a refused binding, since no cluster's changes show it.
+pub(super) fn add_unplaced(reader: &Reader, sandbox: &Sandbox, plan: &mut Plan) {
+    for (key, why) in &sandbox.unplaced {
+        let is_visible = reader.sees_placement(key);
+        plan.incomplete |= !is_visible;
+        plan.errors
+            .extend(is_visible.then(|| Remark::new(key, format!("it cannot be placed: {why}"))));
+    }
+}
+
 fn observed(state: &HubState, key: &ObjectKey) -> Observed {
     observe(&state.hub, &state.policies, &state.reports, key)
 }
@@ -182,4 +192,24 @@ fn delays(reader: &Reader, plan: &Plan) -> Vec<Remark> {
         (guarded, "most objects would be deleted at once, which may wait for approval"),
     ];
     all.iter().filter(|it| !it.0.is_empty()).map(|it| Remark::new(&list(&it.0), it.1)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn unplaced_template_is_an_error_or_makes_the_plan_incomplete() {
+        let mut sandbox = crate::Hub::empty_sandbox(|| jiff::Timestamp::UNIX_EPOCH).await.unwrap();
+        sandbox.unplaced.insert(ObjectKey::new("", "ConfigMap", "shop", "a"), "refused".into());
+        let remarks = |user| {
+            let (live, copy, mut plan) =
+                (sandbox.state.clone(), sandbox.state.clone(), Plan::default());
+            add_unplaced(&Reader { live, copy, user }, &sandbox, &mut plan);
+            (plan.errors.len(), plan.incomplete)
+        };
+        let admin = kogge_apiserver::User::system("admin");
+        assert_eq!(remarks(admin.clone()), (1, false));
+        assert_eq!(remarks(kogge_apiserver::User { groups: Vec::new(), ..admin }), (0, true));
+    }
 }

@@ -56,7 +56,7 @@ pub struct Sandbox {
     pub(crate) has_new_rules: bool,
     /// Deleted templates that a staged rollout still runs, until the scope reaches them.
     staged_deletions: BTreeSet<ObjectKey>,
-    /// The templates that placement has given up, each with the reason.
+    /// The templates whose binding the API server has refused, each with the reason.
     pub unplaced: BTreeMap<ObjectKey, String>,
     origin: HubState,
     statuses: PlacementStatuses,
@@ -126,9 +126,7 @@ impl Sandbox {
 
     /// Places and renders all objects that were written until now.
     pub async fn settle(&mut self) -> Result<(), Error> {
-        let mut placer = Placer::new(self);
-        placer.goes_on = true;
-        placer.settle(self).await?;
+        Placer::new(self).settle(self).await?;
         render::render(self).await?;
         let HubState { hub, policies, reports } = self.state.clone();
         let quotas = QuotaController::new(hub, policies, reports);

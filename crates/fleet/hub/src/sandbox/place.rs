@@ -1,6 +1,6 @@
 //! Runs placement in the copy, for the templates that the hub would place again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use kogge_api::fleet::{ApiEnablement, ApiResource, Cluster};
 use kogge_client::{Error, Fault};
@@ -18,12 +18,7 @@ use crate::{
     },
 };
 
-/// The most writes for one template in one run. Two templates with the same binding never end.
-const MOST_WRITES: usize = 50;
-
 pub(crate) struct Placer {
-    /// Whether a refused binding is recorded in the sandbox's `unplaced`, instead of ending the run.
-    pub goes_on: bool,
     placement: PlacementController,
     rebalancer: RebalancerController,
     /// The number of handled changes in the sandbox's log.
@@ -34,17 +29,16 @@ impl Placer {
     pub fn new(sandbox: &Sandbox) -> Self {
         let (state, statuses) = (sandbox.state.clone(), sandbox.statuses.clone());
         Self {
-            goes_on: false,
             rebalancer: RebalancerController::new(state.hub.clone()),
             placement: PlacementController::new(state.hub, state.policies, state.reports, statuses),
             seen: 0,
         }
     }
 
-    /// Runs the controllers until they write no more.
+    /// Runs the controllers until they write no more. Records a refused binding in the sandbox's
+    /// `unplaced`, which the caller must report.
     pub async fn settle(&mut self, sandbox: &mut Sandbox) -> Result<(), Error> {
         let (hub, mut queue) = (sandbox.state.hub.clone(), BTreeSet::new());
-        let mut writes = BTreeMap::<ObjectKey, usize>::new();
         while self.seen < sandbox.log.len() || !queue.is_empty() {
             let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
             queue.extend(affected(&self.placement, changes));
@@ -56,18 +50,13 @@ impl Placer {
             }
             queue.extend(sandbox.take_staged_deletions());
             let Some(key) = queue.pop_first() else { continue };
-            let (logged, writes) = (sandbox.log.len(), writes.entry(key.clone()).or_default());
-            if *writes == MOST_WRITES {
-                sandbox.unplaced.insert(key, "another object has the same binding".to_owned());
-                continue;
-            }
+            sandbox.unplaced.remove(&key);
             match sandbox.run(Box::pin(self.placement.reconcile(&key))).await {
-                Err(error) if self.goes_on && matches!(error.fault, Fault::Invalid(_)) => {
+                Err(error) if matches!(error.fault, Fault::Invalid(_)) => {
                     sandbox.unplaced.insert(key.clone(), error.fault.to_string());
                 }
                 result => _ = result?,
             }
-            *writes += usize::from(logged < sandbox.log.len());
             let has_changed = |it: &ObjectKey| sandbox.originals.contains_key(it);
             if key.is_definition()
                 && (has_changed(&key) || has_changed(&hub.cache.binding_key(&key)))

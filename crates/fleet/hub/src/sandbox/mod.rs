@@ -58,6 +58,8 @@ pub struct Sandbox {
     staged_deletions: BTreeSet<ObjectKey>,
     /// The templates whose binding the API server has refused, each with the reason.
     pub unplaced: BTreeMap<ObjectKey, String>,
+    /// The placer of [`Sandbox::place`]. It handles each change of the log once.
+    placer: Option<Placer>,
     origin: HubState,
     statuses: PlacementStatuses,
     copied_at: Revision,
@@ -92,6 +94,7 @@ impl Sandbox {
             has_new_rules: false,
             staged_deletions,
             unplaced: BTreeMap::new(),
+            placer: None,
             origin: live.clone(),
             statuses: PlacementStatuses::default(),
             copied_at,
@@ -126,13 +129,20 @@ impl Sandbox {
 
     /// Places and renders all objects that were written until now.
     pub async fn settle(&mut self) -> Result<(), Error> {
-        Placer::new(self).settle(self).await?;
+        self.place().await?;
         render::render(self).await?;
         let HubState { hub, policies, reports } = self.state.clone();
         let quotas = QuotaController::new(hub, policies, reports);
         for key in place::affected(&quotas, &self.log) {
             self.run(quotas.reconcile(&key)).await?;
         }
+        Ok(())
+    }
+
+    async fn place(&mut self) -> Result<(), Error> {
+        let mut placer = self.placer.take().unwrap_or_else(|| Placer::new(self));
+        placer.settle(self).await?;
+        self.placer = Some(placer);
         Ok(())
     }
 

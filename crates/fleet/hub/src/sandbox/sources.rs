@@ -43,11 +43,12 @@ impl Sandbox {
                 }
             }
             self.run(Box::pin(hub.server.finish_deletions())).await;
-            self.settle().await.map_err(io::Error::other)?;
+            self.place().await.map_err(io::Error::other)?;
             if hub.server.store().revision() == revision {
                 break;
             }
         }
+        self.settle().await.map_err(io::Error::other)?;
         Ok(failed)
     }
 

@@ -36,6 +36,15 @@ pub const FAILED_GET_SCALE: &str = "FailedGetScale";
 pub const TOO_MANY_REPLICAS: &str = "TooManyReplicas";
 pub const SCALING_DISABLED: &str = "ScalingDisabled";
 pub const NODE_GROUPS_REFUSED: &str = "NodeGroupsRefused";
+pub const CLUSTER_UNHEALTHY: &str = "ClusterUnhealthy";
+pub const RIGHTS_MISSING: &str = "RightsMissing";
+pub const MAX_PODS_REACHED: &str = "MaxPodsReached";
+pub const TRIGGERED_SCALE_UP: &str = "TriggeredScaleUp";
+pub const NOT_TRIGGER_SCALE_UP: &str = "NotTriggerScaleUp";
+pub const FAILED_SCALE_UP: &str = "FailedToScaleUpGroup";
+pub const SCALE_DOWN_FAILED: &str = "ScaleDownFailed";
+pub const REPORT: &str = "ReportOnly";
+pub const SCALE_DOWN_CANCELLED: &str = "ScaleDownCancelled";
 pub const ABOVE_MAX_AVAILABLE: &str = "AboveMaxAvailable";
 pub const MIN_AVAILABLE_NOT_REACHED: &str = "MinAvailableNotReached";
 

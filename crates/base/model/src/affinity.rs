@@ -1,6 +1,6 @@
 //! Placement constraints of pods: node affinity, pod affinity and topology spread.
 
-use crate::{Error, Labels, Requirement, Selector};
+use crate::{Error, Labels, Operator, Requirement, Selector, json};
 use serde_json::Value;
 
 /// One alternative of a node affinity. All its requirements must hold. An empty term matches
@@ -43,44 +43,27 @@ impl NodeSelectorTerm {
 pub struct PodAffinityTerm {
     /// The selected pods; `None` selects none.
     pub selector: Option<Selector>,
-    /// The namespaces of the selected pods. If empty, it is the pod's own, unless `all_namespaces`
-    /// is set.
+    /// Namespaces of the selected pods. Without them and a `namespace_selector` it is the pod's own.
     pub namespaces: Vec<String>,
-    /// The term has an empty `namespaceSelector`, which selects every namespace.
-    pub all_namespaces: bool,
+    /// Selects further namespaces by their labels.
+    pub namespace_selector: Option<Selector>,
     /// Nodes with the same value of this label are in the same topology domain.
     pub topology_key: String,
 }
 
 impl PodAffinityTerm {
-    /// Reads a term. Refuses a `namespaceSelector` that is not empty, since the labels of
-    /// namespaces are not available here.
-    pub fn from_value(v: &Value) -> Result<Self, Error> {
-        let all_namespaces = v["namespaceSelector"].is_object();
-        if all_namespaces && Selector::from_value(&v["namespaceSelector"])? != Selector::default() {
-            return Err(Error::new("namespaceSelector", "only an empty selector is supported"));
-        }
-        let names = v["namespaces"].as_array().into_iter().flatten();
+    /// Reads a term of a pod with the labels `own`.
+    pub fn from_value(v: &Value, own: &Labels) -> Result<Self, Error> {
+        let namespace_selector = &v["namespaceSelector"];
         Ok(Self {
-            selector: v["labelSelector"]
+            selector: pod_selector(v, own)?,
+            namespaces: json::strings(&v["namespaces"]),
+            namespace_selector: namespace_selector
                 .is_object()
-                .then(|| Selector::from_value(&v["labelSelector"]))
+                .then(|| Selector::from_value(namespace_selector))
                 .transpose()?,
-            namespaces: names.filter_map(|n| n.as_str().map(str::to_owned)).collect(),
-            all_namespaces,
-            topology_key: v["topologyKey"].as_str().unwrap_or_default().to_owned(),
+            topology_key: json::text(&v["topologyKey"]).to_owned(),
         })
-    }
-
-    /// Whether the term of a pod in `own` selects a pod with `namespace` and `labels`.
-    pub fn selects(&self, own: &str, namespace: &str, labels: &Labels) -> bool {
-        let in_namespace = self.all_namespaces
-            || if self.namespaces.is_empty() {
-                own == namespace
-            } else {
-                self.namespaces.iter().any(|n| n == namespace)
-            };
-        in_namespace && self.selector.as_ref().is_some_and(|s| s.matches(labels))
     }
 }
 
@@ -91,20 +74,47 @@ pub struct Spread {
     pub max_skew: i64,
     /// Each value of this node label is a topology domain.
     pub topology_key: String,
-    /// Selects the pods that are counted.
-    pub selector: Selector,
+    /// Selects the pods that are counted; `None` selects none.
+    pub selector: Option<Selector>,
     /// If there are fewer domains, the minimum is taken as 0.
     pub min_domains: i64,
+    /// Only nodes that the pod's node selector and node affinity select count.
+    pub honors_affinity: bool,
+    /// Only nodes with no taint that keeps the pod away count.
+    pub honors_taints: bool,
 }
 
 impl Spread {
-    /// Reads a constraint.
-    pub fn from_value(v: &Value) -> Result<Self, Error> {
+    /// Reads a constraint of a pod with the labels `own`.
+    pub fn from_value(v: &Value, own: &Labels) -> Result<Self, Error> {
         Ok(Self {
             max_skew: v["maxSkew"].as_i64().unwrap_or(1),
-            topology_key: v["topologyKey"].as_str().unwrap_or_default().to_owned(),
-            selector: Selector::from_value(&v["labelSelector"])?,
+            topology_key: json::text(&v["topologyKey"]).to_owned(),
+            selector: pod_selector(v, own)?,
             min_domains: v["minDomains"].as_i64().unwrap_or(1),
+            honors_affinity: v["nodeAffinityPolicy"] != "Ignore",
+            honors_taints: v["nodeTaintsPolicy"] == "Honor",
         })
     }
+}
+
+/// Reads the `labelSelector` of a term, narrowed by `matchLabelKeys` and `mismatchLabelKeys`. Newer
+/// API servers have narrowed it already, with the values at the creation of the pod.
+fn pod_selector(term: &Value, own: &Labels) -> Result<Option<Selector>, Error> {
+    if !term["labelSelector"].is_object() {
+        return Ok(None);
+    }
+    let mut selector = Selector::from_value(&term["labelSelector"])?;
+    for (field, operator) in
+        [("matchLabelKeys", Operator::In), ("mismatchLabelKeys", Operator::NotIn)]
+    {
+        for key in json::strings(&term[field]) {
+            let Some(value) = own.get(&key) else { continue };
+            let narrowed = Requirement { key, operator, values: vec![value.clone()] };
+            if !selector.0.contains(&narrowed) {
+                selector.0.push(narrowed);
+            }
+        }
+    }
+    Ok(Some(selector))
 }

@@ -27,6 +27,11 @@ pub fn count(value: &Value) -> i64 {
     value.as_i64().unwrap_or(0)
 }
 
+/// Reads a time in the form of RFC 3339.
+pub fn time(value: &Value) -> Option<jiff::Timestamp> {
+    value.as_str()?.parse().ok()
+}
+
 pub fn items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }

@@ -2,8 +2,9 @@
 
 use crate::{
     Effect, Error, Labels, Resources, Taint, labels_of,
-    well_known::{ARCH_LABEL, INSTANCE_TYPE_LABEL, OS_LABEL},
+    well_known::{ARCH_LABEL, INSTANCE_TYPE_LABEL, OS_LABEL, ZONE_LABEL},
 };
+use jiff::Timestamp;
 use serde_json::Value;
 
 /// Old and new names of the same label.
@@ -11,7 +12,7 @@ const ALIASES: [(&str, &str); 5] = [
     ("beta.kubernetes.io/os", OS_LABEL),
     ("beta.kubernetes.io/arch", ARCH_LABEL),
     ("beta.kubernetes.io/instance-type", INSTANCE_TYPE_LABEL),
-    ("failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone"),
+    ("failure-domain.beta.kubernetes.io/zone", ZONE_LABEL),
     ("failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"),
 ];
 
@@ -36,6 +37,10 @@ pub struct Node {
     pub labels: Labels,
     /// `metadata.annotations`.
     pub annotations: Labels,
+    /// `metadata.creationTimestamp`.
+    pub created: Timestamp,
+    /// `spec.providerID`, or empty.
+    pub provider_id: String,
     /// `spec.taints`.
     pub taints: Vec<Taint>,
     /// `status.allocatable`.
@@ -75,6 +80,8 @@ impl Node {
             ready: ready_is("True"),
             lost: ready_is("Unknown"),
             annotations: labels_of(&v["metadata"]["annotations"]),
+            created: crate::json::time(&v["metadata"]["creationTimestamp"]).unwrap_or_default(),
+            provider_id: crate::json::text(&v["spec"]["providerID"]).to_owned(),
             name,
             labels,
             taints,

@@ -1,11 +1,20 @@
 //! Pods, reduced to the fields that the planners use.
 
-use crate::{
-    Error, Labels, NodeSelectorTerm, PodAffinityTerm, ResourceName, Resources, Spread, Toleration,
-    labels_of,
-};
-use serde_json::Value;
 use std::sync::Arc;
+
+use jiff::Timestamp;
+use serde_json::Value;
+
+use crate::{
+    Error, Labels, PodSpec, duration,
+    json::{self, text},
+    labels_of, object,
+    pod_spec::requests_of,
+};
+
+const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+const SAFE_VOLUMES: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
+const DO_NOT_DISRUPT: [&str; 2] = ["karpenter.sh/do-not-disrupt", "karpenter.sh/do-not-evict"];
 
 /// `status.phase`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -30,25 +39,15 @@ pub struct Owner {
     pub uid: String,
 }
 
-/// The fields that determine which nodes a pod fits on.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PodSpec {
-    /// The resources that the pod requests, including one `pods`.
-    pub requests: Resources,
-    /// `nodeSelector`.
-    pub node_selector: Labels,
-    /// Required node affinity: one of the terms must match. `None` when there is none.
-    pub node_affinity: Option<Vec<NodeSelectorTerm>>,
-    /// Required affinity to pods.
-    pub pod_affinity: Vec<PodAffinityTerm>,
-    /// Required anti-affinity to pods.
-    pub pod_anti_affinity: Vec<PodAffinityTerm>,
-    /// Tolerations.
-    pub tolerations: Vec<Toleration>,
-    /// `DoNotSchedule` spread constraints.
-    pub spread: Vec<Spread>,
-    /// Host ports: port, protocol, address (empty is every address).
-    pub host_ports: Vec<(i64, String, String)>,
+/// The wish of a pod, by the annotations of cluster-autoscaler and Karpenter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Eviction {
+    #[default]
+    Unmarked,
+    /// The pod may be evicted even without a controller, or with local storage.
+    Safe,
+    /// The annotation with this name refuses an eviction, for ever or until a time.
+    Refused(&'static str, Option<Timestamp>),
 }
 
 /// A pod.
@@ -74,53 +73,77 @@ pub struct Pod {
     pub node: Option<String>,
     /// The pod's condition `Ready` is True.
     pub ready: bool,
-    /// The pod has a deletion timestamp.
-    pub deleting: bool,
+    /// `metadata.creationTimestamp`.
+    pub created: Timestamp,
+    /// `metadata.deletionTimestamp`: the end of the grace period.
+    pub deleted_at: Option<Timestamp>,
+    /// The scheduler has found no node for the pod.
+    pub unschedulable: bool,
+    /// `status.nominatedNodeName`: the node on which the pod preempts others.
+    pub nominated: Option<String>,
+    /// The pod has a scheduling gate.
+    pub gated: bool,
     /// The pod is the mirror of a static pod, which its kubelet owns.
     pub mirror: bool,
-    /// `cluster-autoscaler.kubernetes.io/safe-to-evict`.
-    pub safe_to_evict: Option<bool>,
-    /// The pod keeps data in hostPath or a disk-backed emptyDir.
+    pub eviction: Eviction,
+    /// The pod keeps data in a hostPath or an emptyDir on disk, and does not call that safe.
     pub local_storage: bool,
-    /// The names of its PersistentVolumeClaims, bound or not.
+    /// The names of its PersistentVolumeClaims, also those of ephemeral volumes.
     pub claims: Vec<String>,
+    /// The error of a spec that could not be read. [`Self::spec`] then has at most the requests.
+    pub unreadable: Option<Box<str>>,
 }
 
 impl Pod {
     /// Reads a `v1.Pod`.
-    pub fn from_value(v: &Value) -> Result<Self, Error> {
-        let meta = &v["metadata"];
-        let text = |v: &Value| v.as_str().unwrap_or_default().to_owned();
-        let annotations = labels_of(&meta["annotations"]);
-        let volumes = || v["spec"]["volumes"].as_array().into_iter().flatten();
-        Ok(Self {
-            namespace: text(&meta["namespace"]),
-            name: text(&meta["name"]),
-            uid: text(&meta["uid"]),
-            labels: labels_of(&meta["labels"]),
+    pub fn from_value(pod: &Value) -> Result<Self, Error> {
+        let labels = labels_of(&pod["metadata"]["labels"]);
+        let spec = PodSpec::of_pod(&pod["spec"], &labels, &pod["status"]);
+        Ok(Self::with_spec(pod, labels, spec.map_err(|error| error.within("spec"))?))
+    }
+
+    /// Reads a `v1.Pod` as far as possible. An error becomes [`Self::unreadable`].
+    pub fn read(pod: &Value) -> Self {
+        Self::from_value(pod).unwrap_or_else(|error| {
+            let requests = requests_of(&pod["spec"], &pod["status"]).unwrap_or_default();
+            let spec = PodSpec { requests, ..PodSpec::default() };
+            let read = Self::with_spec(pod, labels_of(&pod["metadata"]["labels"]), spec);
+            Self { unreadable: Some(error.to_string().into()), ..read }
+        })
+    }
+
+    fn with_spec(pod: &Value, labels: Labels, spec: PodSpec) -> Self {
+        let meta = &pod["metadata"];
+        let name = |value: &Value| value.as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+        let created = json::time(&meta["creationTimestamp"]).unwrap_or_default();
+        let scheduled = object::condition(pod, "PodScheduled");
+        Self {
+            namespace: text(&meta["namespace"]).to_owned(),
+            name: text(&meta["name"]).to_owned(),
+            uid: text(&meta["uid"]).to_owned(),
+            labels,
             owner: owner_of(meta),
-            spec: Arc::new(PodSpec::from_value(&v["spec"]).map_err(|e| e.within("spec"))?),
-            priority: v["spec"]["priority"].as_i64().unwrap_or(0),
-            phase: match v["status"]["phase"].as_str() {
+            spec: Arc::new(spec),
+            priority: json::count(&pod["spec"]["priority"]),
+            phase: match pod["status"]["phase"].as_str() {
                 Some("Succeeded" | "Failed") => Phase::Finished,
                 Some("Running" | "Unknown") => Phase::Running,
                 _ => Phase::Pending,
             },
-            node: v["spec"]["nodeName"].as_str().filter(|n| !n.is_empty()).map(str::to_owned),
-            ready: crate::object::is_ready(v),
-            deleting: meta["deletionTimestamp"].is_string(),
-            mirror: annotations.contains_key("kubernetes.io/config.mirror"),
-            safe_to_evict: annotations
-                .get("cluster-autoscaler.kubernetes.io/safe-to-evict")
-                .map(|v| v == "true"),
-            local_storage: volumes().any(|v| {
-                v["hostPath"].is_object()
-                    || (v["emptyDir"].is_object() && v["emptyDir"]["medium"] != "Memory")
-            }),
-            claims: volumes()
-                .filter_map(|v| v["persistentVolumeClaim"]["claimName"].as_str().map(str::to_owned))
-                .collect(),
-        })
+            node: name(&pod["spec"]["nodeName"]),
+            ready: object::is_ready(pod),
+            created,
+            deleted_at: json::time(&meta["deletionTimestamp"]),
+            unschedulable: scheduled
+                .is_some_and(|it| it["status"] == "False" && it["reason"] == "Unschedulable"),
+            nominated: name(&pod["status"]["nominatedNodeName"]),
+            gated: !json::items(&pod["spec"]["schedulingGates"]).is_empty(),
+            mirror: object::annotation(pod, "kubernetes.io/config.mirror").is_some(),
+            eviction: eviction_of(pod, json::time(&pod["status"]["startTime"]).unwrap_or(created)),
+            local_storage: has_local_storage(pod),
+            claims: claims_of(pod),
+            unreadable: None,
+        }
     }
 
     /// Whether a DaemonSet created it.
@@ -128,9 +151,14 @@ impl Pod {
         self.owner.as_ref().is_some_and(|o| o.kind == "DaemonSet")
     }
 
-    /// Whether the pod waits for a node.
+    /// Whether the pod has a deletion timestamp.
+    pub fn deleting(&self) -> bool {
+        self.deleted_at.is_some()
+    }
+
+    /// Whether the pod has no node yet.
     pub fn pending(&self) -> bool {
-        self.node.is_none() && self.phase != Phase::Finished && !self.deleting
+        self.node.is_none() && self.phase != Phase::Finished && !self.deleting()
     }
 }
 
@@ -140,127 +168,67 @@ fn owner_of(meta: &Value) -> Option<Owner> {
     Some(Owner { kind: text("kind"), name: text("name"), uid: text("uid") })
 }
 
-impl PodSpec {
-    /// Reads the `v1.PodSpec` of a pod or a pod template.
-    pub fn from_value(spec: &Value) -> Result<Self, Error> {
-        let affinity = &spec["affinity"];
-        let required =
-            |kind: &str| &affinity[kind]["requiredDuringSchedulingIgnoredDuringExecution"];
-        let terms = &required("nodeAffinity")["nodeSelectorTerms"];
-        let spread = spec["topologySpreadConstraints"].as_array().into_iter().flatten();
-        let hard: Vec<_> =
-            spread.filter(|s| s["whenUnsatisfiable"] != "ScheduleAnyway").cloned().collect();
-        Ok(Self {
-            requests: requests_of(spec)?,
-            node_selector: labels_of(&spec["nodeSelector"]),
-            node_affinity: terms
-                .is_array()
-                .then(|| read(terms, "affinity.nodeAffinity", NodeSelectorTerm::from_value))
-                .transpose()?,
-            pod_affinity: read(
-                required("podAffinity"),
-                "affinity.podAffinity",
-                PodAffinityTerm::from_value,
-            )?,
-            pod_anti_affinity: read(
-                required("podAntiAffinity"),
-                "affinity.podAntiAffinity",
-                PodAffinityTerm::from_value,
-            )?,
-            tolerations: read(&spec["tolerations"], "tolerations", Toleration::from_value)?,
-            spread: read(&Value::Array(hard), "topologySpreadConstraints", Spread::from_value)?,
-            host_ports: host_ports_of(spec),
-        })
-    }
-}
-
-fn read<T>(
-    list: &Value,
-    field: &str,
-    one: fn(&Value) -> Result<T, Error>,
-) -> Result<Vec<T>, Error> {
-    list.as_array().into_iter().flatten().map(|v| one(v).map_err(|e| e.within(field))).collect()
-}
-
-fn host_ports_of(spec: &Value) -> Vec<(i64, String, String)> {
-    let containers = spec["containers"].as_array().into_iter().flatten();
-    let ports = containers.flat_map(|c| c["ports"].as_array().into_iter().flatten());
-    let held = ports.filter_map(|p| {
-        let port = p["hostPort"].as_i64().filter(|n| *n > 0)?;
-        let address = p["hostIP"].as_str().filter(|a| *a != "0.0.0.0").unwrap_or_default();
-        Some((port, p["protocol"].as_str().unwrap_or("TCP").to_owned(), address.to_owned()))
-    });
-    held.collect()
-}
-
-/// The larger of the containers' sum and the peak during initialisation, plus the overhead. Init
-/// containers run one after the other, next to the sidecars (init containers that restart) started
-/// before them.
-fn requests_of(spec: &Value) -> Result<Resources, Error> {
-    let mut sum = Resources::default();
-    for container in spec["containers"].as_array().into_iter().flatten() {
-        sum.add(&requests_or_limits(container)?);
-    }
-    let (mut sidecars, mut peak) = (Resources::default(), Resources::default());
-    for init in spec["initContainers"].as_array().into_iter().flatten() {
-        let mut step = requests_or_limits(init)?;
-        if init["restartPolicy"] == "Always" {
-            sidecars.add(&step);
-            step = sidecars.clone();
-        } else {
-            step.add(&sidecars);
-        }
-        peak.raise_to(&step);
-    }
-    sum.add(&sidecars);
-    sum.raise_to(&peak);
-    for (name, amount) in requests_or_limits(spec)?.iter() {
-        sum.set(&name, amount);
-    }
-    sum.add(&Resources::from_value(&spec["overhead"]).map_err(|e| e.within("overhead"))?);
-    sum.set(&ResourceName::Pods, 1);
-    Ok(sum)
-}
-
-/// The requests of a container or a pod. The limit replaces a missing request, as in the API
-/// server.
-fn requests_or_limits(spec: &Value) -> Result<Resources, Error> {
-    let field = |e: Error| e.within("resources");
-    let requests = &spec["resources"]["requests"];
-    let mut read = Resources::from_value(requests).map_err(field)?;
-    for (name, amount) in Resources::from_value(&spec["resources"]["limits"]).map_err(field)?.iter()
-    {
-        if requests[name.as_str()].is_null() {
-            read.set(&name, amount);
+fn eviction_of(pod: &Value, started: Timestamp) -> Eviction {
+    for key in DO_NOT_DISRUPT {
+        let Some(value) = object::annotation(pod, key) else { continue };
+        let until = duration::parse_go(value).and_then(|it| started.checked_add(it).ok());
+        if value == "true" || until.is_some() {
+            return Eviction::Refused(key, until);
         }
     }
-    Ok(read)
+    match object::annotation(pod, SAFE_TO_EVICT) {
+        None => Eviction::Unmarked,
+        Some("true") => Eviction::Safe,
+        // Also `on-completion`, and each value that is unknown here.
+        Some(_) => Eviction::Refused(SAFE_TO_EVICT, None),
+    }
+}
+
+fn has_local_storage(pod: &Value) -> bool {
+    let safe = object::annotation(pod, SAFE_VOLUMES).unwrap_or_default();
+    json::items(&pod["spec"]["volumes"]).iter().any(|volume| {
+        let on_disk = volume["emptyDir"].is_object() && volume["emptyDir"]["medium"] != "Memory";
+        (on_disk || volume["hostPath"].is_object())
+            && !safe.split(',').any(|name| volume["name"] == name.trim())
+    })
+}
+
+fn claims_of(pod: &Value) -> Vec<String> {
+    let claim = |volume: &Value| {
+        if volume["ephemeral"].is_object() {
+            return Some(format!("{}-{}", object::name(pod), text(&volume["name"])));
+        }
+        volume["persistentVolumeClaim"]["claimName"].as_str().map(str::to_owned)
+    };
+    json::items(&pod["spec"]["volumes"]).iter().filter_map(claim).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
 
+    use super::*;
+
     #[test]
-    fn requests_follow_the_formula_with_sidecars_and_overhead() {
-        let asks = |cpu: &str| json!({"resources": {"requests": {"cpu": cpu}}});
-        let sidecar = json!({"restartPolicy": "Always", "resources": {"requests": {"cpu": "1"}}});
-        #[track_caller]
-        fn check(spec: &Value, want: i64) {
-            assert_eq!(PodSpec::from_value(spec).unwrap().requests.milli_cpu(), want, "{spec}");
-        }
-        check(&json!({"containers": [asks("1"), asks("500m")]}), 1500);
-        check(&json!({"containers": [asks("1")], "initContainers": [asks("3"), asks("2")]}), 3000);
-        check(
-            &json!({"containers": [asks("1")], "initContainers": [sidecar, asks("3")], "overhead": {"cpu": "100m"}}),
-            4100,
-        );
-        check(
-            &json!({"containers": [asks("1")], "initContainers": [asks("1500m"), sidecar]}),
-            2000,
-        );
-        check(&json!({"containers": [{"resources": {"limits": {"cpu": "2"}}}]}), 2000);
+    fn unreadable_pod_keeps_its_node_and_requests() {
+        let pod = Pod::read(&json!({"spec": {"nodeName": "a",
+            "tolerations": [{"key": "k", "operator": "Like"}],
+            "containers": [{"resources": {"requests": {"cpu": "1"}}}]}}));
+        assert_eq!((pod.node.as_deref(), pod.spec.requests.milli_cpu()), (Some("a"), 1000));
+        assert!(pod.unreadable.unwrap().starts_with("spec.tolerations.operator"));
+    }
+
+    #[test]
+    fn annotations_of_both_autoscalers_are_read() {
+        let wish = |key: &str, value: &str| {
+            Pod::read(&json!({"metadata": {"annotations": {key: value}}})).eviction
+        };
+        assert_eq!(wish(SAFE_TO_EVICT, "true"), Eviction::Safe);
+        assert_eq!(wish(SAFE_TO_EVICT, "on-completion"), Eviction::Refused(SAFE_TO_EVICT, None));
+        let key = DO_NOT_DISRUPT[0];
+        assert_eq!(wish(key, "true"), Eviction::Refused(key, None));
+        assert_eq!(wish(key, "1m"), Eviction::Refused(key, Some(Timestamp::constant(60, 0))));
+        assert_eq!(wish(key, "false"), Eviction::Unmarked);
     }
 
     #[test]

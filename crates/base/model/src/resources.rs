@@ -184,6 +184,13 @@ impl Resources {
         times.map(|(have, ask)| have.max(0) / ask).min().unwrap_or(i64::MAX)
     }
 
+    /// Whether `self` has at least the amount of each resource that `ask` requests.
+    pub fn covers(&self, ask: &Self) -> bool {
+        let has = |name: &Arc<str>| self.other.iter().find(|it| it.0 == *name).map_or(0, |it| it.1);
+        self.fixed.iter().zip(ask.fixed).all(|(have, ask)| ask <= 0 || ask <= *have)
+            && ask.other.iter().all(|(name, ask)| *ask <= has(name))
+    }
+
     /// The resources of `ask` of which `self` has too little, in order.
     pub fn lacking(&self, ask: &Self) -> Vec<ResourceName> {
         ask.iter().filter(|(n, a)| *a > 0 && self.get(n) < *a).map(|(n, _)| n).collect()

@@ -2,7 +2,7 @@
 
 use crate::{Error, json, names};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Labels of an object.
 pub type Labels = BTreeMap<String, String>;
@@ -95,6 +95,17 @@ impl Selector {
     /// Whether `labels` meet all requirements.
     pub fn matches(&self, labels: &Labels) -> bool {
         self.0.iter().all(|r| r.matches(labels.get(&r.key).map(String::as_str)))
+    }
+
+    /// Returns labels of which each selected object has exactly one, for an index of selectors. The
+    /// only entry is `None` if there are no such labels.
+    pub fn index_labels(&self) -> BTreeSet<Option<(&str, &str)>> {
+        match self.0.iter().find(|it| it.operator == Operator::In) {
+            Some(one) => {
+                one.values.iter().map(|it| Some((one.key.as_str(), it.as_str()))).collect()
+            }
+            None => [None].into(),
+        }
     }
 
     /// Requires exactly these labels, as a `nodeSelector` or a Service's `selector` does.

@@ -5,6 +5,8 @@
 // Namespaces.
 /// The namespace of kogge's own objects, on the hub and on clusters.
 pub const SYSTEM_NAMESPACE: &str = "kogge-system";
+/// The ConfigMap in that namespace with the timers of the node autoscaler.
+pub const AUTOSCALER_STATE: &str = "kogge-autoscaler-state";
 pub const KUBE_SYSTEM: &str = "kube-system";
 pub const KUBE_PUBLIC: &str = "kube-public";
 pub const KUBE_NODE_LEASE: &str = "kube-node-lease";
@@ -41,6 +43,9 @@ pub const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 pub const OS_LABEL: &str = "kubernetes.io/os";
 pub const ARCH_LABEL: &str = "kubernetes.io/arch";
 pub const INSTANCE_TYPE_LABEL: &str = "node.kubernetes.io/instance-type";
+pub const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
+/// The taint of a cordoned node.
+pub const UNSCHEDULABLE_TAINT: &str = "node.kubernetes.io/unschedulable";
 pub const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 pub const STORAGE_PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";

@@ -8,7 +8,7 @@ use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use jiff::Timestamp;
-use kogge_api::fleet::AgentSummary;
+use kogge_api::{fleet::AgentSummary, nodes::Decisions};
 use kogge_model::{ObjectKey, Resources};
 use kogge_sync::fault::Fault;
 use serde::{Deserialize, Serialize};
@@ -206,6 +206,9 @@ pub enum Report {
         name: String,
         status: Value,
         events: Vec<AgentEvent>,
+        /// Older agents send none, and older hubs skip them.
+        #[serde(default)]
+        decisions: Arc<Decisions>,
     },
     /// Numbers for the hub's `/metrics`. The hub keeps them in memory, and no controller reads them.
     Metrics(Box<Sample>),

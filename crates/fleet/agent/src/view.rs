@@ -18,7 +18,7 @@ use kogge_client::{
 use kogge_model::{
     Effect, Node, Phase, Pod, PodSpec, Quantity, Resource, ResourceName, Resources, locks, object,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::watch as channel;
 
 use crate::{
@@ -38,6 +38,9 @@ const MAX_EXPORTS: usize = 200;
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(10);
 const MAX_LOOKUPS: usize = 50;
 
+/// All nodes and pods.
+type Cluster = (Vec<Arc<Node>>, Vec<Arc<Pod>>);
+
 /// The capacity report and the node autoscaler share one view.
 #[derive(Clone)]
 pub(crate) struct View {
@@ -49,12 +52,13 @@ pub(crate) struct View {
 
 #[derive(Default)]
 struct Contents {
-    nodes: BTreeMap<String, Node>,
+    nodes: BTreeMap<String, Arc<Node>>,
     pods: BTreeMap<(String, String), Arc<Pod>>,
     specs: BTreeSet<Arc<PodSpec>>,
     tally: PodTally,
     faults: Faults,
     nodes_listed: bool,
+    are_nodes_outdated: bool,
     pods_listed: bool,
     /// `namespace/name`
     exports: BTreeSet<String>,
@@ -169,12 +173,17 @@ impl View {
         }
     }
 
-    /// Returns all nodes and pods. `None` until both have been listed.
-    pub fn cluster(&self) -> Option<(Vec<Node>, Vec<Arc<Pod>>)> {
+    /// Returns all nodes and pods. `None` while a list is missing or outdated.
+    pub fn cluster(&self) -> Option<Cluster> {
         let contents = self.lock();
-        contents.is_listed().then(|| {
-            (contents.nodes.values().cloned().collect(), contents.pods.values().cloned().collect())
-        })
+        (contents.is_listed() && contents.tally.is_current() && !contents.are_nodes_outdated).then(
+            || {
+                (
+                    contents.nodes.values().cloned().collect(),
+                    contents.pods.values().cloned().collect(),
+                )
+            },
+        )
     }
 
     /// Sets the nodes that the autoscaler may add. They count as free capacity.
@@ -197,7 +206,7 @@ impl View {
         let contents = self.lock();
         let pods = contents.pods.values().map(Arc::as_ref);
         let is_current = contents.is_listed() && contents.tally.is_current();
-        is_current.then(|| sum_up(contents.nodes.values(), pods, &contents.tally))
+        is_current.then(|| sum_up(contents.nodes.values().map(Arc::as_ref), pods, &contents.tally))
     }
 
     fn lock(&self) -> MutexGuard<'_, Contents> {
@@ -211,17 +220,18 @@ impl Contents {
     }
 
     fn update_nodes(&mut self, event: WatchEvent) -> bool {
+        self.are_nodes_outdated = matches!(event, WatchEvent::Broken(_));
         match event {
             WatchEvent::Reset { items, .. } => {
-                self.nodes =
-                    items.iter().filter_map(node).map(|it| (it.name.clone(), it)).collect();
+                self.nodes = items.iter().map(node).map(|it| (it.name.clone(), it)).collect();
                 self.nodes_listed = true;
                 true
             }
-            WatchEvent::Applied(object) => node(&object).is_some_and(|updated| {
+            WatchEvent::Applied(object) => {
+                let updated = node(&object);
                 // Kubelets update their node every few seconds, mostly without a relevant change.
                 self.nodes.insert(updated.name.clone(), updated.clone()).as_ref() != Some(&updated)
-            }),
+            }
             WatchEvent::Deleted(object) => self.nodes.remove(object::name(&object)).is_some(),
             WatchEvent::Broken(_) => false,
         }
@@ -266,14 +276,10 @@ impl Contents {
     /// Returns whether the pod has changed.
     fn put_pod(&mut self, object: &Value) -> bool {
         let key = pod_key(object);
-        let mut pod = match Pod::from_value(object) {
-            Ok(pod) if pod.phase != Phase::Finished => pod,
-            Ok(_) => return self.pods.remove(&key).is_some(),
-            Err(error) => {
-                tracing::debug!(pod = key.1, error = error.to_string(), "could not parse a pod");
-                return self.pods.remove(&key).is_some();
-            }
-        };
+        let mut pod = Pod::read(object);
+        if pod.phase == Phase::Finished {
+            return self.pods.remove(&key).is_some();
+        }
         if let Some(known) = self.specs.get(&pod.spec) {
             pod.spec = known.clone();
         } else {
@@ -332,7 +338,7 @@ impl Contents {
 
 /// Whether the node is schedulable and has no hard taints. Only such nodes count as free capacity,
 /// because the hub does not consider tolerations.
-pub(crate) fn takes_any_pod(node: &Node) -> bool {
+fn takes_any_pod(node: &Node) -> bool {
     !node.unschedulable && node.taints.iter().all(|it| it.effect == Effect::PreferNoSchedule)
 }
 
@@ -343,10 +349,14 @@ fn is_exported(export: &Value) -> bool {
     !conditions.is_some_and(|it| it.iter().any(refused))
 }
 
-fn node(object: &Value) -> Option<Node> {
-    Node::from_value(object)
-        .inspect_err(|error| tracing::debug!(error = error.to_string(), "could not parse a node"))
-        .ok()
+/// Reads a node. One that cannot be read still counts, but is neither ready nor schedulable.
+fn node(object: &Value) -> Arc<Node> {
+    Arc::new(Node::from_value(object).unwrap_or_else(|error| {
+        tracing::debug!(error = error.to_string(), "could not parse a node");
+        let known = json!({"metadata": object["metadata"],
+            "spec": {"providerID": object["spec"]["providerID"], "unschedulable": true}});
+        Node::from_value(&known).unwrap_or_default()
+    }))
 }
 
 fn quantities(resources: &Resources) -> BTreeMap<String, String> {
@@ -363,8 +373,6 @@ fn quantities(resources: &Resources) -> BTreeMap<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn node(name: &str) -> Value {

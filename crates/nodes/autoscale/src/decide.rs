@@ -1,56 +1,159 @@
-//! Combines the counts and both directions into the plan for one cluster.
+//! Runs the steps of a round in order, and collects their results.
 
-use kogge_api::reason;
+use std::collections::BTreeMap;
 
-use crate::count::{count, is_draining};
-use crate::down::{remove_long_unready, scale_down, unneeded};
-use crate::plan::{Effect, Observed, Plan, Status};
-use crate::up::scale_up;
+use kogge_api::{nodes::NodeDecision, reason};
+
+use crate::{
+    down::scale_down,
+    input::{Budgets, Group, Observed, Spec},
+    memory::{GroupMemory, NodeMemory, Timers},
+    plan::{Effect, Plan, has_unneeded_taint},
+    report_mode,
+    round::{Round, Stage},
+    survey::survey,
+    up::scale_up,
+};
 
 /// Returns the plan for one cluster. Equal input gives an equal plan.
 pub fn decide(observed: &Observed) -> Plan {
+    let (reporting, scaling): (Vec<_>, Vec<_>) =
+        observed.autoscalers.iter().partition(|it| it.1.only_reports);
+    let groups: Vec<&Group> = observed.objects.groups.values().flatten().collect();
+    let mut round = run(observed, &scaling, &groups, observed.memory.timers.clone());
     let mut plan = Plan::default();
-    let mut counted = count(observed);
-    // Draining nodes that are needed again take pods before any new node is requested.
-    let mut needed = Vec::new();
-    for node in counted.nodes.iter().filter(|n| is_draining(n)) {
-        if !observed.spec.scale_down || unneeded(observed, &counted, node).is_err() {
-            needed.push(node.name.clone());
-        }
+    let effects = std::mem::take(&mut round.effects).into_iter();
+    plan.effects = effects.map(|effect| (author(&round, &effect), effect)).collect();
+    plan.memory.timers = finish(&mut round, &mut plan);
+    (plan.verdicts, plan.moves) = (round.verdicts, round.moves);
+    for (name, spec) in reporting {
+        let mut memory = observed.memory.reports.get(name).cloned().unwrap_or_default();
+        let (observed, implied) = report_mode::imagine(observed, &groups);
+        let groups: Vec<&Group> = groups.iter().copied().chain(&implied).collect();
+        let mut round =
+            run(&observed, &[(name, spec)], &groups, std::mem::take(&mut memory.timers));
+        report_mode::summarise(&mut round.autoscalers[0], &mut memory, observed.now);
+        memory.timers = finish(&mut round, &mut plan);
+        plan.memory.reports.insert(name.clone(), memory);
     }
-    for node in counted.nodes.iter_mut().filter(|n| needed.contains(&n.name)) {
-        node.unschedulable = false;
-        node.annotations.remove(crate::DRAINING_ANNOTATION);
-        plan.reasons.push(("ScaleDownCancelled", format!("{} is needed again", node.name)));
-        plan.effects.push(Effect::Uncordon(node.name.clone()));
-    }
-    let current = counted.nodes.len();
-    if let Some(most) = observed.spec.max_available.filter(|most| *most < current) {
-        plan.reasons.push((reason::ABOVE_MAX_AVAILABLE, above_max(observed, current, most)));
-    }
-    let added = scale_up(observed, &counted, &mut plan);
-    let may_shrink =
-        observed.spec.scale_down && added == 0 && observed.coming.is_empty() && needed.is_empty();
-    let removed = if may_shrink { scale_down(observed, &counted, &mut plan) } else { 0 };
-    if may_shrink && removed == 0 {
-        remove_long_unready(observed, &mut plan);
-    }
-    plan.status = Status {
-        current_node_count: current,
-        desired_scale_up_count: added,
-        desired_scale_down_count: removed,
-        new_node_count: current + added - removed,
-    };
     plan
 }
 
-/// Explains why nodes above the limit stay. The limit prevents growth, but removes no node that
-/// pods need.
-fn above_max(observed: &Observed, current: usize, most: usize) -> String {
-    let until = if observed.spec.scale_down {
-        "surplus nodes are removed only when they are not needed"
-    } else {
-        "no node is removed while scaleDownUnneededWorkloads is false"
+/// Returns the autoscaler of the node or group that an effect changes.
+fn author(round: &Round<'_>, effect: &Effect) -> Option<String> {
+    let of_node = |name: &String| round.machines.iter().find(|it| it.node.name == *name)?.owner;
+    let owner = match effect {
+        Effect::Grow { group, .. } | Effect::Shrink { group, node: None, .. } => {
+            round.supplies.iter().find(|it| it.group.name == *group)?.owner
+        }
+        Effect::Shrink { node: Some(node), .. }
+        | Effect::Cordon { node, .. }
+        | Effect::Uncordon { node, .. }
+        | Effect::Taint { node, .. } => of_node(node),
+        Effect::Evict(pod) => of_node(pod.node.as_ref()?),
     };
-    format!("the node count {current} exceeds maxAvailable {most}: {until}")
+    Some(round.autoscalers[owner?].name.to_owned())
+}
+
+fn run<'a>(
+    observed: &'a Observed,
+    specs: &[(&'a String, &'a Spec)],
+    groups: &[&'a Group],
+    timers: Timers,
+) -> Round<'a> {
+    let mut round = survey(observed, specs, groups, timers);
+    release_unmanaged(&mut round);
+    scale_up(&mut round);
+    let budgets = Budgets::new(observed.objects.budgets.values());
+    for owner in 0..specs.len() {
+        scale_down(&mut round, owner, &budgets);
+        report_limits(&mut round, owner);
+    }
+    round
+}
+
+/// Takes the marks from nodes whose autoscaler was deleted, or selects other nodes now.
+fn release_unmanaged(round: &mut Round<'_>) {
+    for machine in round.machines.iter_mut().filter(|it| it.owner.is_none()) {
+        machine.memory = NodeMemory { created: machine.node.created, ..NodeMemory::default() };
+        if machine.stage == Stage::Leaving {
+            continue;
+        }
+        round.effects.extend(machine.is_draining.then(|| Effect::uncordon(machine.node)));
+        if has_unneeded_taint(machine.node) {
+            round
+                .effects
+                .push(Effect::Taint { node: machine.node.name.clone(), is_unneeded: false });
+        }
+    }
+}
+
+fn report_limits(round: &mut Round<'_>, owner: usize) {
+    let (spec, current) =
+        (round.autoscalers[owner].spec, round.autoscalers[owner].outcome.status.current);
+    if let Some(most) = spec.max_available.filter(|most| *most < current) {
+        // The limit prevents growth, but removes no node that pods need.
+        let until = if spec.scale_down {
+            "surplus nodes are removed only when they are not needed"
+        } else {
+            "no node is removed while scaleDownUnneededWorkloads is false"
+        };
+        let message = format!("the node count {current} exceeds maxAvailable {most}: {until}");
+        round.report(owner, reason::ABOVE_MAX_AVAILABLE, message);
+    }
+    for (name, group) in &round.observed.objects.groups {
+        if let Err(error) = group {
+            round.report(
+                owner,
+                reason::FAILED_SCALE_UP,
+                format!("node group {name} is not used: {error}"),
+            );
+        }
+    }
+    let may_grow = !spec.only_reports && round.autoscalers[owner].halt.is_none();
+    let mut allowance = if may_grow { round.allowance(owner) } else { 0 };
+    let mut growth = Vec::new();
+    for (_, supply) in round.supplies_of(owner) {
+        let (nodes, template) = (supply.available(round.now).min(allowance), &supply.template);
+        if 0 < nodes && template.taints.is_empty() {
+            allowance -= nodes;
+            growth.push((template.clone(), nodes));
+        }
+    }
+    round.autoscalers[owner].outcome.growth = growth;
+}
+
+/// Moves the outcomes into the plan, and returns the timers of the next round.
+fn finish(round: &mut Round<'_>, plan: &mut Plan) -> Timers {
+    let mut timers = Timers::default();
+    plan.is_busy |= round.supplies.iter().any(|it| 0 < it.coming)
+        || round.machines.iter().any(|it| it.stage == Stage::Starting || it.is_draining);
+    let mut decisions = vec![BTreeMap::<_, Vec<String>>::new(); round.autoscalers.len()];
+    for machine in round.machines.drain(..) {
+        let (name, memory) = (&machine.node.name, machine.memory);
+        if let Some(owner) = machine.owner {
+            decisions[owner].entry(machine.decision).or_default().push(name.clone());
+        }
+        plan.is_busy |= memory.unneeded_since.or(memory.replaceable_since).is_some();
+        if memory != (NodeMemory { created: memory.created, ..NodeMemory::default() }) {
+            timers.nodes.insert(name.clone(), memory);
+        }
+    }
+    for supply in round.supplies.drain(..) {
+        if supply.owner.is_some() && supply.memory != GroupMemory::default() {
+            timers.groups.insert(supply.group.name.clone(), supply.memory);
+        }
+    }
+    for (mut autoscaler, decisions) in round.autoscalers.drain(..).zip(decisions) {
+        let decision = |((reason, message), nodes): ((&str, String), _)| NodeDecision {
+            reason: reason.to_owned(),
+            message,
+            nodes,
+        };
+        autoscaler.outcome.decisions.nodes = decisions.into_iter().map(decision).collect();
+        autoscaler.outcome.decisions.changes.clone_from(&autoscaler.memory.changes);
+        plan.outcomes.insert(autoscaler.name.to_owned(), autoscaler.outcome);
+        timers.autoscalers.insert(autoscaler.name.to_owned(), autoscaler.memory);
+    }
+    timers
 }

@@ -1,25 +1,28 @@
-//! Decides how many nodes a cluster should have. [`decide`] is pure, the agent observes and
-//! applies.
+//! Decides which nodes a cluster gets and loses. [`decide`] is pure, the agent observes and applies.
 //!
-//! The rules are in docs/internals/autoscaling.md. Reading order: `plan` (input and output),
-//! `count` (the nodes and pods that matter), `up`, `down`, `decide`.
+//! The rules are in docs/internals/autoscaling.md. Reading order: `input`, `memory` and `plan` (the
+//! data), `survey` (the state of nodes and groups), `up` with `pack`, `down`, `decide`.
 //!
 //! ```
 //! use kogge_autoscale::{Observed, decide};
-//! let plan = decide(&Observed::default());
-//! assert_eq!(plan.status.new_node_count, 0);
+//! assert!(decide(&Observed::default()).effects.is_empty());
 //! ```
 
-mod count;
 mod decide;
 mod down;
+mod input;
+mod memory;
+mod pack;
 mod plan;
+mod report_mode;
+mod round;
+mod survey;
 mod up;
 
-#[cfg(test)]
-mod tests;
-
-pub use count::{is_draining, selects};
 pub use decide::decide;
-pub use down::has_to_move;
-pub use plan::{DRAINING_ANNOTATION, Effect, Group, Observed, Plan, Spec, Status};
+pub use input::{Objects, Observed, Spec};
+pub use memory::Memory;
+pub use plan::{
+    DRAINING_ANNOTATION, Effect, Move, Outcome, Plan, Status, Target, UNNEEDED_TAINT, Verdict,
+    WAS_CORDONED, has_to_move, is_marked,
+};

@@ -1,98 +1,131 @@
-//! The input and output of a decision.
+//! The output of a decision. A number of a pod or node is its place in the lists of `Observed`.
 
-use jiff::{SignedDuration, Timestamp};
-use kogge_model::{Labels, Node, Pod};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-/// The annotation of a node that the autoscaler drains. Nodes that others cordoned do not have it.
+use kogge_api::nodes::{Decisions, Savings};
+use kogge_model::{Node, Phase, Pod};
+
+use crate::memory::Memory;
+
+/// The annotation of a node that the autoscaler drains. Its value is `true`, or [`WAS_CORDONED`].
 pub const DRAINING_ANNOTATION: &str = "kogge.dev/draining";
 
-/// The part of a ClusterAutoscaler's `spec` that applies to one cluster.
-#[derive(Debug, Clone, Default)]
-pub struct Spec {
-    /// The labels of the nodes that count.
-    pub node_selector: Labels,
-    pub min_available: usize,
-    /// `None` means no limit.
-    pub max_available: Option<usize>,
-    /// The cluster always keeps capacity for this many pods.
-    pub min_pods: usize,
-    /// While the cluster has more pods than this, pending ones get no nodes.
-    pub max_pods: Option<usize>,
-    /// Whether unneeded nodes are removed.
-    pub scale_down: bool,
-    /// How long a node must be unneeded before it is removed.
-    pub unneeded_time: SignedDuration,
-}
+/// Marks the drain of a node that somebody else had cordoned. Such a node stays cordoned.
+pub const WAS_CORDONED: &str = "cordoned";
 
-/// A node group of the provider.
-#[derive(Debug, Clone, Default)]
-pub struct Group {
-    pub name: String,
-    pub min: usize,
-    pub max: usize,
-    /// The number of nodes that the provider is asked for.
-    pub target: usize,
-    /// A node of this group before it exists.
-    pub template: Node,
-    /// The price of a node, in any unit that all groups share.
-    pub price: u64,
-    /// The provider has no such nodes, or failed to create one recently.
-    pub backoff: bool,
-}
+/// The soft taint of the nodes that are drained next, so that evicted pods do not move twice.
+pub const UNNEEDED_TAINT: &str = "kogge.dev/unneeded";
 
-/// The input of a decision.
-#[derive(Debug, Clone, Default)]
-pub struct Observed {
-    pub now: Timestamp,
-    pub spec: Spec,
-    pub nodes: Vec<Node>,
-    /// Requested nodes that have not registered yet, made from their templates.
-    pub coming: Vec<Node>,
-    pub pods: Vec<Arc<Pod>>,
-    pub groups: Vec<Group>,
-    /// From the last plan.
-    pub unneeded_since: BTreeMap<String, Timestamp>,
-    /// Nodes that have been unready for too long to wait for them.
-    pub long_unready: BTreeSet<String>,
-}
-
-/// Node counts: `new = current + up - down`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Status {
-    /// Ready and coming nodes.
-    pub current_node_count: usize,
-    pub desired_scale_up_count: usize,
-    pub desired_scale_down_count: usize,
-    pub new_node_count: usize,
+pub struct Plan {
+    /// In order, each with the autoscaler of its node or group. The memory is stored before them.
+    pub effects: Vec<(Option<String>, Effect)>,
+    /// The input of the next decision.
+    pub memory: Memory,
+    /// By autoscaler.
+    pub outcomes: BTreeMap<String, Outcome>,
+    /// The waiting pods. In this order the scheduler can place them on their targets.
+    pub verdicts: Vec<Verdict>,
+    /// The pods of unneeded nodes. In this order the scheduler can move them.
+    pub moves: Vec<Move>,
+    /// Whether a timer runs, so that the plan can change without an event.
+    pub is_busy: bool,
 }
 
 /// A step of a plan. All steps are idempotent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Set a higher target for a group.
-    IncreaseGroup { group: String, to: usize },
+    /// Raise the size of a group, if it still is `from`.
+    Grow { group: String, from: usize, to: usize },
+    /// Lower the size of a group, if it still is `from`, and set its instances to remove.
+    Shrink {
+        group: String,
+        from: usize,
+        to: usize,
+        instances: Vec<String>,
+        /// The node that goes. It must be empty. `None` for instances without a node.
+        node: Option<String>,
+    },
     /// Cordon a node and mark it as draining.
-    Cordon(String),
-    /// Uncordon a node that is needed again.
-    Uncordon(String),
+    Cordon { node: String, was_cordoned: bool },
+    /// Take the marks of a drain back.
+    Uncordon { node: String, stays_cordoned: bool },
+    /// Add or remove [`UNNEEDED_TAINT`].
+    Taint { node: String, is_unneeded: bool },
     /// Request the eviction of a pod. A disruption budget may refuse it for now.
     Evict(Arc<Pod>),
-    /// Mark the node for deletion, then set a lower target for its group.
-    RemoveNode { group: String, node: String, to: usize },
 }
 
+/// The result for one autoscaler.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Plan {
+pub struct Outcome {
     pub status: Status,
-    /// In order.
-    pub effects: Vec<Effect>,
-    /// Reasons and messages for events and conditions, also for the decision to do nothing.
+    /// Reasons and messages for Events and conditions.
     pub reasons: Vec<(&'static str, String)>,
-    /// Input of the next decision.
-    pub unneeded_since: BTreeMap<String, Timestamp>,
-    /// Pending pods that fit on present or requested nodes. Other autoscalers need not add nodes
-    /// for them.
-    pub served: Vec<Arc<Pod>>,
+    pub decisions: Decisions,
+    /// The number of nodes that the cluster does not need.
+    pub unneeded: usize,
+    /// The templates of the nodes that may still be added, each with their number.
+    pub growth: Vec<(Arc<Node>, usize)>,
+    pub savings: Option<Savings>,
+}
+
+/// Node counts. The new count is `current + up - down`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Status {
+    /// Present and requested nodes, without those that are being deleted.
+    pub current: usize,
+    pub up: usize,
+    pub down: usize,
+}
+
+/// The decision on some waiting pods.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Verdict {
+    pub pods: Vec<usize>,
+    pub target: Option<Target>,
+    /// The reason and the message of an Event. `None` while the scheduler is about to place them.
+    pub event: Option<(&'static str, Arc<str>)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Target {
+    Node(usize),
+    /// A node that does not exist yet. The number distinguishes it from the others of this plan.
+    New {
+        group: Arc<str>,
+        number: usize,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Move {
+    pub pod: usize,
+    pub to: usize,
+}
+
+/// Whether a drain evicts the pod. Pods of DaemonSets and static pods end with their node.
+pub fn has_to_move(pod: &Pod) -> bool {
+    pod.phase != Phase::Finished && !pod.daemon() && !pod.mirror
+}
+
+pub(crate) fn is_draining(node: &Node) -> bool {
+    node.annotations.contains_key(DRAINING_ANNOTATION)
+}
+
+pub(crate) fn has_unneeded_taint(node: &Node) -> bool {
+    node.taints.iter().any(|it| it.key == UNNEEDED_TAINT)
+}
+
+/// Whether a node has a mark that an autoscaler takes back when it no longer manages the node.
+pub fn is_marked(node: &Node) -> bool {
+    is_draining(node) || has_unneeded_taint(node)
+}
+
+impl Effect {
+    pub(crate) fn uncordon(node: &Node) -> Self {
+        let mark = node.annotations.get(DRAINING_ANNOTATION);
+        let stays_cordoned = node.unschedulable && mark.is_some_and(|it| it == WAS_CORDONED);
+        Self::Uncordon { node: node.name.clone(), stays_cordoned }
+    }
 }

@@ -6,8 +6,8 @@ use kogge_model::{
     json::{items, text},
     object::{annotation, label, name, namespace},
     well_known::{
-        ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, BOOTSTRAPPING_LABEL, KUBE_NODE_LEASE, KUBE_SYSTEM,
-        ROOT_CA, SLICE_MANAGER_LABEL, SYSTEM_NAMESPACE,
+        ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, AUTOSCALER_STATE, BOOTSTRAPPING_LABEL, KUBE_NODE_LEASE,
+        KUBE_SYSTEM, ROOT_CA, SLICE_MANAGER_LABEL, SYSTEM_NAMESPACE,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -154,7 +154,7 @@ pub(crate) fn is_agents_own(resource: &str, object: &Value) -> bool {
     let (is_system, name) = (namespace(object) == SYSTEM_NAMESPACE, name(object));
     label(object, "app.kubernetes.io/name") == Some("kogge-agent")
         || match resource {
-            "configmaps" => is_system && name == "kogge-inventory",
+            "configmaps" => is_system && ["kogge-inventory", AUTOSCALER_STATE].contains(&name),
             "serviceaccounts" => is_system && name == "kogge",
             "secrets" => {
                 let is_identity = ["identity.json", "used-tokens"]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::{
     Condition,
@@ -37,7 +38,7 @@ pub struct ClusterAutoscalerSpec {
     /// Each cluster keeps capacity for this many pods.
     #[schema(default(0))]
     pub min_pods: u32,
-    /// While a cluster has more pods than this, pending ones get no nodes.
+    /// Pods of a cluster past this number get no nodes. System pods do not count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_pods: Option<u32>,
     /// How long a node must be unneeded before it is removed.
@@ -46,6 +47,70 @@ pub struct ClusterAutoscalerSpec {
     /// Selected clusters. The default is all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_affinity: Option<ClusterAffinity>,
+    /// Report changes no node, and shows the changes that Scale would make. The default is Scale.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mode: Option<Mode>,
+    /// Measure by which plans for new nodes are compared. The default is Price.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expander: Option<Expander>,
+    /// Whether groups of spot nodes are used before others, whatever their price.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prefer_spot: Option<bool>,
+    /// Whether a half-empty node is replaced by a cheaper one. The default is false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replace_underused_nodes: Option<bool>,
+    /// Whether a pod with a hostPath or an emptyDir on disk keeps its node. The default is true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skip_nodes_with_local_storage: Option<bool>,
+    /// Whether a pod of kube-system without a disruption budget keeps its node in its first hour.
+    /// The default is true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skip_nodes_with_system_pods: Option<bool>,
+    /// Keys of further taints that a node has only while it starts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Key of a taint."))]
+    pub startup_taints: Vec<String>,
+    /// How long a requested node may take to start. The default is 15m.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(duration)]
+    pub max_node_provision_time: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+pub enum Mode {
+    #[default]
+    Scale,
+    Report,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+pub enum Expander {
+    /// The lowest sum of prices.
+    #[default]
+    Price,
+    /// The least capacity that no pod requests.
+    LeastWaste,
+    /// The groups with the highest priority, and among those the lowest sum of prices.
+    Priority,
+}
+
+impl ClusterAutoscalerSpec {
+    /// Returns the spec as the hub sends it to agents.
+    ///
+    /// An agent that does not have the field `mode` would ignore it, and scale. So a report goes
+    /// inside a spec that such an agent refuses, with a message that names the cause.
+    pub fn to_message(&self) -> Value {
+        if self.mode == Some(Mode::Report) {
+            let refused = "mode: Report needs an agent of kogge 0.3";
+            return json!({"report": self, "scaleDownUnneededTime": refused});
+        }
+        json!(self)
+    }
+
+    /// Reads the result of [`Self::to_message`].
+    pub fn from_message(message: &Value) -> Result<Self, serde_json::Error> {
+        Self::deserialize(message.get("report").unwrap_or(message))
+    }
 }
 
 /// How long a node must be unneeded before it is removed. The upstream autoscaler's default.
@@ -62,6 +127,14 @@ impl Default for ClusterAutoscalerSpec {
             max_pods: None,
             scale_down_unneeded_time: UNNEEDED_TIME.to_owned(),
             cluster_affinity: None,
+            mode: None,
+            expander: None,
+            prefer_spot: None,
+            replace_underused_nodes: None,
+            skip_nodes_with_local_storage: None,
+            skip_nodes_with_system_pods: None,
+            startup_taints: Vec::new(),
+            max_node_provision_time: None,
         }
     }
 }
@@ -77,7 +150,7 @@ pub struct ClusterAutoscalerStatus {
     ///
     /// This and the next two fields are sums, which columns cannot compute.
     pub cluster_count: u32,
-    /// Ready and requested nodes of all clusters.
+    /// Present and requested nodes of all clusters.
     pub current_node_count: u32,
     /// Nodes of all clusters after the present changes.
     pub new_node_count: u32,
@@ -98,7 +171,7 @@ pub struct ClusterAutoscalerStatus {
 pub struct ClusterNodeCounts {
     /// Name of the cluster.
     pub name: String,
-    /// Ready and requested nodes.
+    /// Present and requested nodes, whether they are ready or not.
     pub current_node_count: u32,
     /// Nodes to add.
     pub desired_scale_up_count: u32,
@@ -112,6 +185,24 @@ pub struct ClusterNodeCounts {
     /// Explanation of the decision.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub savings: Option<Savings>,
+}
+
+/// Savings that the mode Scale would make. Only the mode Report has them.
+///
+/// Amounts are decimal numbers in the currency of the node groups' prices.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Savings {
+    /// Price for an hour of the nodes that would be gone by now.
+    pub hourly: String,
+    /// Sum of these prices since the report began.
+    pub total: String,
+    /// Sum of the hours for which each node would have been gone, also of nodes without a price.
+    pub node_hours: u32,
+    /// Time at which the report began.
+    pub since: String,
 }
 
 impl ClusterNodeCounts {
@@ -146,6 +237,7 @@ pub(super) fn row() -> Row {
             Column::boolean("Scale-Down", ".spec.scaleDownUnneededWorkloads").wide(),
             Column::integer("Min-Pods", ".spec.minPods").wide(),
             Column::integer("Max-Pods", ".spec.maxPods").wide(),
+            Column::text("Mode", ".spec.mode").wide(),
         ],
         ..Row::new(
             kind::AUTOSCALER,

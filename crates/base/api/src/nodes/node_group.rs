@@ -15,6 +15,10 @@ use crate::{
 
 pub type NodeGroup = Object<NodeGroupSpec, NodeGroupStatus>;
 
+/// The types of the conditions that are True while the provider cannot start a requested instance.
+pub const OUT_OF_STOCK: &str = "OutOfStock";
+pub const OUT_OF_QUOTA: &str = "OutOfQuota";
+
 /// Size and nodes of the group.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -36,6 +40,15 @@ pub struct NodeGroupSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(pattern(r"^[0-9]+(\.[0-9]+)?$"))]
     pub price: Option<String>,
+    /// With the expander Priority, groups with a higher number are used first. The default is 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub priority: Option<i64>,
+    /// Instances that the provider removes. They do not count towards desiredSize.
+    ///
+    /// A lower size alone leaves the choice to the provider, so both change in one write.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Id of an instance."))]
+    pub remove_instances: Vec<String>,
 }
 
 /// A node of the group before it exists.
@@ -66,6 +79,30 @@ pub struct NodeGroupStatus {
     pub coming_nodes: u32,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
+    /// All instances, also those that are only requested.
+    ///
+    /// `None` if the provider does not list them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub instances: Option<Vec<Instance>>,
+}
+
+/// A machine of the group, or the request for one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[schema(required(&["id", "state"]))]
+pub struct Instance {
+    /// The spec.providerID of its Node. No later instance has the same.
+    pub id: String,
+    /// Requested until the machine exists, then Running, then Deleting.
+    pub state: InstanceState,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+pub enum InstanceState {
+    #[default]
+    Requested,
+    Running,
+    Deleting,
 }
 
 pub(super) fn row() -> Row {

@@ -28,16 +28,20 @@ const UNREADY: [&str; 4] = [
 ];
 
 /// The reasons of an autoscaler's warnings.
-const PROBLEMS: [&str; 10] = [
+const PROBLEMS: [&str; 14] = [
     reason::ABOVE_MAX_AVAILABLE,
+    reason::CLUSTER_UNHEALTHY,
     "EvictionRefused",
+    reason::FAILED_SCALE_UP,
     "InvalidSpec",
-    "MaxPodsReached",
+    reason::MAX_PODS_REACHED,
     reason::MIN_AVAILABLE_NOT_REACHED,
     reason::NODE_GROUPS_REFUSED,
     "NodeLost",
-    "NotTriggerScaleUp",
+    reason::NOT_TRIGGER_SCALE_UP,
     "Overlap",
+    reason::RIGHTS_MISSING,
+    reason::SCALE_DOWN_FAILED,
     "ScalingFailed",
 ];
 

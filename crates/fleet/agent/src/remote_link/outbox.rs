@@ -184,7 +184,12 @@ mod tests {
     fn autoscaler(reason: &str) -> Report {
         let event = AgentEvent { warning: false, reason: reason.into(), message: String::new() };
         let status = serde_json::json!({});
-        Report::Autoscaler { name: "a".into(), status, events: vec![event] }
+        Report::Autoscaler {
+            name: "a".into(),
+            status,
+            events: vec![event],
+            decisions: std::sync::Arc::default(),
+        }
     }
 
     #[test]

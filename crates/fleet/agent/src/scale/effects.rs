@@ -1,15 +1,15 @@
 //! Writes to the cluster: resizes groups, cordons nodes, evicts pods.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
 use kogge_api::kind::NODE_GROUP;
-use kogge_autoscale::{DRAINING_ANNOTATION, Effect, has_to_move};
+use kogge_autoscale::{DRAINING_ANNOTATION, Effect, UNNEEDED_TAINT, WAS_CORDONED, has_to_move};
 use kogge_client::{Client, Error, Fault};
 use kogge_model::{Pod, Resource, object, well_known::DELETE_NODE};
 use serde_json::{Value, json};
 
-use super::groups::Groups;
+use super::watched::Watched;
 use crate::{link::AgentEvent, meter::Meter};
 
 /// The number of evictions at a time.
@@ -19,140 +19,155 @@ const MAX_EVICTIONS: usize = 8;
 /// pods.
 const EVICTION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Applies the effects in order, and then the evictions in parallel. Returns events for users. The
-/// next round decides again about failed effects.
+/// The Events for users, by the autoscaler that has caused them.
+type Events = BTreeMap<Option<String>, Vec<AgentEvent>>;
+
+/// Applies the effects in order, and then the evictions in parallel. The next round decides again
+/// about failed effects.
 pub(super) async fn apply(
     client: &Client,
-    groups: &mut Groups,
-    effects: &[Effect],
+    watched: &mut Watched,
+    effects: &[(Option<String>, Effect)],
     meter: &Meter,
-) -> Vec<AgentEvent> {
-    let mut events = Vec::new();
-    for effect in effects {
-        let done = match effect {
-            Effect::IncreaseGroup { group, to } => grow(client, groups, group, *to, meter).await,
-            Effect::Cordon(node) => cordon(client, node).await,
-            Effect::Uncordon(node) => uncordon(client, node).await,
-            Effect::RemoveNode { group, node, to } => {
-                let done = remove_node(client, groups, group, node, *to).await;
-                done.map(|remaining| {
-                    let (reason, message) = if let Some(pod) = remaining {
-                        ("WaitingForPods", format!("pod {pod} is still on node {node}"))
-                    } else {
-                        meter.count_scaling(|it| it.removed += 1);
-                        (
-                            "NodeRemoved",
-                            format!("removed empty node {node}, {group} is resized to {to}"),
-                        )
-                    };
-                    events.push(AgentEvent { warning: false, reason: reason.into(), message });
-                })
-            }
-            Effect::Evict(_) => continue,
-        };
-        match done {
-            // Somebody else changed the object. The next round starts from its new state.
-            Err(error) if error.is_conflict() => {}
-            Err(error) => events.push(failed("ScalingFailed", error.chain())),
-            Ok(()) => {}
+) -> Events {
+    let (mut events, mut evictions) = (Events::new(), Vec::new());
+    for (autoscaler, effect) in effects {
+        if let Effect::Evict(pod) = effect {
+            let (client, pod, autoscaler) = (client.clone(), pod.clone(), autoscaler.clone());
+            evictions.push(async move { Some((autoscaler, evict(client, pod).await?)) });
+            continue;
         }
+        let event = match apply_one(client, watched, effect, meter).await {
+            Ok(event) => event,
+            // Somebody else changed the object. The next round starts from its new state.
+            Err(error) if error.is_conflict() => None,
+            Err(error) => Some(failed("ScalingFailed", error.chain())),
+        };
+        events.entry(autoscaler.clone()).or_default().extend(event);
     }
-    let evictions: Vec<_> = effects
-        .iter()
-        .filter_map(|effect| match effect {
-            Effect::Evict(pod) => Some(evict(client.clone(), pod.clone())),
-            _ => None,
-        })
-        .collect();
-    let results: Vec<Option<String>> =
+    let results: Vec<_> =
         futures::stream::iter(evictions).buffer_unordered(MAX_EVICTIONS).collect().await;
-    let mut refused: Vec<String> = results.into_iter().flatten().collect();
-    refused.sort_unstable();
-    if let Some(first) = refused.into_iter().next() {
-        events.push(failed("EvictionRefused", first));
+    if let Some((autoscaler, message)) = results.into_iter().flatten().min() {
+        events.entry(autoscaler).or_default().push(failed("EvictionRefused", message));
     }
     events
+}
+
+async fn apply_one(
+    client: &Client,
+    watched: &mut Watched,
+    effect: &Effect,
+    meter: &Meter,
+) -> Result<Option<AgentEvent>, Error> {
+    match effect {
+        // An earlier effect on the group has failed, and this one builds on it.
+        Effect::Grow { group, from, .. } | Effect::Shrink { group, from, .. }
+            if watched.group(group).map(size) != Some(*from) => {}
+        Effect::Grow { group, from, to } => {
+            let done = resize(client, watched, group, json!({"desiredSize": to})).await;
+            match &done {
+                Ok(()) => meter.count_scaling(|it| it.added += (to - from) as u64),
+                Err(error) if error.is_conflict() => {}
+                Err(_) => meter.count_scaling(|it| it.refused += 1),
+            }
+            done?;
+        }
+        Effect::Shrink { group, to, instances, node, .. } => {
+            let note = |reason: &str, message| {
+                Some(AgentEvent { warning: false, reason: reason.into(), message })
+            };
+            if let Some(node) = node
+                && let Some(pod) = mark_if_empty(client, node).await?
+            {
+                return Ok(note("WaitingForPods", format!("pod {pod} is still on node {node}")));
+            }
+            let named = Some(instances).filter(|it| !it.is_empty());
+            resize(client, watched, group, json!({"desiredSize": to, "removeInstances": named}))
+                .await?;
+            meter.count_scaling(|it| {
+                *(if node.is_some() { &mut it.removed } else { &mut it.timed_out }) += 1;
+            });
+            let message = |node| format!("removed empty node {node}, {group} is resized to {to}");
+            return Ok(node.as_ref().and_then(|it| note("NodeRemoved", message(it))));
+        }
+        Effect::Cordon { node, was_cordoned } => {
+            let mark = if *was_cordoned { WAS_CORDONED } else { "true" };
+            patch_node(client, node, json!({DRAINING_ANNOTATION: mark}), true).await?;
+        }
+        Effect::Uncordon { node, stays_cordoned } => {
+            let marks = json!({DRAINING_ANNOTATION: null, DELETE_NODE: null});
+            patch_node(client, node, marks, *stays_cordoned).await?;
+        }
+        Effect::Taint { node, is_unneeded } => taint(client, node, *is_unneeded).await?,
+        Effect::Evict(_) => {}
+    }
+    Ok(None)
 }
 
 fn failed(reason: &str, message: String) -> AgentEvent {
     AgentEvent { warning: true, reason: reason.to_owned(), message }
 }
 
-/// Raises the desired size of a group, and counts the result.
-async fn grow(
-    client: &Client,
-    groups: &mut Groups,
-    name: &str,
-    to: usize,
-    meter: &Meter,
-) -> Result<(), Error> {
-    let from = groups.get(name).and_then(|it| it["spec"]["desiredSize"].as_u64()).unwrap_or(0);
-    let done = resize(client, groups, name, to).await;
-    match &done {
-        Ok(()) => meter.count_scaling(|it| it.added += (to as u64).saturating_sub(from)),
-        Err(error) if error.is_conflict() => {}
-        Err(_) => meter.count_scaling(|it| it.refused += 1),
-    }
-    done
+fn size(group: &Value) -> usize {
+    let size =
+        object::number(group, "/spec/desiredSize").unwrap_or(object::count(group, "/spec/minSize"));
+    usize::try_from(size).unwrap_or(0)
 }
 
-/// Sets the desired size of a group, unless somebody changed the group meanwhile.
-pub(super) async fn resize(
+/// Patches the spec of a group, unless somebody changed the group meanwhile.
+async fn resize(
     client: &Client,
-    groups: &mut Groups,
+    watched: &mut Watched,
     name: &str,
-    to: usize,
+    spec: Value,
 ) -> Result<(), Error> {
-    let mut patch = json!({"spec": {"desiredSize": to}});
-    if let Some(group) = groups.get(name) {
-        patch["metadata"] = json!({"resourceVersion": group["metadata"]["resourceVersion"]});
-    }
-    groups.put(client.merge(&NODE_GROUP.resource(), "", name, None, &patch).await?);
+    let version = watched.group(name).map(object::resource_version);
+    let patch = json!({"metadata": {"resourceVersion": version}, "spec": spec});
+    watched.put(client.merge(&NODE_GROUP.resource(), "", name, None, &patch).await?);
     Ok(())
 }
 
-async fn cordon(client: &Client, node: &str) -> Result<(), Error> {
-    let annotations = json!({DRAINING_ANNOTATION: "true"});
-    patch_node(client, node, annotations, true.into()).await
-}
-
-/// Makes a node schedulable again, and removes its marks for draining and deletion.
-pub(super) async fn uncordon(client: &Client, node: &str) -> Result<(), Error> {
-    let annotations = json!({DRAINING_ANNOTATION: null, DELETE_NODE: null});
-    patch_node(client, node, annotations, Value::Null).await
-}
-
-/// Marks the node before it resizes the group. A group removes only marked nodes. Returns a pod
+/// Marks a node as the one to remove, for a provider that does not list its instances. Returns a pod
 /// instead, if the node has one that the watch has not reported.
-pub(super) async fn remove_node(
-    client: &Client,
-    groups: &mut Groups,
-    group: &str,
-    node: &str,
-    to: usize,
-) -> Result<Option<String>, Error> {
-    let stays = |listed: &Value| {
-        Pod::from_value(listed).map_or(true, |it| has_to_move(&it) && !it.deleting)
-    };
-    if let Some(pod) = client.pods_on(node).await?.into_iter().find(stays) {
-        return Ok(Some(format!("{}/{}", object::namespace(&pod), object::name(&pod))));
+pub(super) async fn mark_if_empty(client: &Client, node: &str) -> Result<Option<String>, Error> {
+    let pods = client.pods_on(node).await?;
+    if let Some(pod) = pods.iter().map(Pod::read).find(|it| has_to_move(it) && !it.deleting()) {
+        return Ok(Some(format!("{}/{}", pod.namespace, pod.name)));
     }
-    patch_node(client, node, json!({DELETE_NODE: "true"}), true.into()).await?;
-    resize(client, groups, group, to).await.map(|()| None)
+    let patch = json!({"metadata": {"annotations": {DELETE_NODE: "true"}}});
+    ignore_deleted(client.merge(&Resource::nodes(), "", node, None, &patch).await).map(|()| None)
 }
 
 async fn patch_node(
     client: &Client,
     name: &str,
     annotations: Value,
-    unschedulable: Value,
+    is_cordoned: bool,
 ) -> Result<(), Error> {
-    let nodes = Resource::nodes();
     let patch = json!({
-        "metadata": {"annotations": annotations}, "spec": {"unschedulable": unschedulable},
+        "metadata": {"annotations": annotations}, "spec": {"unschedulable": is_cordoned.then_some(true)},
     });
-    match client.merge(&nodes, "", name, None, &patch).await {
-        // A deleted node needs no mark.
+    ignore_deleted(client.merge(&Resource::nodes(), "", name, None, &patch).await)
+}
+
+/// Sets or removes the soft taint. A patch replaces all taints, so it needs the present ones.
+async fn taint(client: &Client, name: &str, is_unneeded: bool) -> Result<(), Error> {
+    let nodes = Resource::nodes();
+    let node = match client.get(&nodes, "", name).await {
+        Ok(node) => node,
+        failed => return ignore_deleted(failed),
+    };
+    let mut taints = object::items(&node, "/spec/taints").to_vec();
+    taints.retain(|it| it["key"] != UNNEEDED_TAINT);
+    taints
+        .extend(is_unneeded.then(|| json!({"key": UNNEEDED_TAINT, "effect": "PreferNoSchedule"})));
+    let patch = json!({"metadata": {"resourceVersion": object::resource_version(&node)}, "spec": {"taints": taints}});
+    ignore_deleted(client.merge(&nodes, "", name, None, &patch).await)
+}
+
+/// A deleted node needs no mark.
+fn ignore_deleted(result: Result<Value, Error>) -> Result<(), Error> {
+    match result {
         Err(error) if !error.is_not_found() => Err(error),
         _ => Ok(()),
     }

@@ -1,31 +1,35 @@
-//! The node autoscaler of one cluster: adds nodes for pending pods and removes unneeded ones.
+//! The node autoscaler of one cluster: adds nodes for waiting pods and removes unneeded ones.
 //!
-//! The rules are in `kogge_autoscale`. Reading order: [`groups`] (node groups and their new nodes),
-//! [`report`] (the status for the hub), [`effects`] (writes to the cluster), this file (the loop).
+//! The rules are in `kogge_autoscale`. Reading order: [`watched`] (the input besides nodes and
+//! pods), [`stored`] (the memory on the cluster), [`effects`] and [`pod_events`] (writes to the
+//! cluster), [`report`] (the status for the hub), this file (the loop).
 
 mod effects;
-mod groups;
+mod pod_events;
 mod report;
+mod stored;
 #[cfg(test)]
 mod tests;
+mod watched;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures::{FutureExt as _, StreamExt as _};
+use futures::{Stream, StreamExt as _};
 use jiff::Timestamp;
-use kogge_api::kind::NODE_GROUP;
-use kogge_autoscale::{Observed, Plan, decide, is_draining};
-use kogge_client::{
-    Client,
-    watch::{Scope, watch},
-};
-use kogge_model::{Node, Resources};
+use kogge_autoscale::{Observed, Plan, Spec, decide, is_marked};
+use kogge_client::Client;
+use kogge_model::Resources;
 use serde_json::Value;
-use tokio::{sync::watch as channel, time::Instant};
+use tokio::{
+    sync::watch as channel,
+    time::{Instant, sleep_until},
+};
 
 use self::{
-    groups::{Assignments, Groups, History, Supply},
-    report::LastReport,
+    pod_events::Wanted,
+    report::{LastReport, Summary},
+    stored::Stored,
+    watched::{Event, Watched},
 };
 use crate::{
     config::Config,
@@ -37,11 +41,13 @@ use crate::{
 /// The specs of ClusterAutoscalers, by name.
 pub(crate) type Autoscalers = BTreeMap<String, Value>;
 
-/// Wait that merges a burst of events into one round.
-const DEBOUNCE: Duration = Duration::from_millis(300);
+/// A round starts after this time without a change, and at the latest after the second one. So the
+/// pods of one rollout share a plan.
+const QUIET_TIME: Duration = Duration::from_millis(200);
+const BATCH_TIME: Duration = Duration::from_millis(700);
 
-/// Interval of rounds without events while nodes come or go.
-const BUSY_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval of rounds without events while a timer runs.
+const BUSY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Interval of rounds without events otherwise.
 const IDLE_INTERVAL: Duration = Duration::from_secs(15);
@@ -55,10 +61,19 @@ pub(crate) struct NodeScaler {
     meter: Arc<Meter>,
     /// `None` until the hub has sent them.
     autoscalers: channel::Receiver<Option<Autoscalers>>,
-    groups: Groups,
-    history: History,
+    watched: Watched,
+    stored: Stored,
+    pod_events: channel::Sender<Arc<Wanted>>,
     /// By autoscaler.
     last_reports: BTreeMap<String, LastReport>,
+}
+
+/// The result of a round for the loop.
+enum Next {
+    /// Another round after this time, or after a change.
+    Round(Duration),
+    /// No autoscaler remains, and no node has its marks.
+    Stop,
 }
 
 impl NodeScaler {
@@ -76,28 +91,32 @@ impl NodeScaler {
             view,
             meter,
             autoscalers,
-            groups: Groups::default(),
-            history: History::default(),
+            watched: Watched::default(),
+            stored: Stored::default(),
+            pod_events: channel::Sender::default(),
             last_reports: BTreeMap::new(),
         }
     }
 
     /// Scales while an autoscaler covers the cluster. Never returns.
     pub async fn run(mut self) {
+        let events = pod_events::write(self.client.clone(), self.now, self.pod_events.subscribe());
+        tokio::join!(events, self.follow_hub());
+    }
+
+    async fn follow_hub(&mut self) {
         loop {
             let covered = self.autoscalers.borrow_and_update().as_ref().map(|it| !it.is_empty());
-            if covered == Some(true) {
-                self.scale().await;
-                self.meter.update_autoscalers(BTreeMap::clear);
-                if self.autoscalers.has_changed().is_ok() {
+            let has_marks =
+                || self.view.cluster().map(|(nodes, _)| nodes.iter().any(|it| is_marked(it)));
+            match covered.map(|covered| if covered { Some(true) } else { has_marks() }) {
+                Some(Some(true)) => self.scale().await,
+                // The nodes are not listed yet.
+                Some(None) => {
+                    tokio::time::sleep(BUSY_INTERVAL).await;
                     continue;
                 }
-            } else if covered == Some(false) && !self.stand_down().await {
-                tokio::select! {
-                    Ok(()) = self.autoscalers.changed() => {}
-                    () = tokio::time::sleep(BUSY_INTERVAL) => {}
-                }
-                continue;
+                _ => {}
             }
             if self.autoscalers.changed().await.is_err() {
                 // The agent is stopping and drops this future.
@@ -106,167 +125,136 @@ impl NodeScaler {
         }
     }
 
-    /// Scales until no autoscaler remains.
+    /// Runs rounds until no autoscaler remains, or the hub has to send them again.
     async fn scale(&mut self) {
-        let resource = NODE_GROUP.resource();
-        let mut events = Box::pin(watch(self.client.clone(), resource, Scope::default()));
-        let mut changes = self.view.changes();
-        let mut next = Instant::now();
+        self.watched = Watched::default();
+        let (mut events, mut changes) = (watched::watch_all(&self.client), self.view.changes());
+        let (mut earliest, mut latest) = (Instant::now(), Instant::now());
         loop {
-            tokio::select! {
-                Some(event) = events.next() => self.groups.update(&self.cluster, event),
-                Ok(()) = changes.changed() => {}
-                changed = self.autoscalers.changed() => {
-                    if changed.is_err() {
-                        return;
-                    }
+            self.wait(&mut events, &mut changes, latest).await;
+            let end = Instant::now() + BATCH_TIME;
+            while Instant::now() < end.max(earliest) {
+                let quiet = (Instant::now() + QUIET_TIME).min(end).max(earliest);
+                if !self.wait(&mut events, &mut changes, quiet).await {
+                    break;
                 }
-                () = tokio::time::sleep_until(next) => {}
-            }
-            tokio::time::sleep(DEBOUNCE).await;
-            while let Some(Some(event)) = events.next().now_or_never() {
-                self.groups.update(&self.cluster, event);
             }
             changes.mark_unchanged();
-            let Some(autoscalers) = self.autoscalers.borrow_and_update().clone() else { return };
-            if autoscalers.is_empty() {
-                return;
+            let Some(autoscalers) = self.autoscalers.borrow_and_update().clone() else { break };
+            let mut planning = Duration::ZERO;
+            let Next::Round(interval) = self.round(&autoscalers, &mut planning).await else {
+                break;
+            };
+            // Planning takes at most a third of one core.
+            (earliest, latest) = (Instant::now() + 2 * planning, Instant::now() + interval);
+        }
+        self.pod_events.send_replace(Arc::default());
+        self.meter.update_autoscalers(BTreeMap::clear);
+        (self.watched, self.stored) = Default::default();
+    }
+
+    /// Waits for a change that matters, or until the deadline. Returns whether one has come.
+    async fn wait(
+        &mut self,
+        events: &mut (impl Stream<Item = Event> + Unpin),
+        changes: &mut channel::Receiver<()>,
+        deadline: Instant,
+    ) -> bool {
+        loop {
+            tokio::select! {
+                Some(event) = events.next() => {
+                    if self.watched.update(&self.cluster, event) {
+                        return true;
+                    }
+                }
+                Ok(()) = changes.changed() => return true,
+                Ok(()) = self.autoscalers.changed() => return true,
+                () = sleep_until(deadline) => return false,
             }
-            let busy = self.round(&autoscalers).await;
-            next = Instant::now() + if busy { BUSY_INTERVAL } else { IDLE_INTERVAL };
         }
     }
 
-    /// Runs the decision once for each autoscaler. Returns whether nodes come or go.
-    async fn round(&mut self, autoscalers: &Autoscalers) -> bool {
-        let Some((mut nodes, pods)) = self.view.cluster() else { return false };
-        groups::wait_for_taints(&mut nodes);
-        let now = (self.now)();
+    /// Observes, decides and applies once. Sets `planning` to the time that the decision took.
+    async fn round(&mut self, autoscalers: &Autoscalers, planning: &mut Duration) -> Next {
         self.last_reports.retain(|name, _| autoscalers.contains_key(name));
         self.meter.update_autoscalers(|it| it.retain(|name, _| autoscalers.contains_key(name)));
-        if let Some(why) = self.groups.forbidden().map(str::to_owned) {
-            for name in autoscalers.keys() {
-                self.report(name, report::groups_forbidden(&self.cluster, &nodes, &why));
-            }
-            self.view.set_growth(Vec::new());
-            return false;
+        let Some(observed) = self.observe(autoscalers).await else {
+            return Next::Round(BUSY_INTERVAL);
+        };
+        let start = Instant::now();
+        // A large cluster takes a while, which must not delay the agent's other work.
+        let planned = tokio::task::spawn_blocking(move || {
+            let plan = decide(&observed);
+            (Wanted::of(&observed, &plan), observed.autoscalers, plan)
+        });
+        let Ok((wanted, specs, plan)) = planned.await else { return Next::Round(IDLE_INTERVAL) };
+        *planning = start.elapsed();
+        let is_busy = plan.is_busy || !plan.effects.is_empty();
+        let is_done = autoscalers.is_empty() && plan.effects.is_empty();
+        self.apply(&specs, plan).await;
+        self.pod_events.send_replace(wanted.into());
+        if is_done {
+            self.stored.delete(&self.client).await;
+            return Next::Stop;
         }
-        let mut growth = Vec::new();
-        let mut busy = false;
-        let mut assignments = Assignments::default();
-        for (name, spec) in autoscalers {
-            let spec = match report::spec(spec) {
-                Ok(spec) => spec,
-                Err(message) => {
-                    self.report(name, report::invalid_spec(&self.cluster, message));
-                    continue;
+        Next::Round(if is_busy { BUSY_INTERVAL } else { IDLE_INTERVAL })
+    }
+
+    /// Returns `None` while a list is missing or outdated. Reports the autoscalers that cannot run.
+    async fn observe(&mut self, autoscalers: &Autoscalers) -> Option<Observed> {
+        let objects = self.watched.objects()?;
+        let memory = self.stored.load(&self.client, &self.cluster).await?;
+        let (nodes, pods) = self.view.cluster()?;
+        let mut specs = BTreeMap::new();
+        for (name, message) in autoscalers {
+            match (Spec::read(message), self.watched.groups_refused()) {
+                (Err(error), _) => {
+                    self.report(name, None, report::invalid_spec(&self.cluster, error));
                 }
-            };
-            let Some(supply) = self.supply(&nodes, now).await else { return true };
-            let last = self.last_reports.entry(name.clone()).or_default();
-            last.max_available = spec.max_available;
-            let unneeded_since = last.unneeded_since.clone();
-            let selector = spec.node_selector.clone();
-            let mut observed = Observed {
-                now,
-                spec,
-                nodes: nodes.clone(),
-                coming: supply.coming,
-                pods: pods.clone(),
-                groups: supply.groups,
-                unneeded_since,
-                long_unready: self.history.long_unready(now),
-            };
-            let overlap = assignments.exclude(&mut observed);
-            let mut plan = decide(&observed);
-            assignments.assign(name, selector, &plan);
-            plan.reasons.extend(overlap);
-            busy |= !observed.coming.is_empty()
-                || !plan.effects.is_empty()
-                || !plan.unneeded_since.is_empty();
-            growth.extend(groups::growth(&observed, &plan));
-            self.apply(name, plan).await;
-        }
-        self.view.set_growth(merge(growth));
-        // The autoscaler of such a node was deleted or selects other nodes now.
-        let unmanaged = |it: &&Node| is_draining(it) && assignments.owner(it).is_none();
-        self.uncordon(nodes.iter().filter(unmanaged)).await;
-        busy
-    }
-
-    /// Returns whether all nodes were uncordoned.
-    async fn uncordon<'a>(&self, nodes: impl Iterator<Item = &'a Node>) -> bool {
-        let mut done = true;
-        for node in nodes {
-            if let Err(error) = effects::uncordon(&self.client, &node.name).await {
-                tracing::warn!(
-                    cluster = self.cluster,
-                    error = error.chain(),
-                    "could not uncordon a node"
-                );
-                done = false;
+                (Ok(spec), Some(why)) if !spec.only_reports => {
+                    let summary = report::groups_forbidden(&self.cluster, &nodes, why);
+                    self.report(name, spec.max_available, summary);
+                }
+                (Ok(spec), _) => drop(specs.insert(name.clone(), spec)),
             }
         }
-        done
+        Some(Observed { now: (self.now)(), autoscalers: specs, nodes, pods, objects, memory })
     }
 
-    /// Returns the node groups and their new nodes. Cancels requests for nodes that did not arrive.
-    /// `None` until the groups are listed.
-    async fn supply(&mut self, nodes: &[Node], now: Timestamp) -> Option<Supply> {
-        let supply = self.groups.supply(nodes, now, &mut self.history)?;
-        for failed in &supply.failed {
-            tracing::info!(
+    async fn apply(&mut self, specs: &BTreeMap<String, Spec>, plan: Plan) {
+        self.stored.save(&self.client, &self.cluster, plan.memory).await;
+        let mut events =
+            effects::apply(&self.client, &mut self.watched, &plan.effects, &self.meter).await;
+        let mut growth: BTreeMap<Resources, u32> = BTreeMap::new();
+        for (name, mut outcome) in plan.outcomes {
+            for (template, nodes) in &outcome.growth {
+                *growth.entry(template.allocatable.clone()).or_default() += report::count(*nodes);
+            }
+            let refused = self.watched.refused().chain(self.stored.refused());
+            outcome.reasons.extend(report::rights_missing(refused));
+            let mut summary = report::summary(&self.cluster, outcome);
+            summary.events.extend(events.remove(&Some(name.clone())).unwrap_or_default());
+            self.report(&name, specs.get(&name).and_then(|it| it.max_available), summary);
+        }
+        for event in events.into_values().flatten().filter(|it| it.warning) {
+            tracing::warn!(
                 cluster = self.cluster,
-                group = failed.group,
-                "requested nodes did not arrive"
+                error = event.message,
+                "could not uncordon a node"
             );
-            let done = effects::resize(&self.client, &mut self.groups, &failed.group, failed.to);
-            match done.await {
-                Ok(()) => self.meter.count_scaling(|it| it.timed_out += 1),
-                Err(error) => tracing::warn!(
-                    cluster = self.cluster,
-                    error = error.chain(),
-                    "could not cancel the request for nodes"
-                ),
-            }
         }
-        Some(supply)
+        self.view.set_growth(
+            growth.into_iter().map(|(free, nodes)| FreeCapacity { free, nodes }).collect(),
+        );
     }
 
-    async fn apply(&mut self, name: &str, plan: Plan) {
-        let mut summary = report::summary(&self.cluster, &plan);
-        let events =
-            effects::apply(&self.client, &mut self.groups, &plan.effects, &self.meter).await;
-        summary.events.extend(events);
-        self.last_reports.entry(name.to_owned()).or_default().unneeded_since = plan.unneeded_since;
-        self.report(name, summary);
-    }
-
-    fn report(&mut self, name: &str, summary: report::Summary) {
-        let last = self.last_reports.entry(name.to_owned()).or_default();
-        let gauges = last.gauges(&summary);
+    fn report(&mut self, name: &str, max_available: Option<usize>, summary: Summary) {
+        let gauges = summary.gauges(max_available);
         self.meter.update_autoscalers(|it| _ = it.insert(name.to_owned(), gauges));
-        if let Some(report) = last.update(name, summary) {
+        if let Some(report) =
+            self.last_reports.entry(name.to_owned()).or_default().update(name, summary)
+        {
             self.link.report(report);
         }
     }
-
-    /// Uncordons all draining nodes, because no autoscaler remains. Returns `false` if it has to be
-    /// repeated.
-    async fn stand_down(&mut self) -> bool {
-        self.last_reports.clear();
-        self.history = History::default();
-        self.view.set_growth(Vec::new());
-        let Some((nodes, _)) = self.view.cluster() else { return false };
-        self.uncordon(nodes.iter().filter(|it| is_draining(it))).await
-    }
-}
-
-/// Merges entries with the same free resources.
-fn merge(capacity: Vec<FreeCapacity>) -> Vec<FreeCapacity> {
-    let mut merged: BTreeMap<Resources, u32> = BTreeMap::new();
-    for it in capacity {
-        *merged.entry(it.free).or_default() += it.nodes;
-    }
-    merged.into_iter().map(|(free, nodes)| FreeCapacity { free, nodes }).collect()
 }

@@ -1,14 +1,13 @@
 //! The status and events of an autoscaler, from its plan. No IO.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
-    nodes::{ClusterAutoscalerSpec, ClusterNodeCounts},
+    nodes::{ClusterNodeCounts, Decisions},
     reason,
 };
-use kogge_autoscale::{Plan, Spec};
-use kogge_model::{Node, duration};
+use kogge_autoscale::Outcome;
+use kogge_model::Node;
 use serde_json::{Value, json};
 
 use crate::{
@@ -16,17 +15,21 @@ use crate::{
     metrics,
 };
 
-/// Reasons that become events, the most urgent first, and whether each is a warning. Other reasons
-/// of a plan only explain why it does nothing.
-const REPORTED: [(&str, bool); 10] = [
+/// The reasons of a plan, the most urgent first, and whether each is a warning.
+const REPORTED: [(&str, bool); 15] = [
     ("Overlap", true),
+    (reason::CLUSTER_UNHEALTHY, true),
+    (reason::RIGHTS_MISSING, true),
+    (reason::REPORT, false),
     (reason::MIN_AVAILABLE_NOT_REACHED, true),
     (reason::ABOVE_MAX_AVAILABLE, true),
-    ("MaxPodsReached", true),
-    ("NotTriggerScaleUp", true),
+    (reason::MAX_PODS_REACHED, true),
+    (reason::NOT_TRIGGER_SCALE_UP, true),
+    (reason::FAILED_SCALE_UP, true),
+    (reason::SCALE_DOWN_FAILED, true),
     ("NodeLost", true),
-    ("TriggeredScaleUp", false),
-    ("ScaleDownCancelled", false),
+    (reason::TRIGGERED_SCALE_UP, false),
+    (reason::SCALE_DOWN_CANCELLED, false),
     ("ScaleDown", false),
     ("WaitingForPods", false),
 ];
@@ -34,67 +37,65 @@ const REPORTED: [(&str, bool); 10] = [
 /// The last report on one autoscaler.
 #[derive(Default)]
 pub(super) struct LastReport {
-    pub unneeded_since: BTreeMap<String, Timestamp>,
-    pub max_available: Option<usize>,
     status: Value,
     events: Vec<AgentEvent>,
+    decisions: Decisions,
 }
 
 /// The result of a round.
 pub(super) struct Summary {
     pub counts: ClusterNodeCounts,
     pub events: Vec<AgentEvent>,
+    decisions: Decisions,
+    unneeded: usize,
 }
 
-impl LastReport {
+impl Summary {
     /// Returns the numbers of a round for the metrics.
-    pub fn gauges(&self, summary: &Summary) -> metrics::Autoscaler {
-        let warnings = summary.events.iter().filter(|it| it.warning);
+    pub fn gauges(&self, max_available: Option<usize>) -> metrics::Autoscaler {
+        let warnings = self.events.iter().filter(|it| it.warning);
         metrics::Autoscaler {
-            current: summary.counts.current_node_count,
-            adding: summary.counts.desired_scale_up_count,
-            removing: summary.counts.desired_scale_down_count,
-            unneeded: count(self.unneeded_since.len()),
-            max: self.max_available.map(count),
+            current: self.counts.current_node_count,
+            adding: self.counts.desired_scale_up_count,
+            removing: self.counts.desired_scale_down_count,
+            unneeded: count(self.unneeded),
+            max: max_available.map(count),
             problems: warnings.map(|it| it.reason.clone()).collect(),
         }
     }
+}
 
-    /// Returns a report if the status or the events have changed. It omits events of the last
-    /// round.
+impl LastReport {
+    /// Returns a report if the status, the events or the decisions have changed. It omits events of
+    /// the last round.
     pub fn update(&mut self, name: &str, summary: Summary) -> Option<Report> {
-        let status = json!(summary.counts);
-        let new = |it: &&AgentEvent| !self.events.contains(it);
-        let events: Vec<AgentEvent> = summary.events.iter().filter(new).cloned().collect();
-        self.events = summary.events;
-        if status == self.status && events.is_empty() {
+        let Summary { counts, events: all, decisions, .. } = summary;
+        let status = json!(counts);
+        let events: Vec<AgentEvent> =
+            all.iter().filter(|it| !self.events.contains(it)).cloned().collect();
+        self.events = all;
+        if status == self.status && events.is_empty() && decisions == self.decisions {
             return None;
         }
-        self.status = status.clone();
-        Some(Report::Autoscaler { name: name.to_owned(), status, events })
+        (self.status, self.decisions) = (status.clone(), decisions.clone());
+        Some(Report::Autoscaler {
+            name: name.to_owned(),
+            status,
+            events,
+            decisions: decisions.into(),
+        })
     }
 }
 
-/// Parses the spec of an autoscaler. The hub has validated it, so an error is rare.
-pub(super) fn spec(value: &Value) -> Result<Spec, String> {
-    let spec: ClusterAutoscalerSpec =
-        serde_json::from_value(value.clone()).map_err(|error| error.to_string())?;
-    let unneeded_time = duration::parse_go(&spec.scale_down_unneeded_time)
-        .and_then(|it| SignedDuration::try_from(it).ok())
-        .ok_or_else(|| {
-            let text = &spec.scale_down_unneeded_time;
-            format!("spec.scaleDownUnneededTime: {text:?} is not a duration such as 10m")
-        })?;
-    let size = |of: u32| usize::try_from(of).unwrap_or(usize::MAX);
-    Ok(Spec {
-        node_selector: spec.node_selector,
-        min_available: size(spec.min_available),
-        max_available: spec.max_available.map(size),
-        min_pods: size(spec.min_pods),
-        max_pods: spec.max_pods.map(size),
-        scale_down: spec.scale_down_unneeded_workloads,
-        unneeded_time,
-    })
+/// Returns the reason for rights without which the autoscaler goes on, but decides worse.
+pub(super) fn rights_missing(
+    rights: impl Iterator<Item = String>,
+) -> Option<(&'static str, String)> {
+    let rights = rights.collect::<Vec<_>>().join(", ");
+    let message = format!(
+        "kogge may not {rights}: upgrade the agent's chart, or grant its account these rights"
+    );
+    (!rights.is_empty()).then_some((reason::RIGHTS_MISSING, message))
 }
 
 pub(super) fn invalid_spec(cluster: &str, message: String) -> Summary {
@@ -102,7 +103,7 @@ pub(super) fn invalid_spec(cluster: &str, message: String) -> Summary {
 }
 
 /// The summary if kogge may not list the node groups, and therefore cannot scale the cluster.
-pub(super) fn groups_forbidden(cluster: &str, nodes: &[Node], why: &str) -> Summary {
+pub(super) fn groups_forbidden(cluster: &str, nodes: &[Arc<Node>], why: &str) -> Summary {
     let ready = nodes.iter().filter(|it| it.ready && !it.control_plane).count();
     let message = format!(
         "{why}; kogge cannot add or remove nodes: give its credentials on this cluster a ClusterRole \
@@ -111,7 +112,7 @@ pub(super) fn groups_forbidden(cluster: &str, nodes: &[Node], why: &str) -> Summ
     fault(ClusterNodeCounts::new(cluster, count(ready), 0, 0), reason::NODE_GROUPS_REFUSED, message)
 }
 
-fn count(of: usize) -> u32 {
+pub(super) fn count(of: usize) -> u32 {
     u32::try_from(of).unwrap_or(u32::MAX)
 }
 
@@ -119,27 +120,30 @@ fn fault(counts: ClusterNodeCounts, reason: &str, message: String) -> Summary {
     let reason = reason.to_owned();
     let events =
         vec![AgentEvent { warning: true, reason: reason.clone(), message: message.clone() }];
-    Summary { counts: ClusterNodeCounts { reason, message, ..counts }, events }
+    let counts = ClusterNodeCounts { reason, message, ..counts };
+    Summary { counts, events, decisions: Decisions::default(), unneeded: 0 }
 }
 
-pub(super) fn summary(cluster: &str, plan: &Plan) -> Summary {
+pub(super) fn summary(cluster: &str, outcome: Outcome) -> Summary {
+    let Outcome { status, reasons, decisions, unneeded, savings, .. } = outcome;
     let mut events = Vec::new();
     for (reason, warning) in REPORTED {
-        for (_, message) in plan.reasons.iter().filter(|it| it.0 == reason) {
+        for (_, message) in reasons.iter().filter(|it| it.0 == reason) {
             events.push(AgentEvent { warning, reason: reason.into(), message: message.clone() });
         }
     }
-    let status = &plan.status;
-    let mut counts = ClusterNodeCounts::new(
+    let counts = ClusterNodeCounts::new(
         cluster,
-        count(status.current_node_count),
-        count(status.desired_scale_up_count),
-        count(status.desired_scale_down_count),
+        count(status.current),
+        count(status.up),
+        count(status.down),
     );
-    let first =
-        REPORTED.iter().find_map(|(reason, _)| plan.reasons.iter().find(|it| it.0 == *reason));
-    if let Some((reason, message)) = first {
-        counts = ClusterNodeCounts { reason: (*reason).into(), message: message.clone(), ..counts };
+    let (reason, message) =
+        events.first().map(|it| (it.reason.clone(), it.message.clone())).unwrap_or_default();
+    Summary {
+        counts: ClusterNodeCounts { reason, message, savings, ..counts },
+        events,
+        decisions,
+        unneeded,
     }
-    Summary { counts, events }
 }

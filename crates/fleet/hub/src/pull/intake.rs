@@ -186,14 +186,14 @@ impl Intake {
                 Some(Report::Metrics(sample))
             }
             Report::Autoscaler { name, .. } if !is_autoscaler(&name) => None,
-            Report::Autoscaler { name, status, mut events } => {
+            Report::Autoscaler { name, status, mut events, decisions } => {
                 events.drain(..events.len().saturating_sub(MAX_NOTES));
                 events.retain_mut(|event| {
                     event.reason = short_name(std::mem::take(&mut event.reason));
                     event.message = message(std::mem::take(&mut event.message));
                     self.allows_event(cluster, now)
                 });
-                Some(Report::Autoscaler { name, status, events })
+                Some(Report::Autoscaler { name, status, events, decisions })
             }
             Report::Notices(mut notices) => {
                 notices.listed.truncate(4 * MAX_NOTICES);

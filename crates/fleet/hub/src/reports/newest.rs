@@ -92,7 +92,7 @@ impl Newest {
                 self.clusters.insert(cluster.clone(), *state);
                 ReportEvent::Cluster(cluster)
             }
-            Report::Autoscaler { name, status, events } => {
+            Report::Autoscaler { name, status, events, .. } => {
                 let statuses = self.autoscalers.entry(name.clone()).or_default();
                 statuses.insert(cluster.clone(), compact(status, LONGEST_STATUS));
                 ReportEvent::Autoscaler { cluster, name, notes: events }

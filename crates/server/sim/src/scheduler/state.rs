@@ -6,7 +6,7 @@ use std::{
 };
 
 use kogge_model::{Node, Phase, Pod, object};
-use kogge_scheduling::{Snapshot, choose, summary};
+use kogge_scheduling::{ClassId, Snapshot, Surroundings};
 use serde_json::Value;
 
 use crate::storage::{DEFAULT, PROVISIONER};
@@ -50,11 +50,10 @@ impl State {
         let has_other_scheduler = !matches!(object::text(pod, "/spec/schedulerName"), "" | NAME);
         let gated = pod["spec"]["schedulingGates"].as_array().is_some_and(|it| !it.is_empty());
         match Pod::from_value(pod) {
-            Ok(mut it)
+            Ok(it)
                 if it.phase != Phase::Finished
                     && (it.node.is_some() || !(has_other_scheduler || gated)) =>
             {
-                it.claims.extend(ephemeral_claims(pod));
                 self.pods.insert(it.uid.clone(), Arc::new(it));
             }
             _ => drop(self.pods.remove(object::uid(pod))),
@@ -120,12 +119,15 @@ impl State {
             return Vec::new();
         }
         pending.sort_by_key(|it| std::cmp::Reverse(it.priority));
-        let bound: Vec<Arc<Pod>> =
-            self.pods.values().filter(|it| it.node.is_some()).cloned().collect();
-        let mut snapshot = Snapshot::new(self.nodes.values().cloned().collect(), &bound);
-        let ready = pending.into_iter().filter(|it| !self.is_provisioning(it));
-        let decisions = ready.map(|pod| {
-            let decision = self.decide_one(&pod, &mut snapshot);
+        // The claims are checked before the snapshot sees a pod.
+        let bare = |pod: &Arc<Pod>| Arc::new(Pod { claims: Vec::new(), ..(**pod).clone() });
+        let bound = self.pods.values().filter(|it| it.node.is_some());
+        let all: Vec<Arc<Pod>> = pending.iter().chain(bound).map(bare).collect();
+        let nodes = self.nodes.values().cloned().map(Arc::new);
+        let (mut snapshot, classes) = Snapshot::of_cluster(nodes, &all, &Surroundings::default());
+        let ready = pending.into_iter().zip(classes).filter(|it| !self.is_provisioning(&it.0));
+        let decisions = ready.map(|(pod, class)| {
+            let decision = self.decide_one(&pod, class, &mut snapshot);
             (pod, decision)
         });
         decisions.collect()
@@ -146,8 +148,8 @@ impl State {
 
     /// Returns kube-scheduler's message for a pod that must wait for its claims. Claims with late
     /// binding and another provisioner stay unbound, since nothing provisions their volumes here.
-    fn unbound_claims(&self, pod: &Pod, snapshot: &Snapshot) -> Option<String> {
-        let nodes = snapshot.nodes.len();
+    fn unbound_claims(&self, pod: &Pod) -> Option<String> {
+        let nodes = self.nodes.len();
         let prefix = format!("0/{nodes} nodes are available: ");
         let find = |claim: &String| self.claims.get(&(pod.namespace.clone(), claim.clone()));
         if let Some(missing) = pod.claims.iter().find(|it| find(it).is_none()) {
@@ -162,26 +164,19 @@ impl State {
         })
     }
 
-    fn decide_one(&self, pod: &Arc<Pod>, snapshot: &mut Snapshot) -> Decision {
-        if let Some(message) = self.unbound_claims(pod, snapshot) {
+    fn decide_one(&self, pod: &Pod, class: ClassId, snapshot: &mut Snapshot) -> Decision {
+        if let Some(message) = self.unbound_claims(pod) {
             return Decision::Unschedulable(message);
         }
-        match choose(pod, snapshot) {
+        match snapshot.choose(class) {
             Some(at) => {
-                let node = snapshot.nodes[at].node.name.clone();
-                snapshot.bind(at, pod.clone());
+                let node = snapshot.node(at).node().name.clone();
+                snapshot.bind(at, class, 1);
                 Decision::Bind(node)
             }
-            None => Decision::Unschedulable(summary(pod, snapshot)),
+            None => Decision::Unschedulable(snapshot.summary(class)),
         }
     }
-}
-
-/// Returns the names of the claims for a pod's ephemeral volumes.
-fn ephemeral_claims(pod: &Value) -> impl Iterator<Item = String> {
-    let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
-    let volumes = volumes.filter(|it| it["ephemeral"].is_object());
-    volumes.map(|it| format!("{}-{}", object::name(pod), object::text(it, "/name")))
 }
 
 fn key(claim: &Value) -> (String, String) {

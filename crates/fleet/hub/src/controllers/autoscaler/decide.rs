@@ -21,10 +21,12 @@ pub(super) struct Observed {
 }
 
 /// Reasons in agents' reports that make the autoscaler unready, the worst first.
-const UNREADY: [&str; 5] = [
+const UNREADY: [&str; 7] = [
     "InvalidSpec",
     reason::NODE_GROUPS_REFUSED,
     "Overlap",
+    reason::CLUSTER_UNHEALTHY,
+    reason::RIGHTS_MISSING,
     reason::MIN_AVAILABLE_NOT_REACHED,
     reason::ABOVE_MAX_AVAILABLE,
 ];

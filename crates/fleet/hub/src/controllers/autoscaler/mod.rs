@@ -57,7 +57,7 @@ impl AutoscalerController {
     fn distribute(&self, autoscalers: &[ClusterAutoscaler]) {
         let read = |autoscaler: &ClusterAutoscaler| {
             let coverage = Coverage::of(&autoscaler.spec).ok()?;
-            Some((coverage, autoscaler.metadata.name.clone(), json!(autoscaler.spec)))
+            Some((coverage, autoscaler.metadata.name.clone(), autoscaler.spec.to_message()))
         };
         let all: Vec<_> = autoscalers.iter().filter_map(read).collect();
         for cluster in self.policies.clusters().iter() {

@@ -1,0 +1,181 @@
+//! The steps of one drain: cordon, evict, wait for the moved pods, remove. A drain that hangs ends.
+
+use jiff::SignedDuration;
+use kogge_api::{nodes::NodeChange, reason};
+use kogge_model::Pod;
+
+use super::holds::Candidate;
+use crate::{
+    memory::{Drain, Pause},
+    plan::{Effect, has_to_move},
+    round::{LOWEST_PRIORITY, Round, Stage},
+    survey::remember,
+};
+
+/// Time for the scheduler to see a cordon. The value of cluster-autoscaler.
+const CORDON_TIME: SignedDuration = SignedDuration::from_secs(5);
+
+/// Time for a controller to create the replacement of a pod that is gone.
+const REPLACE_TIME: SignedDuration = SignedDuration::from_secs(1);
+
+/// The times without progress after which a drain ends: while evictions are refused, while moved
+/// pods are not ready, and while evicted pods terminate.
+const REFUSED_TIME: SignedDuration = SignedDuration::from_mins(2);
+const READY_TIME: SignedDuration = SignedDuration::from_mins(5);
+const GRACE_TIME: SignedDuration = SignedDuration::from_mins(10);
+
+/// Cordons a node, and returns its name.
+pub(super) fn cordon<'a>(round: &mut Round<'a>, at: usize) -> &'a str {
+    let machine = &mut round.machines[at];
+    let node = machine.node;
+    if let Some(owner) = machine.owner.filter(|it| !round.autoscalers[*it].spec.only_reports) {
+        machine.is_draining = true;
+        machine.decision = ("Draining", "goes: it is unneeded, and is cordoned".to_owned());
+        round.autoscalers[owner].outcome.status.down += 1;
+    }
+    round
+        .effects
+        .push(Effect::Cordon { node: node.name.clone(), was_cordoned: node.unschedulable });
+    &node.name
+}
+
+/// Takes the next step for a cordoned node that is still unneeded. Returns whether the drain moves
+/// pods, so that no other one may.
+pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &[usize]) -> bool {
+    let (at, now) = (candidate.at, round.now);
+    let Some(owner) = round.machines[at].owner else { return false };
+    let (node, drain) = (round.machines[at].node, update(round, candidate));
+    let (idle, moves_pods) =
+        (now.duration_since(drain.progress), 0 < drain.pods || !drain.owners.is_empty());
+    let unsettled = unsettled(round, &drain);
+    let (limit, cause) = match (candidate.terminating, unsettled) {
+        (0, None) => (REFUSED_TIME, "its pods could not be evicted"),
+        (0, Some(_)) => (READY_TIME, "the moved pods did not become ready"),
+        _ => (GRACE_TIME, "an evicted pod did not end"),
+    };
+    if !node.unschedulable {
+        return give_up(round, at, "somebody has uncordoned it");
+    }
+    // A drained node has another five minutes, in which its removal may fail.
+    if limit + (if drain.pods == 0 { READY_TIME } else { SignedDuration::ZERO }) <= idle {
+        return give_up(round, at, if drain.pods == 0 { "it could not be removed" } else { cause });
+    }
+    let autoscaler = &mut round.autoscalers[owner];
+    autoscaler.outcome.unneeded += 1;
+    round.machines[at].decision =
+        ("Draining", "goes: it is unneeded, and is being drained".to_owned());
+    if 0 < autoscaler.outcome.status.up {
+        return moves_pods;
+    }
+    autoscaler.outcome.status.down += 1;
+    let has_paused = drain.progress == drain.since || REPLACE_TIME <= idle;
+    let is_cordon_seen =
+        CORDON_TIME.min(autoscaler.spec.unneeded_time) <= now.duration_since(drain.since);
+    if 0 < drain.pods {
+        if has_paused && candidate.terminating == 0 && unsettled.is_none_or(|it| it.node.is_some())
+        {
+            round
+                .effects
+                .extend(evictions.iter().map(|it| Effect::Evict(round.observed.pods[*it].clone())));
+        }
+    } else if let Some(pod) = unsettled.filter(|_| idle < READY_TIME) {
+        let message = format!("pod {}/{} is not ready yet", pod.namespace, pod.name);
+        round.machines[at].decision.1 = format!("goes when the moved pods are ready: {message}");
+        round.report(owner, "WaitingForPods", message);
+    } else if has_paused && is_cordon_seen {
+        let cause = cause_of_removal(round, owner, at, moves_pods);
+        remove(round, at, candidate.supply, &cause);
+    }
+    moves_pods
+}
+
+/// Records the progress of a drain.
+fn update(round: &mut Round<'_>, candidate: &Candidate) -> Drain {
+    let (now, pods) = (round.now, candidate.pods.len() + candidate.terminating);
+    let machine = &mut round.machines[candidate.at];
+    let fresh = || Drain { since: now, progress: now, pods, ..Drain::default() };
+    let drain = machine.memory.drain.get_or_insert_with(fresh);
+    if pods < drain.pods {
+        drain.progress = now;
+    }
+    drain.pods = pods;
+    let moving =
+        machine.pods.iter().map(|it| &round.observed.pods[*it]).filter(|it| has_to_move(it));
+    drain.owners.extend(moving.filter_map(|pod| Some(pod.owner.as_ref()?.uid.clone())));
+    drain.clone()
+}
+
+/// Returns a replacement of an evicted pod that is not ready, if possible one without a node.
+fn unsettled<'a>(round: &Round<'a>, drain: &Drain) -> Option<&'a Pod> {
+    if drain.owners.is_empty() {
+        return None;
+    }
+    let is_unsettled = |pod: &&Pod| {
+        !pod.ready
+            && !pod.deleting()
+            && LOWEST_PRIORITY <= pod.priority
+            // A creation time has whole seconds, and comes from another clock.
+            && -CORDON_TIME <= pod.created.duration_since(drain.since)
+            && pod.owner.as_ref().is_some_and(|it| drain.owners.contains(&it.uid))
+    };
+    round
+        .observed
+        .pods
+        .iter()
+        .map(|it| &**it)
+        .filter(is_unsettled)
+        .min_by_key(|it| it.node.is_some())
+}
+
+fn cause_of_removal(round: &Round<'_>, owner: usize, at: usize, moves_pods: bool) -> String {
+    match &round.autoscalers[owner].memory.replacement {
+        Some(it) if it.node == round.machines[at].node.name => {
+            format!("a cheaper node of node group {} has replaced it", it.group)
+        }
+        _ if moves_pods => {
+            "at most half of it was in use, and its pods fit on other nodes".to_owned()
+        }
+        _ => "it was empty".to_owned(),
+    }
+}
+
+fn give_up(round: &mut Round<'_>, at: usize, cause: &str) -> bool {
+    let machine = &mut round.machines[at];
+    let message = format!("its last drain was given up, because {cause}");
+    machine.decision = ("RecentlyFailed", format!("stays: {message}"));
+    Pause::begin(&mut machine.memory.pause, round.now, message);
+    (machine.memory.drain, machine.memory.unneeded_since, machine.is_draining) =
+        (None, None, false);
+    round.effects.push(Effect::uncordon(machine.node));
+    if let (Some(owner), name) = (machine.owner, &machine.node.name) {
+        round.report(
+            owner,
+            reason::SCALE_DOWN_FAILED,
+            format!("the drain of {name} is given up, because {cause}"),
+        );
+    }
+    false
+}
+
+/// Asks the provider to remove the instance of an empty node.
+pub(super) fn remove(round: &mut Round<'_>, at: usize, supply: usize, cause: &str) {
+    let machine = &round.machines[at];
+    let (node, Some(owner)) = (machine.node, machine.owner) else { return };
+    let group = round.supplies[supply].group;
+    let ids = group.instances.iter().map(|_| node.provider_id.clone()).collect();
+    round.effects.push(round.supplies[supply].shrink(1, ids, Some(node.name.clone())));
+    if round.autoscalers[owner].spec.only_reports {
+        round.machines[at].decision = ("Unneeded", format!("would go: {cause}"));
+        return;
+    }
+    remember(round, at);
+    round.machines[at].decision = ("Leaving", format!("goes: {cause}"));
+    round.machines[at].stage = Stage::Leaving;
+    round.autoscalers[owner].memory.record(NodeChange {
+        node: node.name.clone(),
+        group: group.name.clone(),
+        time: round.now,
+        added: false,
+        message: format!("was removed: {cause}"),
+    });
+}

@@ -1,0 +1,168 @@
+//! Removes the candidates one after the other in the snapshot, and moves their pods.
+//!
+//! Each removal sees the earlier ones, so all unneeded nodes can go together. A removed node stays
+//! in the snapshot with a cordon, since the scheduler counts its domain until the drain ends.
+
+use std::collections::BTreeMap;
+
+use kogge_model::Resources;
+use kogge_scheduling::ClassId;
+
+use super::holds::{Candidate, Kept, at_minimum};
+use crate::{
+    plan::Move,
+    round::{LOWEST_PRIORITY, Round, Stage, Supply},
+    up::{average_pod, pod_capacity},
+};
+
+/// The reason of a node that stays only because a pod has no other place.
+pub(super) const NO_PLACE: &str = "NoPlaceToMovePods";
+
+pub(super) struct Simulation {
+    owner: usize,
+    /// The nodes that may take pods: the needed ones, and then the candidates from the last.
+    destinations: Vec<usize>,
+    /// For each class, the number of destinations that will never take one of its pods.
+    skipped: BTreeMap<ClassId, usize>,
+    is_removed: Vec<bool>,
+    pub has_received: Vec<bool>,
+    /// For each supply, the number of nodes that it can still lose.
+    spare: Vec<usize>,
+    /// The number of ready nodes that stay, and their capacity for `average` pods.
+    nodes: usize,
+    pub capacity: usize,
+    pub average: Resources,
+}
+
+impl Simulation {
+    pub fn new(round: &Round<'_>, owner: usize, candidates: &[Candidate]) -> Self {
+        let mut ranks = vec![0; round.machines.len()];
+        for (candidate, rank) in candidates.iter().rev().zip(1..) {
+            ranks[candidate.at] = rank;
+        }
+        let takes_pods = |at: &usize| {
+            let machine = &round.machines[*at];
+            // The space beside a pod that cannot be read is unknown, and so are its rules.
+            let is_known = machine.pods.iter().all(|it| round.pod(*it).unreadable.is_none());
+            let is_unneeded_elsewhere =
+                machine.owner != Some(owner) && machine.memory.unneeded_since.is_some();
+            machine.stage == Stage::Ready
+                && !machine.is_draining
+                && !is_unneeded_elsewhere
+                && is_known
+        };
+        let mut destinations: Vec<usize> = (0..round.machines.len()).filter(takes_pods).collect();
+        destinations.sort_by_key(|at| ranks[*at]);
+        let average = average_pod(round, owner);
+        let ready = || round.machines_of(owner).filter(|it| it.1.stage == Stage::Ready);
+        // Requests that may still fail do not count towards the minimum of a group.
+        let spare =
+            |it: &Supply<'_>| it.target.saturating_sub(it.group.min + it.coming + it.stalled);
+        Self {
+            owner,
+            destinations,
+            skipped: BTreeMap::new(),
+            is_removed: vec![false; round.machines.len()],
+            has_received: vec![false; round.machines.len()],
+            spare: round.supplies.iter().map(spare).collect(),
+            nodes: ready().count(),
+            capacity: ready()
+                .map(|it| pod_capacity(it.1.node, &average))
+                .fold(0, usize::saturating_add),
+            average,
+        }
+    }
+
+    pub fn destinations(&self) -> impl Iterator<Item = usize> + Clone {
+        self.destinations.iter().copied().filter(|at| !self.is_removed[*at])
+    }
+
+    /// Removes a node if the bounds allow it and its pods fit elsewhere.
+    pub fn remove(&mut self, round: &mut Round<'_>, candidate: &Candidate) -> Result<(), Kept> {
+        let spec = round.autoscalers[self.owner].spec;
+        if self.has_received[candidate.at] {
+            return Err(("Needed", "it takes the pods of unneeded nodes".to_owned()));
+        }
+        self.check_group(round, candidate)?;
+        if self.nodes <= spec.min_available {
+            return Err((
+                "MinAvailableReached",
+                "the cluster has no more than minAvailable nodes".to_owned(),
+            ));
+        }
+        let capacity = self
+            .capacity
+            .saturating_sub(pod_capacity(round.machines[candidate.at].node, &self.average));
+        if capacity < spec.min_pods {
+            return Err((
+                "MinPodsRoom",
+                "the other nodes have no capacity for minPods pods".to_owned(),
+            ));
+        }
+        let moves = self.evacuate(round, candidate, None).map_err(|number| {
+            let pod = round.pod(number);
+            (NO_PLACE, format!("pod {}/{} fits on no other node", pod.namespace, pod.name))
+        })?;
+        round.moves.extend(moves);
+        (self.nodes, self.capacity) = (self.nodes - 1, capacity);
+        Ok(())
+    }
+
+    /// Checks that the group of the node is above its minimum without the removed nodes.
+    pub fn check_group(&self, round: &Round<'_>, candidate: &Candidate) -> Result<(), Kept> {
+        if self.spare[candidate.supply] == 0 {
+            Err(at_minimum(&round.supplies[candidate.supply]))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Moves the pods one at a time, as a drain does. `spare` is a node for those that fit on no
+    /// other. Returns the first pod without a place, and then changes nothing.
+    pub fn evacuate(
+        &mut self,
+        round: &mut Round<'_>,
+        candidate: &Candidate,
+        spare: Option<usize>,
+    ) -> Result<Vec<Move>, usize> {
+        let pods = candidate.pods.iter().copied();
+        let pods: Vec<usize> =
+            pods.filter(|it| LOWEST_PRIORITY <= round.pod(*it).priority).collect();
+        for number in &pods {
+            self.skip_full(round, round.classes[*number]);
+        }
+        let (mark, mut moves) = (round.snapshot.mark(), Vec::new());
+        round.snapshot.set_cordoned(candidate.at, true);
+        for pod in pods {
+            let class = round.classes[pod];
+            round.snapshot.bind(candidate.at, class, -1);
+            let requests = &round.snapshot.pod(class).spec.requests;
+            let present = self.destinations[self.skipped[&class]..].iter().copied();
+            let present = present.filter(|at| *at != candidate.at && !self.is_removed[*at]);
+            let fits = |at: &usize| {
+                round.snapshot.node(*at).free().covers(requests)
+                    && round.snapshot.fits(class, *at).is_ok()
+            };
+            let Some(to) = present.chain(spare).find(fits) else {
+                round.snapshot.revert(mark);
+                return Err(pod);
+            };
+            round.snapshot.bind(to, class, 1);
+            moves.push(Move { pod, to });
+        }
+        for it in moves.iter().filter(|it| Some(it.to) != spare) {
+            self.has_received[it.to] = true;
+        }
+        self.is_removed[candidate.at] = true;
+        self.spare[candidate.supply] -= 1;
+        Ok(moves)
+    }
+
+    fn skip_full(&mut self, round: &Round<'_>, class: ClassId) {
+        let skipped = self.skipped.entry(class).or_default();
+        let is_full = |at: &&usize| {
+            self.is_removed[**at] || round.snapshot.suits(class, round.snapshot.node(**at)).is_err()
+        };
+        *skipped += self.destinations[*skipped..].iter().take_while(is_full).count();
+    }
+}

@@ -1,0 +1,184 @@
+//! The state that lasts from one round to the next. The agent stores it on the cluster as JSON.
+//!
+//! It has only timers and explanations. The sizes of groups and the marks of nodes are on their own
+//! objects, so a lost memory delays decisions, and passes no bound.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use jiff::{SignedDuration, Timestamp};
+use kogge_api::nodes::NodeChange;
+use kogge_model::{Labels, backoff::Backoff};
+use kogge_scheduling::VolumeLimits;
+use serde::{Deserialize, Serialize};
+
+/// The pauses after failures, and the time after which they start short again. The values are
+/// cluster-autoscaler's.
+const PAUSES: Backoff = Backoff::new(Duration::from_mins(5), Duration::from_mins(30));
+pub(crate) const FORGET_TIME: SignedDuration = SignedDuration::from_hours(3);
+
+/// The number of added and removed nodes that an autoscaler can explain.
+const MAX_CHANGES: usize = 200;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Memory {
+    pub(crate) timers: Timers,
+    /// Each autoscaler with the mode Report plans as if it were alone.
+    pub(crate) reports: BTreeMap<String, ReportMemory>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Timers {
+    pub groups: BTreeMap<String, GroupMemory>,
+    pub nodes: BTreeMap<String, NodeMemory>,
+    pub autoscalers: BTreeMap<String, AutoscalerMemory>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct GroupMemory {
+    /// The requested instances without a node, and the time since which they are missing.
+    pub missing: BTreeMap<String, Timestamp>,
+    pub pause: Option<Pause>,
+    /// The revision of the template, and the time at which it replaced another one.
+    pub revision: Option<(u64, Timestamp)>,
+    /// The youngest node that was removed. It corrects the template while the group is empty.
+    pub sample: Option<Sample>,
+    /// The time and the purpose of the last request: `for 3 pods of ...`.
+    pub purpose: Option<(Timestamp, String)>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Sample {
+    pub created: Timestamp,
+    pub removed: Timestamp,
+    pub labels: Labels,
+    /// Key, value, and whether the effect is `NoExecute`.
+    pub taints: Vec<(String, String, bool)>,
+    pub allocatable: BTreeMap<String, i64>,
+    pub limits: Option<VolumeLimits>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct NodeMemory {
+    /// A later node with the same name starts without a memory.
+    pub created: Timestamp,
+    /// Whether the node has finished its start. `None` after its time to start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub has_started: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unready_since: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unneeded_since: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaceable_since: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub drain: Option<Drain>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pause: Option<Pause>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Drain {
+    pub since: Timestamp,
+    /// The time at which the last pod left, or `since`.
+    pub progress: Timestamp,
+    /// The number of pods that have to leave.
+    pub pods: usize,
+    /// The uids of the controllers of all pods that had to leave.
+    pub owners: BTreeSet<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct AutoscalerMemory {
+    pub promise: Option<Promise>,
+    pub replacement: Option<Replacement>,
+    pub changes: Vec<NodeChange>,
+}
+
+/// The pods for which the coming nodes were planned.
+///
+/// The search for a cheap plan packs better than the first fit of a later round. Without this
+/// record, that round would request nodes for the pods that its first fit leaves over.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Promise {
+    /// The creation of the youngest of the pods.
+    pub youngest: Timestamp,
+    /// The number of pods, by a hash of their namespace and spec.
+    pub pods: BTreeMap<u64, i64>,
+    /// The sizes that the plan has requested. The promise is void unless the groups have them.
+    pub sizes: BTreeMap<String, usize>,
+}
+
+/// A node for which a cheaper one has been requested.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Replacement {
+    pub node: String,
+    /// The group of the cheaper node.
+    pub group: String,
+}
+
+/// A time in which a failed step is not tried again.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Pause {
+    until: Timestamp,
+    failures: u32,
+    cause: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReportMemory {
+    pub timers: Timers,
+    pub since: Timestamp,
+    /// The time up to which the sums reach.
+    pub until: Timestamp,
+    /// The number of nodes that would be gone since `until`, and their price in millionths.
+    pub rate: (u64, u64),
+    /// The integrals of both over the seconds.
+    pub sums: (u64, u64),
+}
+
+impl Pause {
+    /// Starts a pause that is longer than the last one. A running pause stays as it is.
+    pub fn begin(pause: &mut Option<Self>, now: Timestamp, cause: String) {
+        if Self::cause(pause.as_ref(), now).is_none() {
+            let earlier = pause.as_ref().map_or(0, |it| it.failures);
+            *pause =
+                Some(Self { until: now + PAUSES.after(earlier), failures: earlier + 1, cause });
+        }
+    }
+
+    /// Returns the cause while the pause lasts.
+    pub fn cause(pause: Option<&Self>, now: Timestamp) -> Option<&str> {
+        pause.filter(|it| now < it.until).map(|it| it.cause.as_str())
+    }
+
+    /// Drops a pause that ended long ago.
+    pub fn forget(pause: &mut Option<Self>, now: Timestamp) {
+        pause.take_if(|it| FORGET_TIME < now.duration_since(it.until));
+    }
+}
+
+impl AutoscalerMemory {
+    /// Records a change. A repeated attempt to remove a node replaces the record of the last one.
+    pub fn record(&mut self, change: NodeChange) {
+        let last = self.changes.iter().rposition(|it| it.node == change.node);
+        if let Some(at) = last.filter(|at| !change.added && !self.changes[*at].added) {
+            self.changes.remove(at);
+        }
+        self.changes.push(change);
+        self.changes.drain(..self.changes.len().saturating_sub(MAX_CHANGES));
+    }
+}

@@ -1,0 +1,104 @@
+//! The mode Report: a round whose effects are dropped, and the sum of the savings that it shows.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use jiff::{SignedDuration, Timestamp};
+use kogge_api::{nodes::Savings, reason};
+use kogge_model::{
+    Node, text,
+    well_known::{INSTANCE_TYPE_LABEL, NODE_GROUP_LABEL, ZONE_LABEL},
+};
+
+use crate::{
+    input::{Group, Observed},
+    memory::ReportMemory,
+    plan::DRAINING_ANNOTATION,
+    round::Autoscaler,
+};
+
+/// The longest time between two updates of the sums while the savings stay the same.
+const UPDATE_TIME: SignedDuration = SignedDuration::from_mins(10);
+
+/// The size up to which a group that only its nodes imply is assumed to grow.
+const IMPLIED_MAX: usize = 1000;
+
+/// Returns the cluster as an autoscaler sees it that only reports. The nodes of another autoscaler
+/// are in no NodeGroup, so each type and zone of them is taken for one.
+pub(crate) fn imagine(observed: &Observed, groups: &[&Group]) -> (Observed, Vec<Group>) {
+    let mut implied: BTreeMap<String, Group> = BTreeMap::new();
+    let mut nodes = observed.nodes.clone();
+    for node in nodes.iter_mut().filter(|it| !it.control_plane) {
+        // The drains of an autoscaler that scales are not this one's.
+        if node.annotations.contains_key(DRAINING_ANNOTATION) {
+            Arc::make_mut(node).annotations.remove(DRAINING_ANNOTATION);
+        }
+        let label = |key: &str| node.labels.get(key).map(String::as_str);
+        let has = |it: &&Group| {
+            label(NODE_GROUP_LABEL) == Some(&it.name) || it.state_of(&node.provider_id).is_some()
+        };
+        if groups.iter().any(has) {
+            continue;
+        }
+        let name = [label(INSTANCE_TYPE_LABEL).or(Some("nodes")), label(ZONE_LABEL)];
+        let name = name.into_iter().flatten().collect::<Vec<_>>().join(" in ");
+        let template = || {
+            Node { allocatable: node.allocatable.clone(), ready: true, ..Node::default() }.into()
+        };
+        let new = || Group {
+            name: name.clone(),
+            max: IMPLIED_MAX,
+            template: template(),
+            ..Group::default()
+        };
+        implied.entry(name.clone()).or_insert_with(new).target += 1;
+        Arc::make_mut(node).labels.insert(NODE_GROUP_LABEL.to_owned(), name);
+    }
+    let (pods, objects) = (observed.pods.clone(), observed.objects.clone());
+    let imagined = Observed { now: observed.now, nodes, pods, objects, ..Observed::default() };
+    (imagined, implied.into_values().collect())
+}
+
+/// Turns the outcome of a round into a report.
+pub(crate) fn summarise(
+    autoscaler: &mut Autoscaler<'_>,
+    memory: &mut ReportMemory,
+    now: Timestamp,
+) {
+    if memory.since == Timestamp::default() {
+        (memory.since, memory.until) = (now, now);
+    }
+    let (due, elapsed) = (autoscaler.due, now.duration_since(memory.until));
+    if due != memory.rate || (due != (0, 0) && UPDATE_TIME <= elapsed) {
+        // A longer time means that the agent was down, and has seen nothing.
+        let seconds = u64::try_from(elapsed.min(2 * UPDATE_TIME).as_secs()).unwrap_or(0);
+        memory.sums.0 = memory.sums.0.saturating_add(memory.rate.0 * seconds);
+        memory.sums.1 = memory.sums.1.saturating_add(memory.rate.1.saturating_mul(seconds));
+        (memory.rate, memory.until) = (due, now);
+    }
+    let outcome = &mut autoscaler.outcome;
+    if outcome.status.up == 0 {
+        outcome.status.down += usize::try_from(due.0).unwrap_or(0);
+    }
+    let (add, remove) =
+        (text::count(outcome.status.up, "node"), text::count(outcome.status.down, "node"));
+    let saving =
+        if due.1 == 0 { String::new() } else { format!(", and save {} an hour", money(due.1)) };
+    outcome.reasons.retain(|it| !["ScaleDown", "NodeLost"].contains(&it.0));
+    outcome
+        .reasons
+        .push((reason::REPORT, format!("kogge would add {add}, remove {remove}{saving}")));
+    outcome.savings = Some(Savings {
+        hourly: money(due.1),
+        total: money(memory.sums.1 / 3600),
+        node_hours: u32::try_from(memory.sums.0 / 3600).unwrap_or(u32::MAX),
+        since: memory.since.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
+    });
+}
+
+/// Writes millionths with two decimals, or with as many as a small amount needs.
+fn money(millionths: u64) -> String {
+    let fraction = format!("{:06}", millionths % 1_000_000);
+    let digits =
+        if millionths < 1_000_000 { fraction.trim_end_matches('0').len().max(2) } else { 2 };
+    format!("{}.{}", millionths / 1_000_000, &fraction[..digits])
+}

@@ -1,0 +1,177 @@
+//! Finds the stage and the autoscaler of each node.
+
+use jiff::{SignedDuration, Timestamp};
+use kogge_api::nodes::{InstanceState, NodeChange};
+use kogge_model::{
+    Node, duration,
+    well_known::{DELETE_NODE, NODE_GROUP_LABEL},
+};
+
+use super::template::{self, is_startup_taint, lacks_devices};
+use crate::{
+    input::PROVISION_TIME,
+    memory::Pause,
+    round::{Round, Stage},
+};
+
+/// The time in which drivers and cloud controllers add their labels to a new node.
+const FRESH_TIME: SignedDuration = SignedDuration::from_mins(3);
+
+/// Whether a node has registered only a moment ago.
+pub(crate) fn is_fresh(node: &Node, now: Timestamp) -> bool {
+    now.duration_since(node.created) < FRESH_TIME
+}
+
+/// `members` has the nodes of each group.
+pub(super) fn assign(round: &mut Round<'_>, members: &[Vec<usize>]) {
+    for at in 0..round.machines.len() {
+        round.machines[at].stage = stage(round, at);
+    }
+    for (at, members) in members.iter().enumerate() {
+        find_leaving(round, at, members);
+        find_incomplete(round, at, members);
+        template::correct(round, at, members);
+        round.supplies[at].owner = owner(round, &round.supplies[at].template);
+    }
+    for at in 0..round.machines.len() {
+        let machine = &round.machines[at];
+        // A starting node may still lack the labels that the selector asks for.
+        let supply = machine.supply.filter(|_| machine.stage == Stage::Starting);
+        let of_group = supply.and_then(|it| round.supplies[it].owner);
+        round.machines[at].owner = of_group.or(owner(round, machine.node));
+        update_memory(round, at);
+    }
+    report_overlaps(round);
+}
+
+fn owner(round: &Round<'_>, node: &Node) -> Option<usize> {
+    round.autoscalers.iter().position(|it| it.spec.selects(node))
+}
+
+/// Returns the time to start, and the further startup taints, that apply to a node.
+pub(super) fn start_rules<'a>(round: &Round<'a>, at: usize) -> (SignedDuration, &'a [String]) {
+    let machine = &round.machines[at];
+    let of_group = || owner(round, &round.supplies[machine.supply?].group.template);
+    let spec = owner(round, machine.node).or_else(of_group).map(|it| round.autoscalers[it].spec);
+    spec.map_or((PROVISION_TIME, &[]), |it| (it.provision_time, &it.startup_taints))
+}
+
+pub(super) fn is_young(round: &Round<'_>, at: usize) -> bool {
+    round.now.duration_since(round.machines[at].node.created) < start_rules(round, at).0
+}
+
+fn stage(round: &Round<'_>, at: usize) -> Stage {
+    let machine = &round.machines[at];
+    let node = machine.node;
+    if node.lost || (!node.ready && machine.memory.has_started == Some(true)) {
+        return Stage::Unready;
+    }
+    if is_young(round, at) && !machine.is_draining && is_unfinished(round, at) {
+        return Stage::Starting;
+    }
+    if node.ready { Stage::Ready } else { Stage::Unready }
+}
+
+fn is_unfinished(round: &Round<'_>, at: usize) -> bool {
+    let (machine, further) = (&round.machines[at], start_rules(round, at).1);
+    let declared = machine.supply.map(|it| &round.supplies[it].group.template);
+    !machine.node.ready
+        || machine.node.taints.iter().any(|taint| is_startup_taint(&taint.key, further))
+        || declared.is_some_and(|template| lacks_devices(machine.node, template))
+}
+
+fn find_leaving(round: &mut Round<'_>, at: usize, members: &[usize]) {
+    let group = round.supplies[at].group;
+    let mut staying = Vec::new();
+    for &number in members {
+        let machine = &mut round.machines[number];
+        if group.state_of(&machine.node.provider_id) == Some(InstanceState::Deleting) {
+            machine.stage = Stage::Leaving;
+        } else {
+            staying.push(number);
+        }
+    }
+    // A provider may also take the mark on a node as the name of the instance to remove.
+    let surplus = staying.len().saturating_sub(group.target);
+    let is_marked = |node: &Node| node.annotations.get(DELETE_NODE).is_some_and(|it| it == "true");
+    staying.retain(|number| is_marked(round.machines[*number].node));
+    for number in staying.into_iter().take(surplus) {
+        round.machines[number].stage = Stage::Leaving;
+    }
+}
+
+/// Counts a fresh node as starting while it lacks a label or a device that older ones have.
+fn find_incomplete(round: &mut Round<'_>, at: usize, members: &[usize]) {
+    let is_new = |number: &usize| {
+        is_fresh(round.machines[*number].node, round.now) && is_young(round, *number)
+    };
+    let (fresh, older): (Vec<usize>, Vec<usize>) = members.iter().copied().partition(is_new);
+    if fresh.is_empty() {
+        return;
+    }
+    template::correct(round, at, &older);
+    let template = &round.supplies[at].template;
+    for number in fresh {
+        let machine = &mut round.machines[number];
+        let lacks =
+            |key: &String| key != NODE_GROUP_LABEL && !machine.node.labels.contains_key(key);
+        let is_incomplete =
+            template.labels.keys().any(lacks) || lacks_devices(machine.node, template);
+        if machine.stage == Stage::Ready && !machine.is_draining && is_incomplete {
+            machine.stage = Stage::Starting;
+        }
+    }
+}
+
+fn update_memory(round: &mut Round<'_>, at: usize) {
+    let (now, is_young) = (round.now, is_young(round, at));
+    let had_started = round.machines[at].memory.has_started;
+    if is_young && had_started.is_none() {
+        record_arrival(round, at);
+    }
+    let has_failed = !is_young && had_started == Some(false) && is_unfinished(round, at);
+    if let Some(supply) = round.machines[at].supply.filter(|_| has_failed) {
+        let time = duration::format_go(start_rules(round, at).0.unsigned_abs());
+        let cause = format!("has a node that did not finish its start in {time}");
+        Pause::begin(&mut round.supplies[supply].memory.pause, now, cause);
+    }
+    let machine = &mut round.machines[at];
+    let has_started = had_started == Some(true) || machine.stage == Stage::Ready;
+    machine.memory.has_started = is_young.then_some(has_started);
+    let since = machine.memory.unready_since.unwrap_or(now);
+    machine.memory.unready_since = (machine.stage == Stage::Unready).then_some(since);
+}
+
+fn record_arrival(round: &mut Round<'_>, at: usize) {
+    let machine = &round.machines[at];
+    let (Some(owner), Some(supply)) = (machine.owner, machine.supply) else { return };
+    let (node, supply) = (machine.node, &round.supplies[supply]);
+    let autoscaler = &mut round.autoscalers[owner];
+    // The clocks of the agent and of the API server may differ.
+    let window = -SignedDuration::from_mins(1)..autoscaler.spec.provision_time;
+    let recent = supply
+        .memory
+        .purpose
+        .as_ref()
+        .filter(|it| window.contains(&node.created.duration_since(it.0)));
+    let purpose = recent.filter(|_| !autoscaler.spec.only_reports).map(|it| it.1.as_str());
+    autoscaler.memory.record(NodeChange {
+        node: node.name.clone(),
+        group: supply.group.name.clone(),
+        time: node.created,
+        added: true,
+        message: format!("was added {}", purpose.unwrap_or("without a request of this autoscaler")),
+    });
+}
+
+fn report_overlaps(round: &mut Round<'_>) {
+    for later in 1..round.autoscalers.len() {
+        let spec = round.autoscalers[later].spec;
+        let selected = round.machines.iter().filter(|it| spec.selects(it.node));
+        if let Some(first) = selected.filter_map(|it| it.owner).find(|it| *it < later) {
+            let other = round.autoscalers[first].name;
+            let message = format!("nodes that it selects are managed by autoscaler {other}");
+            round.report(later, "Overlap", message);
+        }
+    }
+}

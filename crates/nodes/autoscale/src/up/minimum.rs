@@ -1,0 +1,114 @@
+//! Adds nodes for `minAvailable`, and for the capacity of `minPods` average pods.
+
+use std::collections::BTreeMap;
+
+use kogge_api::reason;
+use kogge_model::{Node, ResourceName, Resources, text};
+
+use super::{offers::offers, queue::signed};
+use crate::{
+    plan::has_to_move,
+    round::{Round, Stage, Supply},
+};
+
+/// The smallest requests that an average pod is assumed to have.
+const MIN_MILLI_CPU: i64 = 100;
+const MIN_MEMORY: i64 = 128 << 20;
+
+/// Returns the average requests of the pods that run on the autoscaler's nodes, or soon will.
+pub(crate) fn average_pod(round: &Round<'_>, owner: usize) -> Resources {
+    let (mut pods, mut sum) = (0, Resources::default());
+    if 0 < round.autoscalers[owner].spec.min_pods {
+        let all = round
+            .machines_of(owner)
+            .flat_map(|it| &it.1.pods)
+            .chain(&round.autoscalers[owner].served);
+        for pod in all.map(|it| round.pod(*it)).filter(|it| has_to_move(it) && !it.deleting()) {
+            pods += 1;
+            sum.add(&pod.spec.requests);
+        }
+    }
+    let share = |all: i64, least: i64| (all / signed(pods).max(1)).max(least);
+    let mut average =
+        Resources::new(share(sum.milli_cpu(), MIN_MILLI_CPU), share(sum.memory(), MIN_MEMORY));
+    average.set(&ResourceName::Pods, 1);
+    average
+}
+
+/// Returns how many pods with the requests `average` fit on the node if it is empty.
+pub(crate) fn pod_capacity(node: &Node, average: &Resources) -> usize {
+    usize::try_from(node.allocatable.capacity_for(average)).unwrap_or(0)
+}
+
+pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
+    let (spec, average) = (round.autoscalers[owner].spec, average_pod(round, owner));
+    let (nodes, capacity) = usable(round, owner, &average);
+    let mut nodes_lacking = spec.min_available.saturating_sub(nodes);
+    let mut pods_lacking = spec.min_pods.saturating_sub(capacity);
+    if nodes_lacking == 0 && pods_lacking == 0 {
+        return;
+    }
+    let purpose = if 0 < nodes_lacking {
+        format!("for minAvailable {}", spec.min_available)
+    } else {
+        format!("for the capacity of minPods {}", spec.min_pods)
+    };
+    let (supplies, offers) = offers(round, owner, &average);
+    let mut added: BTreeMap<usize, usize> = BTreeMap::new();
+    for _ in 0..round.allowance(owner) {
+        let each = |at: usize| pod_capacity(offers[at].pattern.node(), &average);
+        let used = |at: usize| added.get(&at).copied().unwrap_or(0);
+        let helps = |at: &usize| 0 < nodes_lacking || (0 < pods_lacking && 0 < each(*at));
+        let able = (0..offers.len()).filter(|at| used(*at) < offers[*at].limit).filter(helps);
+        // Each offer is measured as if it had to supply all that is lacking.
+        let cheapest = able.min_by_key(|at| {
+            let nodes = nodes_lacking.max(pods_lacking.div_ceil(each(*at).max(1))) as u64;
+            (offers[*at].tier, offers[*at].cost.saturating_mul(nodes), offers[*at].size + used(*at))
+        });
+        let Some(at) = cheapest else { break };
+        nodes_lacking = nodes_lacking.saturating_sub(1);
+        pods_lacking = pods_lacking.saturating_sub(each(at));
+        *added.entry(at).or_default() += 1;
+    }
+    for (at, by) in added {
+        round.grow(supplies[at], by, &purpose);
+    }
+    if 0 < nodes_lacking {
+        let message =
+            format!("minAvailable {} is not reached: {}", spec.min_available, limit(round, owner));
+        round.report(owner, reason::MIN_AVAILABLE_NOT_REACHED, message);
+    }
+}
+
+/// Returns the number of nodes that are ready or coming, and their capacity for average pods.
+fn usable(round: &Round<'_>, owner: usize, average: &Resources) -> (usize, usize) {
+    let present =
+        round.machines_of(owner).filter(|it| matches!(it.1.stage, Stage::Ready | Stage::Starting));
+    let present = present.map(|(at, _)| (1, round.snapshot.node(at).node()));
+    let coming = round.supplies_of(owner).map(|(_, it)| (it.coming, &it.template));
+    present.chain(coming).fold((0, 0), |(nodes, pods), (count, node)| {
+        (nodes + count, pod_capacity(node, average).saturating_mul(count).saturating_add(pods))
+    })
+}
+
+/// Returns why no more nodes are added.
+fn limit(round: &Round<'_>, owner: usize) -> String {
+    if let (0, Some(most)) = (round.allowance(owner), round.autoscalers[owner].spec.max_available) {
+        let is_unready = 0 < round.count(owner, Stage::Unready);
+        let unready = if is_unready { ", and nodes that are not ready count" } else { "" };
+        return format!("maxAvailable is {most}{unready}");
+    }
+    let obstacle =
+        |it: &Supply<'_>| Some(format!("node group {} {}", it.group.name, it.obstacle(round.now)?));
+    let groups: Vec<String> = round.supplies_of(owner).filter_map(|it| obstacle(it.1)).collect();
+    if groups.is_empty() { without_groups(round).to_owned() } else { text::list(groups, 5) }
+}
+
+/// Returns why an autoscaler has no group.
+pub(super) fn without_groups(round: &Round<'_>) -> &'static str {
+    if round.supplies.is_empty() {
+        "the cluster has no node group"
+    } else {
+        "nodeSelector matches no node group"
+    }
+}

@@ -1,0 +1,184 @@
+//! The bounds of an autoscaler, and its timers across a restart.
+
+use kogge_api::nodes::ClusterAutoscalerSpec;
+use kogge_autoscale::Spec;
+use serde_json::json;
+
+use crate::{
+    objects::{group, plain, pod, with},
+    world::World,
+};
+
+fn lose(world: &mut World, nodes: usize) {
+    for number in 1..=nodes {
+        let node = world.node(&format!("g-{number}"));
+        (node.ready, node.lost) = (false, true);
+    }
+}
+
+#[test]
+fn unready_nodes_count_against_the_maximum() {
+    let mut world =
+        World::new(&json!({"minAvailable": 5, "maxAvailable": 6}), &[group("g", 4, "0.2", 5)]);
+    lose(&mut world, 3);
+    world.run(19);
+    assert_eq!((world.machines(), world.outcome().status.current), (6, 6));
+    let cause =
+        "minAvailable 5 is not reached: maxAvailable is 6, and nodes that are not ready count";
+    assert_eq!(world.said("MinAvailableNotReached"), cause);
+    for _ in 0..60 {
+        world.tick(usize::MAX);
+        assert!(world.machines() <= 6);
+    }
+    assert!(
+        world.nodes.len() == 5 && world.nodes.values().all(|it| it.ready),
+        "the lost nodes are replaced"
+    );
+}
+
+#[test]
+fn scaling_halts_while_much_of_the_cluster_is_unready() {
+    let mut world = World::new(&json!({"minAvailable": 5}), &[group("g", 4, "0.2", 8)]);
+    lose(&mut world, 4);
+    world.deploy(&plain("web", 3000), 6);
+    world.run(30);
+    assert!(world.log.is_empty() && world.event("web").contains("scaling is halted"));
+    assert!(world.said("ClusterUnhealthy").contains("45 %"));
+}
+
+#[test]
+fn unready_node_with_a_pod_stays() {
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 1)]);
+    world.run_on("g-1", &plain("web", 100));
+    lose(&mut world, 1);
+    world.run(25);
+    assert_eq!(world.why("g-1"), "stays: it is not ready, but pod shop/web-1 may still run on it");
+}
+
+#[test]
+fn pods_up_to_max_pods_get_nodes_the_highest_priority_first() {
+    let mut world = World::new(&json!({"maxPods": 5}), &[group("g", 4, "0.2", 0)]);
+    world.deploy(&plain("huge", 9000), 9);
+    world.deploy(&plain("web", 3000), 60);
+    world.deploy(&pod("urgent", 3500, &json!({"priority": 10})), 2);
+    world.deploy(&with(plain("dns", 3000), &json!({"metadata": {"namespace": "kube-system"}})), 0);
+    world.run(5);
+    assert_eq!((world.sizes().as_str(), world.event("urgent")), ("g=5", ""));
+    assert_eq!(world.event("web"), "no node is added: the cluster has reached maxPods 5");
+    world.deploy(&with(plain("dns", 3000), &json!({"metadata": {"namespace": "kube-system"}})), 1);
+    world.run(1);
+    assert_eq!(world.sizes(), "g=6", "system pods do not count");
+}
+
+#[test]
+fn priority_decides_when_the_maximum_binds() {
+    let mut world = World::new(
+        &json!({"maxAvailable": 1}),
+        &[group("small", 2, "0.1", 0), group("large", 4, "0.9", 0)],
+    );
+    world.deploy(&plain("web", 500), 4);
+    world.deploy(&pod("urgent", 4000, &json!({"priority": 10})), 1);
+    world.run(4);
+    assert_eq!(world.sizes(), "large=1 small=0");
+    assert_eq!(world.event("web"), "no node is added: the cluster has reached maxAvailable 1");
+}
+
+#[test]
+fn cluster_keeps_min_available_and_the_capacity_for_min_pods() {
+    for (spec, size, want) in [
+        (json!({"minAvailable": 1}), 0, "g=1"),
+        (json!({"minAvailable": 2}), 5, "g=2"),
+        // Forty pods of 100m fit on a node.
+        (json!({"minPods": 81}), 1, "g=3"),
+        (json!({"minPods": 81}), 5, "g=3"),
+        (json!({"scaleDownUnneededWorkloads": false}), 5, "g=5"),
+    ] {
+        let mut world = World::new(&spec, &[group("g", 4, "0.2", size)]);
+        world.run(15);
+        assert_eq!(world.sizes(), want, "{spec}");
+    }
+}
+
+#[test]
+fn message_explains_why_the_minimum_is_not_reached() {
+    let small = with(group("g", 4, "0.2", 1), &json!({"spec": {"maxSize": 3}}));
+    for (spec, groups, cause) in [
+        (json!({}), vec![small.clone()], "node group g is limited to 3 nodes"),
+        (
+            json!({"nodeSelector": {"a": "b"}}),
+            vec![small.clone()],
+            "nodeSelector matches no node group",
+        ),
+        (json!({}), vec![], "the cluster has no node group"),
+        (json!({"maxAvailable": 2}), vec![small], "maxAvailable is 2"),
+    ] {
+        let mut world = World::new(&with(spec, &json!({"minAvailable": 5})), &groups);
+        world.run(1);
+        assert_eq!(
+            world.said("MinAvailableNotReached"),
+            format!("minAvailable 5 is not reached: {cause}")
+        );
+    }
+}
+
+#[test]
+fn nodes_above_a_lowered_maximum_stay_until_unneeded() {
+    let mut world = World::new(&json!({"maxAvailable": 4}), &[group("g", 4, "0.2", 6)]);
+    world.deploy(&plain("web", 3000), 6);
+    world.run(12);
+    let message = "the node count 6 exceeds maxAvailable 4: surplus nodes are removed only when they are not needed";
+    assert_eq!((world.sizes().as_str(), world.said("AboveMaxAvailable")), ("g=6", message));
+}
+
+#[test]
+fn timers_and_pauses_survive_a_restart_in_each_round() {
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 1), group("large", 8, "0.4", 0)]);
+    world.group("large").behaviour.stock = Some(0);
+    world.deploy(&plain("web", 6000), 1);
+    for _ in 0..66 {
+        world.tick(1000);
+    }
+    assert_eq!((world.sizes().as_str(), world.bought()), ("g=0 large=0", 2));
+}
+
+#[test]
+fn provider_without_a_list_of_instances_loses_its_request_by_size() {
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 0)]);
+    world.deploy(&plain("web", 100), 1);
+    world.tick(usize::MAX);
+    world.group("g").object["status"] = json!({});
+    world.round(usize::MAX);
+    world.now += jiff::SignedDuration::from_mins(15);
+    world.round(usize::MAX);
+    assert_eq!(world.sizes(), "g=0");
+    assert!(world.said("FailedToScaleUpGroup").contains("did not deliver a node in 15m0s"));
+}
+
+#[test]
+fn invalid_spec_or_group_is_reported_with_its_field() {
+    let error = Spec::read(&json!({"scaleDownUnneededTime": "soon"})).unwrap_err();
+    assert!(error.starts_with("spec.scaleDownUnneededTime"), "{error}");
+    let broken = with(
+        group("odd", 4, "0.1", 0),
+        &json!({"spec": {"template": {"capacity": {"cpu": "lots"}}}}),
+    );
+    let mut world = World::new(&json!({"minAvailable": 1}), &[broken, group("g", 4, "0.2", 0)]);
+    world.run(1);
+    assert_eq!(world.sizes(), "g=1 odd=0");
+    let message = world.said("FailedToScaleUpGroup");
+    assert!(
+        message.starts_with("node group odd is not used: spec.template.capacity.cpu"),
+        "{message}"
+    );
+}
+
+#[test]
+fn agent_that_does_not_know_the_mode_refuses_a_report() {
+    let spec: ClusterAutoscalerSpec =
+        serde_json::from_value(json!({"mode": "Report", "minAvailable": 3})).unwrap();
+    let mut message = spec.to_message();
+    assert!(Spec::read(&message).unwrap().only_reports);
+    // Such an agent skips the unknown field.
+    message.as_object_mut().unwrap().remove("report");
+    assert!(Spec::read(&message).unwrap_err().contains("needs an agent of kogge 0.3"));
+}

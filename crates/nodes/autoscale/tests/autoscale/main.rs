@@ -1,0 +1,10 @@
+//! The planner against an unkind cloud in virtual time.
+#![expect(clippy::unwrap_used, reason = "the helpers of tests may panic")]
+
+mod cases;
+mod down;
+mod limits;
+mod objects;
+mod properties;
+mod up;
+mod world;

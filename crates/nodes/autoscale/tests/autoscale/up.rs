@@ -1,0 +1,256 @@
+//! Which nodes waiting pods get.
+
+use std::time::Duration;
+
+use kogge_autoscale::Spec;
+use serde_json::{Value, json};
+
+use crate::{
+    objects::{
+        GPU, HOST, ZONE, affinity, daemon_set, disk, group, in_zone, plain, pod, spread, uses, with,
+    },
+    world::World,
+};
+
+/// Runs for ten minutes. Checks the sizes, that no other node was requested, and that all pods run.
+#[track_caller]
+fn check(world: &mut World, sizes: &str, bought: usize) {
+    world.run(9);
+    assert_eq!(
+        (world.sizes().as_str(), world.bought(), world.pending()),
+        (sizes, bought, 0),
+        "{:?}",
+        world.reasons
+    );
+}
+
+fn one_group() -> World {
+    World::new(&json!({}), &[group("g", 4, "0.2", 0)])
+}
+
+fn zones() -> Vec<Value> {
+    ["a", "b", "c"].map(|zone| in_zone(group(zone, 4, "0.2", 0), zone)).into()
+}
+
+fn small_and_large(spec: &Value) -> World {
+    World::new(spec, &[group("small", 2, "0.1", 0), group("large", 32, "0.5", 0)])
+}
+
+#[test]
+fn node_with_a_startup_taint_is_still_coming() {
+    let taint = json!([{"key": "startup-taint.cluster-autoscaler.kubernetes.io/net", "effect": "NoSchedule"}]);
+    let tainted = with(group("g", 4, "0.2", 0), &json!({"spec": {"template": {"taints": taint}}}));
+    let mut world = World::new(&json!({}), &[tainted]);
+    world.group("g").behaviour.taint_time = Duration::from_mins(5);
+    world.deploy(&plain("web", 1000), 1);
+    world.run(1);
+    assert_eq!(world.event("web"), "waits for a new node of node group g");
+    world.run(3);
+    assert_eq!(world.event("web"), "waits for node g-1, which is starting");
+    check(&mut world, "g=1", 1);
+    assert_eq!(
+        world.outcome().decisions.changes[0].message,
+        "was added for 1 pod of ReplicaSet shop/web"
+    );
+}
+
+#[test]
+fn each_coming_node_is_a_host_of_its_own() {
+    let mut world = one_group();
+    world.deploy(&pod("web", 100, &affinity("podAntiAffinity", HOST, "web", &json!({}))), 3);
+    check(&mut world, "g=3", 3);
+}
+
+#[test]
+fn pods_that_spread_over_zones_get_one_node_in_each() {
+    let mut world = World::new(&json!({}), &zones());
+    world.deploy(&pod("web", 100, &spread(ZONE, "web", &json!({}))), 30);
+    check(&mut world, "a=1 b=1 c=1", 3);
+}
+
+#[test]
+fn spread_uses_fewer_zones_if_the_limit_allows_no_more() {
+    let mut world = World::new(&json!({"maxAvailable": 1}), &zones());
+    world.deploy(&pod("web", 100, &spread(ZONE, "web", &json!({}))), 30);
+    check(&mut world, "a=1 b=0 c=0", 1);
+}
+
+#[test]
+fn waiting_pod_gets_its_node_in_the_zone_of_its_disk() {
+    let mut world = World::new(&json!({}), &zones());
+    let key = "topology.ebs.csi.aws.com/zone";
+    world.group("c").surprise = json!({"metadata": {"labels": {key: "c"}}});
+    world.add(&disk("data", key, "c"));
+    world.deploy(&pod("db", 100, &uses("data")), 1);
+    check(&mut world, "a=0 b=0 c=1", 1);
+}
+
+#[test]
+fn daemon_sets_get_their_share_of_a_new_node() {
+    let mut world = small_and_large(&json!({}));
+    world.add(&[daemon_set("logs", 1200)]);
+    world.deploy(&plain("web", 1500), 1);
+    check(&mut world, "large=1 small=0", 1);
+}
+
+#[test]
+fn node_without_its_gpu_is_still_coming() {
+    let with_gpu =
+        with(group("g", 4, "2", 0), &json!({"spec": {"template": {"capacity": {GPU: "1"}}}}));
+    let mut world = World::new(&json!({}), &[with_gpu]);
+    world.group("g").behaviour.device_time = Duration::from_mins(5);
+    let mut model = plain("model", 100);
+    model["spec"]["containers"][0]["resources"]["limits"] = json!({GPU: "1"});
+    world.deploy(&model, 1);
+    check(&mut world, "g=1", 1);
+}
+
+#[test]
+fn pods_that_no_node_helps_get_none() {
+    let mut world = one_group();
+    for (app, spec) in [
+        ("gated", json!({"schedulingGates": [{"name": "wait"}]})),
+        ("lost", uses("missing")),
+        ("cheap", json!({"priority": -100})),
+        ("device", json!({"resourceClaims": [{"name": "gpu"}]})),
+        ("odd", json!({"tolerations": [{"key": "k", "operator": "Like"}]})),
+    ] {
+        world.deploy(&pod(app, 100, &spec), 1);
+    }
+    world.deploy(&plain("huge", 5000), 1);
+    world.deploy(
+        &with(plain("preempts", 100), &json!({"status": {"nominatedNodeName": "other"}})),
+        1,
+    );
+    world.run(1);
+    assert_eq!(world.bought(), 0);
+    for (app, cause) in [
+        ("lost", "persistentvolumeclaim \"missing\" not found"),
+        ("cheap", "the pod has a priority below -10"),
+        ("device", "the pod has resourceClaims"),
+        ("odd", "kogge cannot read the pod: spec.tolerations.operator"),
+        ("huge", "node group g does not fit: Insufficient cpu"),
+    ] {
+        assert!(
+            world.event(app).starts_with(&format!("no node is added: {cause}")),
+            "{}",
+            world.event(app)
+        );
+    }
+}
+
+#[test]
+fn nominated_pod_takes_space_on_its_node() {
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 1)]);
+    world.deploy(
+        &with(plain("preempts", 3000), &json!({"status": {"nominatedNodeName": "g-1"}})),
+        1,
+    );
+    world.run(11);
+    assert_eq!(world.why("g-1"), "stays: waiting pods fit on it");
+}
+
+#[test]
+fn whole_plans_are_compared() {
+    let mut world = small_and_large(&json!({"maxAvailable": 10}));
+    world.deploy(&plain("web", 2000), 14);
+    check(&mut world, "large=1 small=0", 1);
+    let mut world = small_and_large(&json!({}));
+    world.deploy(&plain("web", 2000), 18);
+    check(&mut world, "large=1 small=2", 3);
+}
+
+#[test]
+fn expander_chooses_the_measure() {
+    let mut world = small_and_large(&json!({"expander": "LeastWaste"}));
+    world.deploy(&plain("web", 2000), 14);
+    check(&mut world, "large=0 small=14", 14);
+    let mut world = small_and_large(&json!({"expander": "Priority"}));
+    world.group("large").object["spec"]["priority"] = 1.into();
+    world.deploy(&plain("web", 100), 1);
+    check(&mut world, "large=1 small=0", 1);
+}
+
+#[test]
+fn equal_groups_are_balanced_over_zones() {
+    let mut groups = zones();
+    groups[0]["spec"]["desiredSize"] = 2.into();
+    let mut world = World::new(&json!({}), &groups);
+    world.deploy(&plain("web", 3000), 9);
+    check(&mut world, "a=3 b=3 c=3", 7);
+}
+
+#[test]
+fn spot_comes_first_until_its_stock_ends() {
+    let label =
+        json!({"spec": {"template": {"labels": {"eks.amazonaws.com/capacityType": "SPOT"}}}});
+    let groups = [group("demand", 4, "0.2", 0), with(group("spot", 4, "0.3", 0), &label)];
+    let mut world = World::new(&json!({"preferSpot": true}), &groups);
+    world.group("spot").behaviour.stock = Some(2);
+    world.deploy(&plain("web", 3000), 5);
+    world.run(4);
+    assert_eq!((world.sizes().as_str(), world.pending()), ("demand=3 spot=2", 0));
+    assert!(world.said("FailedToScaleUpGroup").starts_with("node group spot is out of stock"));
+}
+
+#[test]
+fn pauses_of_a_group_without_quota_grow() {
+    let mut world = one_group();
+    world.group("g").behaviour.quota = Some(0);
+    world.deploy(&plain("web", 100), 1);
+    let mut attempts = Vec::new();
+    for minute in 0..40 {
+        world.run(1);
+        attempts.extend((attempts.len() < world.bought()).then_some(minute));
+    }
+    assert_eq!(attempts, [0, 5, 16, 37]);
+    assert!(world.event("web").ends_with("because it is out of quota"), "{}", world.event("web"));
+}
+
+#[test]
+fn instance_that_never_registers_is_removed_by_its_name() {
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 3)]);
+    world.group("g").behaviour.lose_every = 4;
+    world.deploy(&plain("web", 3000), 4);
+    world.run(14);
+    assert_eq!((world.bought(), world.machines(), world.pending()), (1, 4, 1));
+    world.run(3);
+    assert_eq!((world.sizes().as_str(), world.machines()), ("g=3", 3));
+    check(&mut world, "g=4", 2);
+}
+
+#[test]
+fn live_node_corrects_the_template_also_after_it_is_gone() {
+    let mut world = small_and_large(&json!({}));
+    world.group("small").surprise = json!({"status": {"allocatable": {"cpu": "1800m"}}});
+    world.deploy(&plain("web", 1900), 1);
+    world.run(20);
+    assert_eq!(
+        (world.sizes().as_str(), world.bought(), world.pending()),
+        ("large=1 small=0", 2, 0)
+    );
+    world.deploy(&plain("web", 1900), 0);
+    world.run(20);
+    world.deploy(&plain("web", 1900), 1);
+    check(&mut world, "large=1 small=0", 3);
+}
+
+#[test]
+fn label_that_somebody_put_on_a_node_costs_one_node_at_most() {
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 1)]);
+    world.node("g-1").labels.insert("special".to_owned(), "yes".to_owned());
+    world.deploy(&pod("web", 3000, &json!({"nodeSelector": {"special": "yes"}})), 2);
+    world.run(60);
+    assert_eq!((world.sizes().as_str(), world.bought()), ("g=1", 1));
+}
+
+#[test]
+fn two_autoscalers_do_not_add_nodes_for_the_same_pods() {
+    let mut world = World::new(&json!({"nodeSelector": {ZONE: "a"}, "maxAvailable": 2}), &zones());
+    world
+        .autoscalers
+        .insert("other".to_owned(), Spec::read(&json!({"nodeSelector": {ZONE: "b"}})).unwrap());
+    world.deploy(&plain("web", 3000), 3);
+    check(&mut world, "a=2 b=1 c=0", 3);
+    assert_eq!(world.said("NotTriggerScaleUp"), "");
+}

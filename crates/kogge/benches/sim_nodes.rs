@@ -1,7 +1,7 @@
 //! Measures `kogge sim nodes` on a real control plane: the start time of pods, and the cost of
 //! fifty idle nodes.
 //!
-//! Run with `cargo xtask bench nodes`. Every pod is created with a node name, as if a scheduler had
+//! Run with `cargo xtask bench sim_nodes`. Every pod is created with a node name, as if a scheduler had
 //! bound it. One watch records both times.
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]

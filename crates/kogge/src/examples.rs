@@ -103,7 +103,8 @@ pub const WHY: &str = "\
 Examples:
   kogge why deploy/web            Where Deployment web runs, and why there
   kogge why service/web -n shop   An object in namespace shop
-  kogge why cluster/eu-1          What is wrong with a cluster";
+  kogge why cluster/eu-1          What is wrong with a cluster
+  kogge why node/pool-3.eu-1      Why a node stays, came or went";
 
 pub const GET: &str = "\
 Examples:

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use crate::{
     cluster::{OnCluster, State},
     fleet_cluster,
+    nodes::{WaitingPods, waiting_pods},
     observed::{Observed, Typed},
 };
 
@@ -48,6 +49,8 @@ pub struct Explanation {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waits_for: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub waiting_pods: Vec<WaitingPods>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub wrong: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<Event>,
@@ -78,6 +81,7 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
         failover: moves.map(|it| it.message.clone()),
         routes: relays.map(|it| it.message.clone()).collect(),
         waits_for: typed.volume_claims.iter().filter_map(|it| unbound(&it.0, &it.1)).collect(),
+        waiting_pods: waiting_pods(&observed.key, &observed.decisions),
         wrong: problems(observed, &typed, state),
         events: events(observed),
         state,

@@ -5,6 +5,8 @@ use kogge_model::{ObjectKey, object::items};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::nodes::ClusterDecisions;
+
 /// The objects on the hub that an explanation depends on, read at one time.
 #[derive(Debug)]
 pub struct Observed {
@@ -22,6 +24,8 @@ pub struct Observed {
     pub clusters: Vec<Value>,
     /// The volume claims that the object's pods mount.
     pub volume_claims: Vec<VolumeClaim>,
+    /// The decisions of node autoscalers on the waiting pods of the object's namespace.
+    pub decisions: Vec<ClusterDecisions>,
     /// The newest event is the first.
     pub events: Vec<Value>,
 }

@@ -17,6 +17,7 @@ fn observed(mut binding: Value) -> Observed {
         needed_by: Vec::new(),
         clusters: Vec::new(),
         volume_claims: Vec::new(),
+        decisions: Vec::new(),
         events: Vec::new(),
     }
 }
@@ -88,6 +89,24 @@ fn rollout_is_not_a_problem() {
       placed  policy chose all
       eu      rolling out, 10 of 20 updated
       us      not applied: no answer yet
+    ");
+}
+
+#[test]
+fn waiting_pods_have_the_answer_of_the_autoscaler() {
+    let eu = item("eu", "InProgress", "48 of 60 available", &json!({"replicas": 60}));
+    let mut it = observed(placed(&json!([]), &json!([eu])));
+    it.object = json!({"spec": {"replicas": 60},
+        "status": {"updatedReplicas": 60, "availableReplicas": 48}});
+    let pods = json!({"namespace": "shop", "kind": "ReplicaSet", "name": "web-5d9c7", "count": 12,
+        "message": "no node is added: the cluster has reached maxPods 50"});
+    let decisions = json!([{"cluster": "eu", "decisions": {"pods": [pods]}}]);
+    it.decisions = serde_json::from_value(decisions).unwrap();
+    insta::assert_snapshot!(explained(&it), @r"
+    deployment.apps/web -n shop is rolling out, 48 of 60
+      placed  policy chose all
+      eu      rolling out, 48 of 60 available
+      nodes   eu: 12 pods: no node is added: the cluster has reached maxPods 50
     ");
 }
 

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use kogge_model::text::{Table, age_of};
 
-use crate::explain::Explanation;
+use crate::{explain::Explanation, nodes::WaitingPods};
 
 /// Returns the explanation as text. The ages of events are relative to `now`.
 pub fn text(explanation: &Explanation, now: Timestamp) -> String {
@@ -20,6 +20,8 @@ pub fn text(explanation: &Explanation, now: Timestamp) -> String {
     lines.extend(explanation.clusters.iter().map(|it| (it.name.clone(), it.text())));
     lines.extend(lines_of("route", &explanation.routes));
     lines.extend(lines_of("waits for", &explanation.waits_for));
+    let waiting = explanation.waiting_pods.iter().map(WaitingPods::text);
+    lines.extend(waiting.map(|it| line("nodes", &it)));
     lines.extend(lines_of("wrong", &explanation.wrong));
     lines.extend(explanation.events.first().map(|newest| {
         let fact =
@@ -34,7 +36,7 @@ pub fn text(explanation: &Explanation, now: Timestamp) -> String {
 }
 
 /// Aligns the facts in a column. A label that equals the one above it is omitted.
-fn aligned(lines: &[(String, String)]) -> String {
+pub(crate) fn aligned(lines: &[(String, String)]) -> String {
     let (mut rows, mut last) = (Vec::new(), "");
     for (label, fact) in lines {
         for (index, line) in fact.lines().enumerate() {

@@ -1,7 +1,8 @@
 //! `kogge why`: explains the placement of an object, its state on each cluster, and its problems.
 //!
-//! `read` gets the objects from the hub, and the crate `why` evaluates them.
+//! `read` and `node` get the objects from the hub, and the crate `why` evaluates them.
 
+mod node;
 mod read;
 
 use std::io::Write;
@@ -9,18 +10,20 @@ use std::io::Write;
 use clap::ValueEnum;
 use kogge_why::{explain, text};
 
-use self::read::read;
+use self::read::{read, resolve};
 use crate::{clock, examples, kubeconfig::Target};
 
 /// Explain where an object runs, why there, and what is wrong
 ///
 /// The first line is the summary. The lines below it show the reason for the placement, the state
-/// on each cluster, and the newest event.
+/// on each cluster, and the newest event. For a node, they show why it stays, came or went.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = format!("{}\n\n{FIELDS}", examples::WHY))]
 pub struct Args {
-    /// Object, as for kubectl: deploy/web, configmap/settings
+    /// Object, as for kubectl: deploy/web, configmap/settings, node/NAME
     object: String,
+    /// Name of the object, if OBJECT is only its kind
+    name: Option<String>,
     /// Namespace of the object
     #[arg(short, long, default_value = "default")]
     namespace: String,
@@ -42,8 +45,16 @@ Fields of -o json and -o yaml. Later releases keep these and may add others:
   failover           moves off failed clusters, finished or waiting
   clusters[]         name, state, applied, replicas, ready, message
   waitsFor[]         volume claims that are not bound
+  waitingPods[]      cluster, count, reason, message: the node autoscaler's answer
   wrong[]            conditions that report a problem
-  events[]           time, type, reason, message; the newest first";
+  events[]           time, type, reason, message; the newest first
+A node has object, summary, cluster, and:
+  state              Stays, Unneeded, Leaving, Gone, Unmanaged or Unknown
+  reason             the decision as one word
+  autoscaler, group  its ClusterAutoscaler and node group
+  onlyReports        true if that autoscaler has the mode Report
+  added, removed     time, message
+  reports[]          decisions of further autoscalers, which only report";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Output {
@@ -54,13 +65,29 @@ enum Output {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let client = args.target.client().await?;
-    let observed = read(&client, &args.object, &args.namespace).await?;
-    let explanation = explain(&observed, clock::now());
-    let text = match args.output {
-        Output::Text => text(&explanation, clock::now()),
-        Output::Json => serde_json::to_string_pretty(&explanation)? + "\n",
-        Output::Yaml => kogge_model::yaml::to_string(&serde_json::to_value(&explanation)?),
+    let argument = match &args.name {
+        Some(name) => format!("{}/{name}", args.object),
+        None => args.object.clone(),
+    };
+    let (resource, name) = resolve(&client, &argument).await?;
+    let text = if resource.group.is_empty() && resource.kind == "Node" {
+        let explanation = node::explain(&client, name).await?;
+        args.output.format(&explanation, explanation.text(clock::now()))?
+    } else {
+        let observed = read(&client, &resource, name, &args.namespace).await?;
+        let explanation = explain(&observed, clock::now());
+        args.output.format(&explanation, text(&explanation, clock::now()))?
     };
     out.write_all(text.as_bytes())?;
     Ok(())
+}
+
+impl Output {
+    fn format(self, explanation: &impl serde::Serialize, text: String) -> anyhow::Result<String> {
+        Ok(match self {
+            Self::Text => text,
+            Self::Json => serde_json::to_string_pretty(explanation)? + "\n",
+            Self::Yaml => kogge_model::yaml::to_string(&serde_json::to_value(explanation)?),
+        })
+    }
 }

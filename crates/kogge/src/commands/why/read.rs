@@ -16,27 +16,36 @@ use kogge_why::{Observed, VolumeClaim, volume_claims};
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use super::node::on_pods;
 use crate::kinds::{readable, resource_named, served};
 
 /// The kinds that are placed together with the workloads that refer to them.
 const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim"];
 
-/// Reads the object that `argument` names as `KIND/NAME`.
-pub(super) async fn read(
+/// Returns the resource and the name of an argument of the form `KIND/NAME`.
+pub(super) async fn resolve<'a>(
     client: &Client,
-    argument: &str,
-    namespace: &str,
-) -> anyhow::Result<Observed> {
+    argument: &'a str,
+) -> anyhow::Result<(Resource, &'a str)> {
     let parts = argument.split_once('/').filter(|it| !it.0.is_empty() && !it.1.is_empty());
     let Some((kind, name)) = parts else {
         bail!("{argument} is not an object; write KIND/NAME, such as deploy/web");
     };
     let resource = resource_named(client, kind).await?;
-    let resource = resource.with_context(|| format!("the hub serves no kind named {kind}"))?;
+    Ok((resource.with_context(|| format!("the hub serves no kind named {kind}"))?, name))
+}
+
+pub(super) async fn read(
+    client: &Client,
+    resource: &Resource,
+    name: &str,
+    namespace: &str,
+) -> anyhow::Result<Observed> {
+    let argument = format!("{}/{name}", resource.kind.to_lowercase());
     let namespace = if resource.namespaced { namespace } else { "" };
-    let found = match client.get(&resource, namespace, name).await {
+    let found = match client.get(resource, namespace, name).await {
         Err(error) if error.is_not_found() => {
-            bail!("{}", missing(client, &resource, namespace, name).await)
+            bail!("{}", missing(client, resource, namespace, name).await)
         }
         found => found.with_context(|| format!("could not read {argument}"))?,
     };
@@ -56,7 +65,9 @@ pub(super) async fn read(
     }
     let binding = binding(client, &key).await?;
     let is_dependency = binding.is_null() && DEPENDENCIES.contains(&key.kind.as_str());
+    let has_pods = key.kind == "Pod" || object::pod_template_path(&key.group, &key.kind).is_some();
     Ok(Observed {
+        decisions: if has_pods { on_pods(client, namespace).await? } else { Vec::new() },
         may_run: kogge_engine::bindings::may_be_template(&key)
             && !(binding.is_null() && kogge_flux::kinds::is_run_by_hub(client, &key).await),
         source: source(client, &found).await?,
@@ -182,7 +193,7 @@ async fn events(client: &Client, key: &ObjectKey) -> Result<Vec<Value>, Error> {
     Ok(events)
 }
 
-fn or_null(found: Result<Value, Error>) -> Result<Value, Error> {
+pub(super) fn or_null(found: Result<Value, Error>) -> Result<Value, Error> {
     match found {
         Err(error) if error.is_not_found() => Ok(Value::Null),
         other => other,

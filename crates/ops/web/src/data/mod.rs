@@ -2,10 +2,11 @@
 //!
 //! Reading order: `visit` (the interface for pages), `viewer` (one user's state), `rights`, `api`
 //! (single requests), `cache` (data that tasks keep up to date). `list`, `logs`, `index` and
-//! `survey` are those tasks.
+//! `survey` are those tasks. `decisions` reads the reasons of the node autoscalers.
 
 pub mod api;
 mod cache;
+pub mod decisions;
 pub mod index;
 mod list;
 pub mod logs;

@@ -35,6 +35,10 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
     );
     let (nodes, pods, held) =
         (nodes.optional()?, pods.optional()?, holds::card(visit, &cluster.holds).await?);
+    let node_table = match nodes.clone() {
+        Some(nodes) => super::decisions::nodes(visit, nodes).await?,
+        None => Markup::default(),
+    };
     let problems = typed.status.conditions.iter().filter(|it| is_problem(it));
     let body = html! {
         (held)
@@ -46,7 +50,7 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         }
         (strip(&cluster))
         div.columns { (details(&typed, nodes.as_deref().unwrap_or_default())) (observers?) }
-        @if let Some(nodes) = nodes { (tables::nodes(visit, nodes)) }
+        (node_table)
         @if let Some(pods) = pods { (tables::pods(visit, pods)) }
         (tables::conditions(visit, &object))
     };

@@ -4,6 +4,7 @@ mod backups;
 mod checks;
 mod cluster;
 mod cost;
+mod decisions;
 mod fleet;
 mod git;
 mod gossip;

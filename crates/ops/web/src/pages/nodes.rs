@@ -1,18 +1,23 @@
-//! The node autoscalers with their history on each cluster, and all nodes.
+//! The node autoscalers with their history on each cluster, their decisions, and all nodes.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use kogge_api::{
     Condition, condition, find_condition, kind,
-    nodes::{ClusterAutoscaler, ClusterAutoscalerSpec, ClusterNodeCounts},
+    nodes::{ClusterAutoscaler, ClusterAutoscalerSpec, ClusterNodeCounts, Mode},
     read,
 };
 use kogge_client::encode;
 use kogge_model::{Resource, text, well_known};
+use kogge_why::nodes::savings_text;
 use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::decisions;
 use crate::{
     data::{Query, Visit, api},
     link,
@@ -22,7 +27,7 @@ use crate::{
     ui::{
         Page, Paged, Section,
         chart::{self, Sample},
-        form, parts, tables,
+        form, parts,
     },
 };
 
@@ -31,6 +36,9 @@ const HOURS: [(&str, &str); 3] =
 
 /// A chart starts where the hub's record starts, but covers at least this many seconds.
 const MIN_SPAN: i64 = 10;
+
+const REPORT: &str =
+    "This autoscaler only reports. It changes no node, and shows what the mode Scale would do.";
 
 #[derive(Default, Deserialize)]
 struct History {
@@ -51,13 +59,21 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let nodes = if autoscalers.is_some() { nodes.optional()? } else { Some(nodes?) };
     let page =
         Paged::of(&visit.params, "autoscalers", autoscalers.as_deref().unwrap_or_default(), 3);
-    let mut cards = Vec::new();
+    let (mut cards, mut clusters) = (Vec::new(), BTreeSet::new());
     for it in page.items {
         cards.push(match read(it) {
-            Ok(typed) => autoscaler(visit, &typed, hours).await?,
+            Ok(typed) => autoscaler(visit, &typed, hours, &mut clusters).await?,
             Err(unreadable) => parts::problem(&unreadable.into()),
         });
     }
+    let recent = decisions::recent(visit, &Vec::from_iter(clusters).join(",")).await?;
+    let table = match nodes {
+        Some(mut nodes) => {
+            nodes.retain(|it| matches(visit.param("cluster"), &it.cluster));
+            decisions::nodes(visit, nodes).await?
+        }
+        None => Markup::default(),
+    };
     let fields = html! {
         (form::text(visit, "cluster", "Clusters, such as eu-*"))
         @if autoscalers.is_some() { (form::select("hours", "Time", chosen, &HOURS)) }
@@ -76,15 +92,8 @@ pub async fn page(visit: &Visit) -> Result<Page> {
                 ),
             ))
         }
-        @if let Some(nodes) = nodes {
-            (tables::nodes(
-                visit,
-                nodes
-                    .into_iter()
-                    .filter(|it| matches(visit.param("cluster"), &it.cluster))
-                    .collect(),
-            ))
-        }
+        (recent)
+        (table)
     };
     if autoscalers.is_none() {
         return Ok(Page::of_section(Section::NODES, "kubectl get nodes -o wide", body));
@@ -98,13 +107,20 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     })
 }
 
-async fn autoscaler(visit: &Visit, autoscaler: &ClusterAutoscaler, hours: i64) -> Result<Markup> {
+/// Returns the card of an autoscaler, and adds the clusters on that card to `shown`.
+async fn autoscaler(
+    visit: &Visit,
+    autoscaler: &ClusterAutoscaler,
+    hours: i64,
+    shown: &mut BTreeSet<String>,
+) -> Result<Markup> {
     let ClusterAutoscaler { metadata, spec, status, .. } = autoscaler;
     let mut clusters = Vec::from_iter(&status.clusters);
     clusters.retain(|it| matches(visit.param("cluster"), &it.name));
     clusters.sort_by_cached_key(|it| natural(&it.name));
     let page = Paged::of(&visit.params, "clusters", &clusters, 9);
     let names: Vec<&str> = page.items.iter().map(|it| it.name.as_str()).collect();
+    shown.extend(page.items.iter().map(|it| it.name.clone()));
     let path = format!(
         "/kogge/v1/clusterautoscalers/{}/history?cluster={}",
         encode(&metadata.name),
@@ -126,6 +142,7 @@ async fn autoscaler(visit: &Visit, autoscaler: &ClusterAutoscaler, hours: i64) -
         (page)
     };
     let body = html! {
+        @if spec.mode == Some(Mode::Report) { (parts::notice(Tone::Idle, REPORT)) }
         div.charts {
             @for it in page.items { (cluster(it, &history, &seconds)) }
         }
@@ -179,6 +196,9 @@ fn cluster(counts: &ClusterNodeCounts, history: &History, seconds: &Range<i64>) 
                 span { "now" }
             }
             small { (counts.message) }
+            @if let Some(savings) = &counts.savings {
+                p.muted { "It " (savings_text(savings)) "." }
+            }
         }
     }
 }

@@ -35,18 +35,13 @@ impl Pod {
         without_cluster(&self.key.name)
     }
 
-    /// Whether the pod is part of a workload. Controllers name a ReplicaSet or a Job after its
-    /// owner, with one suffix.
+    /// Whether the pod is part of a workload.
     pub fn belongs_to(&self, workload: &ObjectKey) -> bool {
-        let (kind, name) = (self.owner.0.as_str(), self.owner.1.as_str());
-        let name = match (workload.kind.as_str(), kind) {
-            ("Deployment", "ReplicaSet") | ("CronJob", "Job") => {
-                name.rsplit_once('-').map(|it| it.0)
-            }
-            ("Pod", "") => Some(self.name()),
-            (wanted, kind) => (wanted == kind).then_some(name),
+        let owner = match (self.owner.0.as_str(), self.owner.1.as_str()) {
+            ("", _) => ("Pod", self.name()),
+            owner => owner,
         };
-        self.key.namespace == workload.namespace && name == Some(&workload.name)
+        self.key.namespace == workload.namespace && kogge_why::nodes::is_part_of(owner, workload)
     }
 }
 

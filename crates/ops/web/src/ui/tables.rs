@@ -1,6 +1,6 @@
 //! Tables that several pages have.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_model::object::{items, text};
 use maud::{Markup, html};
@@ -55,14 +55,15 @@ pub fn pods(visit: &Visit, mut pods: Rows<Pod>) -> Markup {
     card("Pods", &page, table(headings, rows))
 }
 
-/// Nodes with a problem come first.
-pub fn nodes(visit: &Visit, mut nodes: Rows<Node>) -> Markup {
-    if nodes.is_empty() {
+/// `decisions` has the summaries of `kogge why` by name. Without any, the column is omitted.
+pub fn nodes(
+    visit: &Visit,
+    page: &Paged<'_, Arc<Node>>,
+    decisions: &BTreeMap<&str, String>,
+) -> Markup {
+    if page.items.is_empty() {
         return card("Nodes", "", empty("No node is reported.", ""));
     }
-    let rank = |it: &Node| it.status.tone.rank();
-    nodes.sort_by(|a, b| (rank(a), natural(&a.cluster)).cmp(&(rank(b), natural(&b.cluster))));
-    let page = Paged::of(&visit.params, "nodes", &nodes, 15);
     let rows = html! {
         @for it in page.items {
             tr {
@@ -75,11 +76,15 @@ pub fn nodes(visit: &Visit, mut nodes: Rows<Node>) -> Markup {
                 td { (cores(it.milli_cpu)) }
                 td { (gibibytes(it.memory_bytes)) " GiB" }
                 td { (age(&it.created, visit.now)) }
+                @if let Some(decision) = decisions.get(it.key.name.as_str()) {
+                    td.message { (shorten(decision, 300)) }
+                }
             }
         }
     };
     let headings = ["Name", "Status", "Cluster", "Version", "Cores", "Memory", "Age"];
-    card("Nodes", &page, table(headings, rows))
+    let decision = (!decisions.is_empty()).then_some("Decision");
+    card("Nodes", page, table(headings.into_iter().chain(decision), rows))
 }
 
 pub fn events(visit: &Visit, events: &[Arc<Event>]) -> Markup {

@@ -11,21 +11,30 @@ mod subject;
 mod tree;
 mod why;
 
+use http::StatusCode;
 use kogge_api::kind;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, Resource};
 use maud::{Markup, html};
 use serde_json::Value;
 
 use self::subject::Subject;
+use super::decisions;
 use crate::{
     data::Visit,
-    link,
+    kinds, link,
     problem::{Optional as _, Problem, Result},
     ui::{Page, Paged, form, parts, tables, yaml},
 };
 
 pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
-    let subject = Subject::read(visit, key).await?;
+    let subject = match Subject::read(visit, key.clone()).await {
+        Err(gone)
+            if gone.status == StatusCode::NOT_FOUND && kinds::is(&key, &Resource::nodes()) =>
+        {
+            return decisions::past_node(visit, &key).await?.ok_or(gone);
+        }
+        subject => subject?,
+    };
     let tabs = subject.tabs(visit, &*visit.rights(&subject.key.namespace).await?);
     let wanted = visit.param("tab");
     let tab = tabs.iter().find(|it| wanted.is_empty() || it.eq_ignore_ascii_case(wanted));
@@ -100,6 +109,7 @@ async fn overview(
     let pods = if subject.is_workload() { subject.pods(visit).await.optional()? } else { None };
     let picture = match explanation {
         Some(explanation) => why::picture(visit, subject, explanation, links_clusters).await,
+        None if subject.is(&Resource::nodes()) => decisions::card(visit, &subject.object).await?,
         None => Markup::default(),
     };
     let details = details::card(visit, subject).await;

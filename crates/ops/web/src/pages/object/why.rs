@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::Subject;
 use crate::{
-    data::{Query, Visit},
+    data::{Query, Visit, decisions},
     kinds, link,
     problem::{Optional as _, Result},
     rows::{Binding, Cluster, Event, Share, Status, Tone, omission, workload},
@@ -54,7 +54,13 @@ pub(super) async fn explain(visit: &Visit, subject: &Subject) -> Result<Option<E
     let events = events.iter().filter(|event| event.subject == subject.key).map(
         |it| json!({"lastTimestamp": it.time, "reason": it.reason.text, "message": it.message}),
     );
+    let decisions = if subject.is_workload() {
+        decisions::read(visit, &[("namespace", &subject.key.namespace)]).await?
+    } else {
+        None
+    };
     let observed = Observed {
+        decisions: decisions.unwrap_or_default(),
         key: subject.key.clone(),
         may_run: true,
         object: subject.object.clone(),
@@ -113,6 +119,9 @@ pub(super) async fn picture(
         @for line in &why.wrong { (parts::notice(Tone::Bad, shorten(line, 200))) }
         @for line in why.failover.iter().chain(&why.waits_for) {
             (parts::notice(Tone::Warn, shorten(line, 600)))
+        }
+        @for pods in why.waiting_pods.iter().take(MAX_BOXES) {
+            (parts::notice(Tone::Warn, shorten(&pods.text(), 600)))
         }
         @for line in reasons.lines().filter(|it| omission(it).is_none()).take(MAX_BOXES) {
             (parts::notice(Tone::Idle, line))

@@ -164,6 +164,35 @@ test("problems are readable", async () => {
   }
 });
 
+test("the nodes have the reasons of kogge why, and a report is marked as one", async () => {
+  const metadata = { name: "trial" };
+  const trial = { apiVersion: "autoscaling/v1beta2", kind: "ClusterAutoscaler", metadata };
+  await fleet.apply(
+    { ...trial, spec: { mode: "Report" } },
+    deployment("default", "giant", 1, "100"),
+    deployment("default", "large", 2, "3"),
+  );
+  await page.goto(workload("default", "giant"));
+  await shows(page, ".notice", "member1: 1 pod: no node is added");
+  await page.goto("/ui/nodes");
+  await shows(page, ".notice", "This autoscaler only reports");
+  await shows(page, ".charts", "It would save");
+  await shows(page, "tr", /giant-.*no node is added/);
+  await shows(page, "tr", "stays: more than 50 % of it is in use");
+  await shows(page, "tr", /was added for .* default\/large-/);
+  await audit(page, "nodes-decisions");
+  await fleet.kubectl("delete clusterautoscaler trial");
+  await fleet.kubectl("delete deploy giant large");
+  // The simulator gives the name of a removed node to the next one.
+  await until("a node that is gone has a page", async () => {
+    await page.goto("/ui/nodes");
+    const link = page.locator("tr", { hasText: "was removed" }).first().locator("a");
+    await page.goto(await link.getAttribute("href"));
+    return (await page.textContent("main")).includes("was removed: ");
+  });
+  await audit(page, "node");
+});
+
 test("a wrong address names its fault", async () => {
   for (const [path, status, text] of [
     ["/ui/nodes?hours=x", 400, "hours: it must be"],

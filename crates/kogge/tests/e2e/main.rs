@@ -46,6 +46,7 @@ mod tenants;
 mod up;
 mod view;
 mod watch;
+mod why_nodes;
 mod works;
 
 #[cfg(target_os = "linux")]

@@ -15,8 +15,11 @@ use jiff::{SignedDuration, Timestamp};
 use kogge_agent::link::{
     ClusterState, MAX_FAULTS, MAX_NOTICES, Notice, Outcome, Report, WorkloadFault,
 };
-use kogge_api::{fleet::AgentSummary, kind::AUTOSCALER};
-use kogge_model::{ObjectKey, locks, terminal::printable};
+use kogge_api::{fleet::AgentSummary, kind::AUTOSCALER, nodes::Decisions};
+use kogge_model::{
+    ObjectKey, locks,
+    terminal::{is_control, printable},
+};
 use kogge_sync::secrets::without_values;
 use serde::{
     Deserializer as _,
@@ -34,6 +37,16 @@ pub(crate) const LARGEST_POST: usize = 12 << 20;
 /// The largest report in bytes: the state of a cluster with thousands of nodes. Kubernetes objects
 /// are smaller.
 const LARGEST_REPORT: usize = 2 << 20;
+
+/// The largest report of an autoscaler: 5,000 nodes with the longest names, each with a message
+/// of its own that names a pod.
+const LARGEST_DECISIONS: usize = 4 << 20;
+
+/// The number of nodes in the decisions of an autoscaler. Kubernetes supports 5,000.
+const MAX_NODES: usize = 20_000;
+
+/// The number of its past changes, and of owners of waiting pods. An agent sends 200 at most.
+const MAX_LISTED: usize = 1_000;
 
 /// The number of reports in one request. An agent sends 500 at most.
 const MAX_REPORTS: usize = 2_000;
@@ -140,7 +153,7 @@ impl Intake {
         post: &[u8],
     ) -> serde_json::Result<()> {
         let each = Each(|raw: &RawValue| {
-            if LARGEST_REPORT < raw.get().len() {
+            if is_too_large(raw.get()) {
                 tracing::warn!(cluster, bytes = raw.get().len(), "a report is too large");
                 return;
             }
@@ -193,6 +206,7 @@ impl Intake {
                     event.message = message(std::mem::take(&mut event.message));
                     self.allows_event(cluster, now)
                 });
+                let decisions = shorten_decisions(Arc::unwrap_or_clone(decisions)).into();
                 Some(Report::Autoscaler { name, status, events, decisions })
             }
             Report::Notices(mut notices) => {
@@ -209,6 +223,39 @@ impl Intake {
             Report::Removed { .. } | Report::DeletionsHeld { .. } => Some(report),
         }
     }
+}
+
+fn is_too_large(report: &str) -> bool {
+    let has_decisions = report.starts_with(r#"{"Autoscaler":"#);
+    (if has_decisions { LARGEST_DECISIONS } else { LARGEST_REPORT }) < report.len()
+}
+
+/// Limits the lists and texts of decisions. No text grows, so the size of a report limits their sum.
+fn shorten_decisions(mut all: Decisions) -> Decisions {
+    fn keep<T>(items: &mut Vec<T>, most: usize) {
+        items.truncate(most);
+        items.shrink_to_fit();
+    }
+    let line = |text: &mut String| *text = message(std::mem::take(text)).replace(is_control, " ");
+    keep(&mut all.nodes, MAX_NODES);
+    let mut left = MAX_NODES;
+    for it in &mut all.nodes {
+        keep(&mut it.nodes, left);
+        left -= it.nodes.len();
+        it.nodes.iter_mut().chain([&mut it.reason, &mut it.message]).for_each(line);
+    }
+    all.changes.drain(..all.changes.len().saturating_sub(MAX_LISTED));
+    all.changes.shrink_to_fit();
+    for it in &mut all.changes {
+        [&mut it.node, &mut it.group, &mut it.message].into_iter().for_each(line);
+    }
+    keep(&mut all.pods, MAX_LISTED);
+    for it in &mut all.pods {
+        let texts =
+            [&mut it.namespace, &mut it.kind, &mut it.name, &mut it.reason, &mut it.message];
+        texts.into_iter().for_each(line);
+    }
+    all
 }
 
 /// Shortens the texts of a cluster's state, so that they fit into a condition.
@@ -292,6 +339,33 @@ mod tests {
         let kept = shorten_state(ClusterState { agent, ..ClusterState::default() }).agent.unwrap();
         let kept: Vec<_> = kept.api_servers.iter().map(|it| it.server_name.as_str()).collect();
         assert_eq!(kept, names[..2]);
+    }
+
+    #[test]
+    fn decisions_on_5000_nodes_pass_unchanged() {
+        let node = |number: usize| kogge_api::nodes::NodeDecision {
+            reason: "DisruptionBudget".to_owned(),
+            message: "m".repeat(400),
+            nodes: vec![format!("{number:0253}")],
+        };
+        let all = Decisions { nodes: (0..5_000).map(node).collect(), ..Decisions::default() };
+        let (name, status, decisions) =
+            ("a".to_owned(), serde_json::Value::Null, all.clone().into());
+        let report = Report::Autoscaler { name, status, events: Vec::new(), decisions };
+        let report = serde_json::to_string(&report).unwrap();
+        assert!(!is_too_large(&report) && report.len() < LARGEST_POST);
+        assert!(shorten_decisions(all.clone()) == all);
+    }
+
+    #[test]
+    fn hostile_decisions_are_limited() {
+        let many = vec![serde_json::json!({}); 2 * MAX_LISTED];
+        let nodes = serde_json::json!({"message": "a\n".repeat(2_000), "nodes": vec![""; 15_000]});
+        let all = serde_json::json!({"nodes": [nodes, nodes], "changes": many, "pods": many});
+        let kept = shorten_decisions(serde_json::from_value(all).unwrap());
+        assert_eq!(kept.nodes.iter().map(|it| it.nodes.len()).sum::<usize>(), MAX_NODES);
+        assert_eq!((kept.changes.len(), kept.pods.len()), (MAX_LISTED, MAX_LISTED));
+        assert_eq!(kept.nodes[0].message, "a ".repeat(LONGEST_MESSAGE / 2));
     }
 
     #[test]

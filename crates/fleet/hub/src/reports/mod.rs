@@ -23,6 +23,7 @@ use kogge_agent::{
     link::{ClusterState, FreeCapacity, Outcome, Report, Unready},
     metrics::Sample,
 };
+use kogge_api::nodes::Decisions;
 use kogge_model::{ObjectKey, locks};
 use kogge_sync::fault::Fault;
 use serde_json::Value;
@@ -265,6 +266,16 @@ impl Reports {
         self.lock().autoscalers.get(name).cloned().unwrap_or_default()
     }
 
+    /// An autoscaler's decisions by cluster.
+    pub fn decisions(&self, name: &str) -> BTreeMap<String, Arc<Decisions>> {
+        self.lock().decisions.get(name).cloned().unwrap_or_default()
+    }
+
+    /// Discards the decisions of autoscalers that no longer exist.
+    pub fn retain_decisions(&self, exists: impl Fn(&str) -> bool) {
+        self.lock().decisions.retain(|name, _| exists(name));
+    }
+
     /// The newest metrics by cluster.
     pub fn samples(&self) -> BTreeMap<String, ReceivedSample> {
         self.lock().samples.clone()
@@ -285,6 +296,9 @@ impl Reports {
         }
         for statuses in inner.autoscalers.values_mut() {
             statuses.remove(cluster);
+        }
+        for decisions in inner.decisions.values_mut() {
+            decisions.remove(cluster);
         }
     }
 
@@ -315,6 +329,27 @@ mod tests {
         assert!(reports.samples().contains_key("eu") && events.try_recv().is_err());
         reports.forget_cluster("eu");
         assert!(reports.samples().is_empty());
+    }
+
+    #[test]
+    fn decisions_wake_no_controller_and_go_with_their_cluster_or_autoscaler() {
+        let (reports, mut events) = Reports::new();
+        let record = |cluster: &str, node: &str| {
+            let decisions = serde_json::json!({"nodes": [{"nodes": [node]}]});
+            let report = serde_json::json!({"Autoscaler":
+                {"name": "nodes", "status": {}, "events": [], "decisions": decisions}});
+            reports.record(cluster, serde_json::from_value(report).unwrap());
+        };
+        record("eu", "a");
+        assert!(events.try_recv().is_ok(), "the status is new");
+        record("eu", "b");
+        assert!(events.try_recv().is_err());
+        assert_eq!(reports.decisions("nodes")["eu"].nodes[0].nodes, ["b"]);
+        record("us", "c");
+        reports.forget_cluster("eu");
+        assert_eq!(reports.decisions("nodes").len(), 1);
+        reports.retain_decisions(|it| it != "nodes");
+        assert!(reports.decisions("nodes").is_empty());
     }
 
     #[tokio::test]

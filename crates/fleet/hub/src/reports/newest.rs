@@ -1,9 +1,10 @@
 //! Stores the newest report about each object, cluster and autoscaler.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_agent::link::{ClusterState, Report};
+use kogge_api::nodes::Decisions;
 use kogge_model::ObjectKey;
 use kogge_sync::status::{compact, is_aggregated};
 use serde_json::Value;
@@ -29,6 +30,8 @@ pub(super) struct Newest {
     /// The number of deletions that wait for approval, and the number of all objects.
     pub held_deletions: BTreeMap<String, (usize, usize)>,
     pub autoscalers: BTreeMap<String, BTreeMap<String, Value>>,
+    /// The decisions by autoscaler and cluster. No controller reads them.
+    pub decisions: BTreeMap<String, BTreeMap<String, Arc<Decisions>>>,
     /// Awaited removals by object and cluster. True once the cluster has reported it.
     pub removals: BTreeMap<ObjectKey, BTreeMap<String, bool>>,
     /// The last contact with each agent that dials the hub.
@@ -92,9 +95,14 @@ impl Newest {
                 self.clusters.insert(cluster.clone(), *state);
                 ReportEvent::Cluster(cluster)
             }
-            Report::Autoscaler { name, status, events, .. } => {
+            Report::Autoscaler { name, status, events, decisions } => {
+                self.decisions.entry(name.clone()).or_default().insert(cluster.clone(), decisions);
                 let statuses = self.autoscalers.entry(name.clone()).or_default();
-                statuses.insert(cluster.clone(), compact(status, LONGEST_STATUS));
+                let status = compact(status, LONGEST_STATUS);
+                if events.is_empty() && statuses.get(&cluster) == Some(&status) {
+                    return None;
+                }
+                statuses.insert(cluster.clone(), status);
                 ReportEvent::Autoscaler { cluster, name, notes: events }
             }
             Report::Metrics(sample) => {

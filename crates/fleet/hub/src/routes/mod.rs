@@ -1,12 +1,14 @@
 //! The hub's HTTP API beside the Kubernetes API, under `/kogge/v1/`.
 //!
 //! `table` lists and authorizes the routes. `agents` serves the agents that dial the hub, `admin`
-//! users and administrators. `events`, `node_history`, `placement` and `plan` serve users by their
-//! rights on objects. `targets` serves the result of `discovery` to Prometheus.
+//! users and administrators. `decisions`, `events`, `node_history`, `placement` and `plan` serve
+//! users by their rights on objects.
+//! `targets` serves the result of `discovery` to Prometheus.
 
 mod admin;
 mod agents;
 mod credentials;
+mod decisions;
 mod diagnosis;
 mod discovery;
 mod events;
@@ -19,7 +21,7 @@ pub(crate) mod table;
 mod targets;
 mod tunnel;
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use futures::{FutureExt as _, future::BoxFuture};
 use http::{Request, Response, StatusCode, request::Parts};
@@ -139,6 +141,7 @@ impl Routes {
             Route::Diagnosis => self.diagnosis(name).await,
             Route::Events => self.search_events(user, query.unwrap_or_default()).await,
             Route::NodeHistory => self.node_history(name, query),
+            Route::Decisions => self.decisions(user, query.unwrap_or_default()),
             Route::Targets => self.targets(user, name, request.into_parts().0).await,
             Route::Placement => self.preview_placement(user, request.into_body()).await,
             Route::Plan => self.plan(user, request.into_body()).await,
@@ -151,4 +154,12 @@ impl Routes {
         let gossip = self.gossip.get().map(AsRef::as_ref);
         gossip.ok_or_else(|| error(503, "ServiceUnavailable", "the hub does not gossip yet"))
     }
+}
+
+/// Returns the names in a parameter of a query, such as `cluster=a,b`.
+fn listed(query: &str, parameter: &str) -> BTreeSet<String> {
+    // Clients may encode the commas. Valid names need no encoding.
+    let query = query.replace("%2C", ",").replace("%2c", ",");
+    let lists = query.split('&').filter_map(|it| it.strip_prefix(parameter)?.strip_prefix('='));
+    lists.flat_map(|it| it.split(',')).map(str::to_owned).collect()
 }

@@ -1,14 +1,12 @@
 //! `GET /kogge/v1/clusterautoscalers/NAME/history[?cluster=a,b]`: node counts over the last day.
 
-use std::collections::BTreeSet;
-
 use http::Response;
 use kogge_api::kind::AUTOSCALER;
 use kogge_apiserver::{Body, User};
 use kogge_model::object;
 
 use super::{
-    Routes,
+    Routes, listed,
     response::{Refusal, error, json_answer},
 };
 
@@ -26,10 +24,7 @@ impl Routes {
             let message = format!("{} {name:?} not found", AUTOSCALER.qualified_plural());
             return Err(error(404, "NotFound", &message));
         };
-        // Clients may encode the commas. Names of clusters need no encoding.
-        let query = query.unwrap_or_default().replace("%2C", ",").replace("%2c", ",");
-        let lists = query.split('&').filter_map(|it| it.strip_prefix("cluster="));
-        let named: BTreeSet<&str> = lists.flat_map(|it| it.split(',')).collect();
+        let named = listed(query.unwrap_or_default(), "cluster");
         let wanted = |cluster: &str| named.is_empty() || named.contains(cluster);
         let uid = object::uid(&autoscaler);
         Ok(json_answer(&self.hub.node_histories.get(uid, wanted, (self.hub.now)())))

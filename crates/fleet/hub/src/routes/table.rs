@@ -25,6 +25,7 @@ pub(super) enum Route {
     Diagnosis,
     Events,
     NodeHistory,
+    Decisions,
     Targets,
     Placement,
     Plan,
@@ -52,6 +53,7 @@ const TABLE: &[(&[&str], &str, Route)] = &[
     (&["GET"], "/kogge/v1/diagnosis/*", Route::Diagnosis),
     (&["GET"], kogge_archive::PATH, Route::Events),
     (&["GET"], "/kogge/v1/clusterautoscalers/*/history", Route::NodeHistory),
+    (&["GET"], kogge_why::nodes::PATH, Route::Decisions),
     (&["GET"], "/kogge/v1/targets/*", Route::Targets),
     (&["POST"], placement::PATH, Route::Placement),
     (&["POST"], kogge_plan::PATH, Route::Plan),
@@ -95,6 +97,7 @@ impl Routes {
             }
             Route::Events => drop(self.event_query(user, query)?),
             Route::NodeHistory => self.may_read_history(user, name)?,
+            Route::Decisions => drop(self.decision_query(user, query)?),
             Route::Targets => drop(self.target_query(user, name, query)?),
             Route::Placement => self.may_preview(user)?,
             Route::Plan => self.may_plan(user)?,

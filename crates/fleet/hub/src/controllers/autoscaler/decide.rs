@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use jiff::Timestamp;
 use kogge_api::{
     Condition, condition,
-    nodes::{ClusterAutoscaler, ClusterAutoscalerSpec, ClusterAutoscalerStatus, ClusterNodeCounts},
+    nodes::{
+        ClusterAutoscaler, ClusterAutoscalerSpec, ClusterAutoscalerStatus, ClusterNodeCounts, Mode,
+    },
     policy::ClusterAffinity,
     reason, set_condition,
 };
@@ -33,7 +35,7 @@ const UNREADY: [&str; 7] = [
 
 /// The clusters that an autoscaler covers. Without an affinity it covers all.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Coverage(Option<ClusterAffinity>);
+pub(crate) struct Coverage(Option<ClusterAffinity>);
 
 impl Coverage {
     /// Reads the affinity. An invalid one covers no cluster, and the error names the field and the
@@ -72,7 +74,7 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
     let mut conditions = autoscaler.status.conditions.clone();
     let ready = match &coverage {
         Err(message) => Condition::new(condition::READY, false, "InvalidSpec", message),
-        Ok(_) => broken(&counts).unwrap_or_else(|| ready(&covered, &silent)),
+        Ok(_) => broken(&counts).unwrap_or_else(|| ready(&autoscaler.spec, &covered, &silent)),
     };
     set_condition(&mut conditions, ready, seen.now);
     let sum =
@@ -98,7 +100,7 @@ fn broken(counts: &[ClusterNodeCounts]) -> Option<Condition> {
     })
 }
 
-fn ready(covered: &[&Cluster], silent: &[&str]) -> Condition {
+fn ready(spec: &ClusterAutoscalerSpec, covered: &[&Cluster], silent: &[&str]) -> Condition {
     if covered.is_empty() {
         return Condition::new(
             condition::READY,
@@ -106,6 +108,11 @@ fn ready(covered: &[&Cluster], silent: &[&str]) -> Condition {
             "NoClusters",
             "spec.clusterAffinity selects no cluster",
         );
+    }
+    if silent.is_empty() && spec.mode == Some(Mode::Report) {
+        let clusters = kogge_model::text::count(covered.len(), "cluster");
+        let message = format!("only reports on {clusters}, and changes no node");
+        return Condition::new(condition::READY, true, reason::REPORT, message);
     }
     if silent.is_empty() {
         let message = format!("active on {} clusters", covered.len());
@@ -152,6 +159,14 @@ mod tests {
         check(None, &json!({"a": {}}), &["a"], "Waiting");
         check(Some(&json!({"clusterNames": ["b"]})), &both, &["b"], "Active");
         check(Some(&json!({"clusterNames": ["c"]})), &both, &[], "NoClusters");
+    }
+
+    #[test]
+    fn autoscaler_that_only_reports_is_not_active() {
+        let mut seen = seen(None, &json!({"a": {}, "b": {}}));
+        seen.autoscaler.spec.mode = Some(Mode::Report);
+        let ready = &decide(&seen).conditions[0];
+        assert!(ready.is_true() && ready.reason == "ReportOnly", "{ready:?}");
     }
 
     #[test]

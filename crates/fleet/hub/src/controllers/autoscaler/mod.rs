@@ -20,7 +20,8 @@ use kogge_engine::{
 use kogge_model::ObjectKey;
 use serde_json::json;
 
-use self::decide::{Coverage, Observed, decide};
+pub(crate) use self::decide::Coverage;
+use self::decide::{Observed, decide};
 use crate::{
     context::Shared,
     reports::Reports,
@@ -89,6 +90,7 @@ impl Controller for AutoscalerController {
         let autoscalers = self.autoscalers();
         self.distribute(&autoscalers);
         self.hub.node_histories.retain(&autoscalers);
+        self.reports.retain_decisions(|name| autoscalers.iter().any(|it| it.metadata.name == name));
         let Some(autoscaler) = autoscalers.into_iter().find(|it| it.metadata.name == key.name)
         else {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! The history of an autoscaler and the preview of a placement follow the rights on objects.
+//! The routes of autoscalers and the preview of a placement follow the rights on objects.
 
 use kogge_apiserver::serve::Serving;
 use kogge_client::Client;
@@ -20,11 +20,12 @@ async fn start() -> (Fleet, Client, Serving) {
 async fn grant(fleet: &Fleet, namespace: &str, verb: &str, group: &str, resource: &str) {
     let version = "rbac.authorization.k8s.io/v1";
     let kind = if namespace.is_empty() { "ClusterRole" } else { "Role" };
-    let metadata = json!({"name": verb, "namespace": namespace});
+    let name = format!("{verb}-{}", resource.replace('/', "-"));
+    let metadata = json!({"name": name, "namespace": namespace});
     let role = json!({"apiVersion": version, "kind": kind, "metadata": metadata,
         "rules": [{"verbs": [verb], "apiGroups": [group], "resources": [resource]}]});
     let binding = json!({"apiVersion": version, "kind": format!("{kind}Binding"),
-        "metadata": metadata, "roleRef": {"kind": kind, "name": verb},
+        "metadata": metadata, "roleRef": {"kind": kind, "name": name},
         "subjects": [{"kind": "User", "name": "system:cluster:eu"}]});
     fleet.create(&role).await.unwrap();
     fleet.create(&binding).await.unwrap();
@@ -110,4 +111,45 @@ async fn history_needs_the_right_to_get_the_autoscaler() {
     .await;
     assert!(get("nodes/history?cluster=us").await.contains(r#""clusters":{}"#));
     assert!(get("other/history").await.contains("not found"));
+}
+
+/// Waits until the response to a query for decisions, or its error, contains a text. Returns it.
+async fn decisions_show(caller: &Client, query: &str, text: &str) -> String {
+    wait_until_async(SOON, text, async || {
+        let response = caller.raw(&format!("/kogge/v1/decisions?{query}")).await;
+        Some(response.unwrap_or_else(|it| it.chain())).filter(|it| it.contains(text))
+    })
+    .await
+}
+
+#[tokio::test]
+async fn decisions_name_only_the_nodes_and_pods_that_the_user_may_list() {
+    let (fleet, caller, _serving) = start().await;
+    let autoscaler = json!({"apiVersion": "autoscaling/v1beta2", "kind": "ClusterAutoscaler",
+        "metadata": {"name": "scaler"}, "spec": {}});
+    fleet.create(&autoscaler).await.unwrap();
+    let decisions = json!({
+        "nodes": [{"message": "stays: pod bank/vault-0 fits on no other node", "nodes": ["n-1"]}],
+        "pods": [{"namespace": "default", "name": "web"}, {"namespace": "bank", "name": "vault"}]});
+    let report = json!([{"Autoscaler":
+        {"name": "scaler", "status": {}, "events": [], "decisions": decisions}}]);
+    decisions_show(&caller, "namespace=default", "cannot list").await;
+    grant(&fleet, "default", "list", "", "pods").await;
+    let own = wait_until_async(SOON, "the hub has the decisions", async || {
+        caller.post_bytes("/kogge/v1/clusters/eu/reports", report.to_string().into()).await.ok()?;
+        let response = caller.raw("/kogge/v1/decisions?namespace=default").await;
+        response.ok().filter(|it| it.contains("web"))
+    })
+    .await;
+    assert!(!["vault", "n-1", "\"scaler\""].iter().any(|it| own.contains(it)), "{own}");
+    for query in ["namespace=bank", "namespace=", "node=n-1"] {
+        decisions_show(&caller, query, "cannot list").await;
+    }
+    grant(&fleet, "", "list", "autoscaling", "clusterautoscalers").await;
+    decisions_show(&caller, "", "resource \"nodes\"").await;
+    grant(&fleet, "", "list", "", "nodes").await;
+    let nodes = decisions_show(&caller, "", "n-1").await;
+    assert!(nodes.contains("stays: pod (hidden") && !nodes.contains("vault"), "{nodes}");
+    grant(&fleet, "", "list", "", "pods").await;
+    decisions_show(&caller, "node=n-1.eu", "bank/vault-0").await;
 }

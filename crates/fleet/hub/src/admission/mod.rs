@@ -128,7 +128,8 @@ impl HubAdmission {
             return Ok(kogge_notify::unsupported(&id.1, &request.object["spec"]));
         }
         if id.0 == AUTOSCALER.group && id.1 == AUTOSCALER.name {
-            let causes = crossed_bounds(&request.object["spec"]);
+            let mut causes = crossed_bounds(&request.object["spec"]);
+            causes.extend(zero_provision_time(&request.object["spec"]));
             return if causes.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, causes)) };
         }
         if id.0 == "batch" && id.1 == "Job" {
@@ -256,6 +257,16 @@ fn crossed_bounds(spec: &Value) -> Vec<Cause> {
     pairs.into_iter().filter_map(|it| crossed(spec, "spec", it)).collect()
 }
 
+/// Without any time, the autoscaler would give up each node as soon as it has requested it.
+fn zero_provision_time(spec: &Value) -> Option<Cause> {
+    let time = spec["maxNodeProvisionTime"].as_str()?;
+    kogge_model::duration::parse_go(time)?.is_zero().then(|| Cause {
+        reason: "FieldValueInvalid",
+        message: format!("Invalid value: {time:?}: must be more than 0, such as 15m"),
+        field: "spec.maxNodeProvisionTime".to_owned(),
+    })
+}
+
 fn crossed(holder: &Value, path: &str, (low, high): (&str, &str)) -> Option<Cause> {
     let (least, most) = (holder[low].as_u64()?, holder[high].as_u64()?);
     (most < least).then(|| Cause {
@@ -294,6 +305,12 @@ mod tests {
         let faults: Vec<String> =
             causes.iter().map(|it| format!("{}: {}", it.field, it.message)).collect();
         assert_eq!(faults, want);
+    }
+
+    #[test]
+    fn provision_time_must_be_positive() {
+        let is_refused = |it| zero_provision_time(&json!({"maxNodeProvisionTime": it})).is_some();
+        assert_eq!(["0s", "0m0s", "1s"].map(is_refused), [true, true, false]);
     }
 
     #[test]

@@ -189,12 +189,12 @@ groups:
   - alert: KoggeAutoscalerBlocked
     expr: |
       count by (autoscaler, reason) (
-        kogge_autoscaler_problem{job="kogge-hub",reason=~"MinAvailableNotReached|NotTriggerScaleUp|MaxPodsReached|ScalingFailed|NodeGroupsRefused|Overlap|InvalidSpec"}
+        kogge_autoscaler_problem{job="kogge-hub",reason=~"MinAvailableNotReached|NotTriggerScaleUp|MaxPodsReached|ScalingFailed|FailedToScaleUpGroup|ScaleDownFailed|ClusterUnhealthy|RightsMissing|NodeGroupsRefused|Overlap|InvalidSpec"}
       )
     for: 15m
     labels: {severity: warning}
     annotations:
-      summary: A ClusterAutoscaler cannot add the nodes that clusters need.
+      summary: A ClusterAutoscaler cannot add or remove nodes as clusters need.
       description: '{{ $labels.autoscaler }} reports {{ $labels.reason }}. Affected clusters: {{ $value }}. Its `status.clusters` has the details.'
       runbook: docs/guide/autoscale-nodes.md#if-ready-is-false
 

@@ -249,8 +249,12 @@ impl NodeScaler {
     }
 
     fn report(&mut self, name: &str, max_available: Option<usize>, summary: Summary) {
-        let gauges = summary.gauges(max_available);
-        self.meter.update_autoscalers(|it| _ = it.insert(name.to_owned(), gauges));
+        // Only the mode Report has savings. Its nodes would count twice, and cause alerts.
+        let gauges = summary.counts.savings.is_none().then(|| summary.gauges(max_available));
+        self.meter.update_autoscalers(|all| match gauges {
+            Some(gauges) => _ = all.insert(name.to_owned(), gauges),
+            None => _ = all.remove(name),
+        });
         if let Some(report) =
             self.last_reports.entry(name.to_owned()).or_default().update(name, summary)
         {

@@ -4,10 +4,11 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use anyhow::Context as _;
 use kogge_testbed::tools::{NEWEST, OLDEST};
 use kogge_testkit::{cache, skip};
 
-use crate::{cluster, go::Module, run, test, tools};
+use crate::{cluster, go::Module, kube, run, test, tools};
 
 const ARGO_ROLLOUTS: &str = "github.com/argoproj/argo-rollouts";
 const ARGO_VERSION: &str = "v1.8.5";
@@ -32,12 +33,22 @@ enum Judge {
     Operators,
     /// The real Gitea and MinIO: sources, webhooks, commit statuses and backups. Needs micromamba
     Services,
+    /// The real kube-scheduler: the autoscaler's filters and plans on random clusters. Needs Go
+    Scheduler {
+        /// The number of clusters
+        #[arg(long, value_name = "N", default_value_t = 2000)]
+        clusters: u64,
+        /// The seed of the first cluster
+        #[arg(long, value_name = "SEED", default_value_t = 0)]
+        first_seed: u64,
+    },
 }
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let mut tests = run::cargo(&["test", "--workspace", "--features", "kogge-testbed/judge"]);
     let filter = match &args.judge {
         Judge::Services => return services(),
+        Judge::Scheduler { clusters, first_seed } => return scheduler(*clusters, *first_seed),
         Judge::Real { filter } => {
             cluster::prepare(OLDEST)?;
             filter.as_deref().unwrap_or("judge::")
@@ -59,6 +70,17 @@ fn services() -> anyhow::Result<ExitCode> {
     tools::fetch();
     let mut tests = run::cargo(&["test", "--workspace", "--test", "e2e", "notify::services::"]);
     tests.env("KOGGE_SERVICES", kogge_testbed::tools::services()?);
+    test::run_tests(tests.env(skip::REQUIRE, "1"))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn scheduler(clusters: u64, first_seed: u64) -> anyhow::Result<ExitCode> {
+    kube::build()?.context("Go is not installed, and the Kubernetes testbed needs it")?;
+    let end = first_seed.checked_add(clusters).context("the last seed is too large")?;
+    let mut tests = run::cargo(&["test", "--workspace", "--test", "scheduler", "--"]);
+    tests.args(["kube_scheduler_places_pods_as_planned", "--nocapture"]);
+    // With fewer garbage collections the control plane needs less CPU.
+    tests.env("KOGGE_SEEDS", format!("{first_seed}..{end}")).env("GOGC", "400");
     test::run_tests(tests.env(skip::REQUIRE, "1"))?;
     Ok(ExitCode::SUCCESS)
 }

@@ -35,6 +35,10 @@ pub struct Options {
     /// Further flags of the controller manager, such as
     /// `--controllers=*,-node-lifecycle-controller`.
     pub controllers: Vec<String>,
+    /// Whether the controller manager runs. Without it no namespace gets a service account.
+    pub runs_controllers: bool,
+    /// Further lines of the scheduler's configuration file, such as its `extenders`.
+    pub scheduler: String,
     /// Folder for its files, which then stay. Without it they go to a temporary folder.
     pub dir: Option<PathBuf>,
 }
@@ -46,6 +50,8 @@ impl Default for Options {
             fsync: false,
             apiserver: Vec::new(),
             controllers: Vec::new(),
+            runs_controllers: true,
+            scheduler: String::new(),
             dir: None,
         }
     }
@@ -211,9 +217,11 @@ fn bring_up(
     launch("etcd", components::etcd(&home.data(), ports, options))?;
     launch("kube-apiserver", components::apiserver(&files, ports, options))?;
     start_controllers(&files, &kubeconfig, home, options, &mut launch)?;
-    let account = "/api/v1/namespaces/default/serviceaccounts/default";
-    let controllers = &mut running[2];
-    ready(controllers, || answers(&probe, account))?;
+    if options.runs_controllers {
+        let account = "/api/v1/namespaces/default/serviceaccounts/default";
+        let controllers = &mut running[2];
+        ready(controllers, || answers(&probe, account))?;
+    }
     Ok((probe, url, kubeconfig))
 }
 
@@ -225,9 +233,11 @@ fn start_controllers(
     options: &Options,
     launch: &mut impl FnMut(&str, Vec<String>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let flags = components::controller_manager(files, kubeconfig, options);
-    launch("kube-controller-manager", flags)?;
-    let config = components::scheduler_config(kubeconfig);
+    if options.runs_controllers {
+        let flags = components::controller_manager(files, kubeconfig, options);
+        launch("kube-controller-manager", flags)?;
+    }
+    let config = components::scheduler_config(kubeconfig) + &options.scheduler;
     let config = certs::save(&home.path, "scheduler.yaml", &config)?;
     launch("kube-scheduler", components::scheduler(&config))
 }

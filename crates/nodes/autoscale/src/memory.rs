@@ -10,7 +10,7 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::nodes::NodeChange;
-use kogge_model::{Labels, backoff::Backoff};
+use kogge_model::{Labels, Node, backoff::Backoff};
 use kogge_scheduling::VolumeLimits;
 use serde::{Deserialize, Serialize};
 
@@ -48,8 +48,20 @@ pub(crate) struct GroupMemory {
     pub revision: Option<(u64, Timestamp)>,
     /// The youngest node that was removed. It corrects the template while the group is empty.
     pub sample: Option<Sample>,
+    pub birth: Option<Birth>,
     /// The time and the purpose of the last request: `for 3 pods of ...`.
     pub purpose: Option<(Timestamp, String)>,
+}
+
+/// The youngest node of a group as it was at the end of its start, before people could change it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Birth {
+    pub created: Timestamp,
+    /// The keys of its taints.
+    pub taints: Vec<String>,
+    /// The keys of the declared labels that it lacked, or had with another value.
+    pub differing: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,7 +116,7 @@ pub(crate) struct AutoscalerMemory {
     pub changes: Vec<NodeChange>,
 }
 
-/// The pods for which the coming nodes were planned.
+/// The last plan for waiting pods, while its nodes are coming.
 ///
 /// The search for a cheap plan packs better than the first fit of a later round. Without this
 /// record, that round would request nodes for the pods that its first fit leaves over.
@@ -113,9 +125,12 @@ pub(crate) struct AutoscalerMemory {
 pub(crate) struct Promise {
     /// The creation of the youngest of the pods.
     pub youngest: Timestamp,
-    /// The number of pods, by a hash of their namespace and spec.
-    pub pods: BTreeMap<u64, i64>,
-    /// The sizes that the plan has requested. The promise is void unless the groups have them.
+    /// The numbers of pods with and without a place, by a hash of their namespace and spec.
+    pub served: BTreeMap<u64, i64>,
+    pub refused: BTreeMap<u64, i64>,
+    /// A hash of the limits that remained. With other limits the refused pods get a new plan.
+    pub limits: u64,
+    /// The sizes of groups that the plan has requested.
     pub sizes: BTreeMap<String, usize>,
 }
 
@@ -150,6 +165,14 @@ pub(crate) struct ReportMemory {
     pub sums: (u64, u64),
 }
 
+impl Memory {
+    /// Pauses a group for which the API server has refused a request, so that the next one is tried.
+    pub fn pause_group(&mut self, group: &str, now: Timestamp, error: &str) {
+        let memory = self.timers.groups.entry(group.to_owned()).or_default();
+        Pause::begin(&mut memory.pause, now, format!("has refused a request ({error})"));
+    }
+}
+
 impl Pause {
     /// Starts a pause that is longer than the last one. A running pause stays as it is.
     pub fn begin(pause: &mut Option<Self>, now: Timestamp, cause: String) {
@@ -172,13 +195,13 @@ impl Pause {
 }
 
 impl AutoscalerMemory {
-    /// Records a change. A repeated attempt to remove a node replaces the record of the last one.
     pub fn record(&mut self, change: NodeChange) {
-        let last = self.changes.iter().rposition(|it| it.node == change.node);
-        if let Some(at) = last.filter(|at| !change.added && !self.changes[*at].added) {
-            self.changes.remove(at);
-        }
         self.changes.push(change);
         self.changes.drain(..self.changes.len().saturating_sub(MAX_CHANGES));
+    }
+
+    /// Drops the record of a removal that has not taken place.
+    pub fn forget_removal(&mut self, node: &Node) {
+        self.changes.retain(|it| it.added || it.time < node.created || it.node != node.name);
     }
 }

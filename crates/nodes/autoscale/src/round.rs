@@ -97,6 +97,8 @@ pub(crate) struct Supply<'a> {
     pub stalled: usize,
     /// Instances without a node that are being deleted.
     pub deleting: usize,
+    /// The provider lists no instances, and removes a marked node only while the group is too large.
+    pub must_stay_small: bool,
     pub memory: GroupMemory,
 }
 
@@ -131,6 +133,13 @@ impl<'a> Round<'a> {
         self.autoscalers[owner].outcome.reasons.push((reason, message));
     }
 
+    /// Adds a future node of a group to the snapshot, and returns its number.
+    pub fn add_future(&mut self, supply: usize) -> Option<usize> {
+        let at = self.snapshot.add_copy(self.supplies[supply].pattern.as_ref()?);
+        self.future.push((at, supply));
+        Some(at)
+    }
+
     /// Requests nodes. `purpose` completes the sentence "the node was added".
     pub fn grow(&mut self, at: usize, by: usize, purpose: &str) {
         let supply = &mut self.supplies[at];
@@ -153,13 +162,20 @@ impl Supply<'_> {
         if let Some(cause) = Pause::cause(self.memory.pause.as_ref(), now) {
             return Some(format!("cannot add nodes at the moment, because it {cause}"));
         }
+        if self.must_stay_small {
+            return Some("cannot add nodes until its provider has removed one".to_owned());
+        }
         (self.group.max <= self.target).then(|| format!("is limited to {} nodes", self.group.max))
     }
 
     /// Returns the number of nodes that the group can add now.
     pub fn available(&self, now: Timestamp) -> usize {
         let is_paused = Pause::cause(self.memory.pause.as_ref(), now).is_some();
-        if is_paused { 0 } else { self.group.max.saturating_sub(self.target) }
+        if is_paused || self.must_stay_small {
+            0
+        } else {
+            self.group.max.saturating_sub(self.target)
+        }
     }
 
     /// Lowers the size by `by`, and names the instances that go.

@@ -1,7 +1,7 @@
 //! Sorts pods into classes. The pods of a class fit on the same nodes, and affect others alike.
 //!
-//! Only the labels that a rule of some pod reads belong to a class. So the pods of a StatefulSet or
-//! an indexed Job are one class, although each has a label of its own.
+//! Only the labels that a rule of some pod reads belong to a class. So the pods of an indexed Job
+//! are one class, although each has a label of its own. A pod with a claim of its own is a class alone.
 
 use std::{
     collections::{BTreeSet, HashMap},

@@ -68,6 +68,11 @@ impl Snapshot {
         require(class.needs.allow(&node.node), Reason::VolumePlace)
     }
 
+    /// Whether [`Self::suits`] holds. This is faster where most nodes are full.
+    pub fn may_take(&self, class: ClassId, node: &Prepared) -> bool {
+        node.free.covers(&self.pod(class).spec.requests) && self.suits(class, node).is_ok()
+    }
+
     /// Returns kube-scheduler's message if the claims of the class keep it from every node.
     pub fn obstacle(&self, class: ClassId) -> Option<&str> {
         self.classes[class.0].obstacle.as_deref()

@@ -19,8 +19,14 @@ const MAX_EVICTIONS: usize = 8;
 /// pods.
 const EVICTION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The Events for users, by the autoscaler that has caused them.
-type Events = BTreeMap<Option<String>, Vec<AgentEvent>>;
+/// The results of the effects of one plan.
+#[derive(Default)]
+pub(super) struct Applied {
+    /// The Events for users, by the autoscaler that has caused them.
+    pub events: BTreeMap<Option<String>, Vec<AgentEvent>>,
+    /// The groups that the API server has refused to enlarge, with its errors.
+    pub refused: Vec<(String, String)>,
+}
 
 /// Applies the effects in order, and then the evictions in parallel. The next round decides again
 /// about failed effects.
@@ -29,28 +35,44 @@ pub(super) async fn apply(
     watched: &mut Watched,
     effects: &[(Option<String>, Effect)],
     meter: &Meter,
-) -> Events {
-    let (mut events, mut evictions) = (Events::new(), Vec::new());
+) -> Applied {
+    let (mut applied, mut evictions, mut is_cancel_open) = (Applied::default(), Vec::new(), false);
     for (autoscaler, effect) in effects {
         if let Effect::Evict(pod) = effect {
             let (client, pod, autoscaler) = (client.clone(), pod.clone(), autoscaler.clone());
             evictions.push(async move { Some((autoscaler, evict(client, pod).await?)) });
             continue;
         }
-        let event = match apply_one(client, watched, effect, meter).await {
+        // The plan may have given the places of the cancelled requests to other groups.
+        if is_cancel_open && matches!(effect, Effect::Grow { .. }) {
+            continue;
+        }
+        let result = apply_one(client, watched, effect, meter).await;
+        match (effect, &result) {
+            (Effect::Shrink { group, to, node: None, .. }, _) => {
+                is_cancel_open |= watched.group(group).map(size) != Some(*to);
+            }
+            (Effect::Grow { group, .. }, Err(error))
+                if !(error.is_conflict() || error.is_unreachable()) =>
+            {
+                applied.refused.push((group.clone(), error.fault.to_string()));
+            }
+            _ => {}
+        }
+        let event = match result {
             Ok(event) => event,
             // Somebody else changed the object. The next round starts from its new state.
             Err(error) if error.is_conflict() => None,
             Err(error) => Some(failed("ScalingFailed", error.chain())),
         };
-        events.entry(autoscaler.clone()).or_default().extend(event);
+        applied.events.entry(autoscaler.clone()).or_default().extend(event);
     }
     let results: Vec<_> =
         futures::stream::iter(evictions).buffer_unordered(MAX_EVICTIONS).collect().await;
     if let Some((autoscaler, message)) = results.into_iter().flatten().min() {
-        events.entry(autoscaler).or_default().push(failed("EvictionRefused", message));
+        applied.events.entry(autoscaler).or_default().push(failed("EvictionRefused", message));
     }
-    events
+    applied
 }
 
 async fn apply_one(

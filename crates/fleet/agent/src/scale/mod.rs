@@ -26,6 +26,7 @@ use tokio::{
 };
 
 use self::{
+    effects::Applied,
     pod_events::Wanted,
     report::{LastReport, Summary},
     stored::Stored,
@@ -222,9 +223,16 @@ impl NodeScaler {
     }
 
     async fn apply(&mut self, specs: &BTreeMap<String, Spec>, plan: Plan) {
-        self.stored.save(&self.client, &self.cluster, plan.memory).await;
-        let mut events =
+        // An autoscaler that cannot run for the moment keeps its timers.
+        let is_complete = !specs.is_empty() || self.last_reports.is_empty();
+        if is_complete {
+            self.stored.save(&self.client, &self.cluster, plan.memory).await;
+        }
+        let Applied { mut events, refused } =
             effects::apply(&self.client, &mut self.watched, &plan.effects, &self.meter).await;
+        for (group, error) in refused {
+            self.stored.change(|memory| memory.pause_group(&group, (self.now)(), &error));
+        }
         let mut growth: BTreeMap<Resources, u32> = BTreeMap::new();
         for (name, mut outcome) in plan.outcomes {
             for (template, nodes) in &outcome.growth {

@@ -54,10 +54,14 @@ impl Stored {
             let written =
                 timeout(WRITE_TIMEOUT, client.apply(&Resource::config_maps(), &object, options))
                     .await;
+            let is_first_failure = !self.is_behind;
             self.is_behind = !matches!(written, Ok(Ok(_)));
             self.is_refused = matches!(&written, Ok(Err(error)) if error.is_forbidden());
-            if let Ok(Err(error)) = written {
-                tracing::debug!(
+            if let Ok(Err(error)) = written
+                && is_first_failure
+                && !error.is_not_found()
+            {
+                tracing::warn!(
                     cluster,
                     error = error.chain(),
                     "could not store the timers of the node autoscaler"
@@ -65,6 +69,12 @@ impl Stored {
             }
         }
         self.memory = Some(memory);
+    }
+
+    /// Changes the memory. The next round writes it.
+    pub fn change(&mut self, change: impl FnOnce(&mut Memory)) {
+        change(self.memory.get_or_insert_default());
+        self.is_behind = true;
     }
 
     /// Returns the right that is missing.

@@ -56,7 +56,7 @@ impl Watched {
                 let refusal = match error.fault {
                     // A cluster that does not serve a kind has no such objects.
                     Fault::NotFound(_) => None,
-                    Fault::Forbidden(_) | Fault::Unauthorized(_) => Some(error.chain()),
+                    Fault::Forbidden(_) => Some(error.chain()),
                     _ => return self.listed.remove(&resource.plural).is_some(),
                 };
                 if self.listed.get(&resource.plural) == Some(&refusal) && !self.has(&resource) {

@@ -56,6 +56,10 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
     if !node.unschedulable {
         return give_up(round, at, "somebody has uncordoned it");
     }
+    // The scheduler may follow a rule that the simulation lacks, and this node is known to suit.
+    if READY_TIME <= idle && unsettled.is_some_and(|it| it.node.is_none()) {
+        return give_up(round, at, "a moved pod has found no node");
+    }
     // A drained node has another five minutes, in which its removal may fail.
     if limit + (if drain.pods == 0 { READY_TIME } else { SignedDuration::ZERO }) <= idle {
         return give_up(round, at, if drain.pods == 0 { "it could not be removed" } else { cause });
@@ -69,8 +73,7 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
     }
     autoscaler.outcome.status.down += 1;
     let has_paused = drain.progress == drain.since || REPLACE_TIME <= idle;
-    let is_cordon_seen =
-        CORDON_TIME.min(autoscaler.spec.unneeded_time) <= now.duration_since(drain.since);
+    let is_cordon_seen = CORDON_TIME <= now.duration_since(drain.since);
     if 0 < drain.pods {
         if has_paused && candidate.terminating == 0 && unsettled.is_none_or(|it| it.node.is_some())
         {

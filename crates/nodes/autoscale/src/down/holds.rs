@@ -132,6 +132,11 @@ fn examine_node<'a>(round: &Round<'a>, at: usize) -> Result<(&'a Spec, usize), K
     require(is_listed || group.instances.is_none(), "NotListed", || {
         format!("node group {} does not list its instance", group.name)
     })?;
+    // Such a provider would take the lower size from its requests, and leave the node.
+    let requests = round.supplies[supply].coming + round.supplies[supply].stalled;
+    require(group.instances.is_some() || requests == 0, "NotListed", || {
+        format!("node group {} does not list its instances, and is growing", group.name)
+    })?;
     Ok((autoscaler.spec, supply))
 }
 

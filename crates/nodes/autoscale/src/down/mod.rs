@@ -60,7 +60,7 @@ pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budg
             Ok(()) => unneeded.push(candidate),
             Err(kept) => {
                 let at = candidate.at;
-                stuck.extend((kept.0 == simulate::NO_PLACE && !is_draining).then_some(candidate));
+                stuck.extend((!is_draining).then_some(candidate));
                 keep(round, at, kept);
             }
         }

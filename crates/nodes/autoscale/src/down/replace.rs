@@ -1,4 +1,4 @@
-//! Replaces a half-empty node whose pods fit nowhere else by a cheaper one.
+//! Replaces a half-empty node by a cheaper one, if the cluster cannot do without it.
 //!
 //! This module only requests the new node. When that is ready, the old one is unneeded, and is the
 //! first to be drained.
@@ -18,10 +18,10 @@ use crate::{
 /// worth a restart of the pods.
 const MAX_PRICE_PERCENT: u64 = 90;
 
-/// The number of nodes, the most expensive ones, for which one round looks for a replacement.
+/// The number of nodes for which one round looks for a replacement.
 const MAX_TRIED: usize = 10;
 
-/// `stuck` has the candidates with a pod that fits on no other node.
+/// `stuck` has the candidates that the simulation could not remove.
 pub(super) fn replace(
     round: &mut Round<'_>,
     owner: usize,
@@ -38,6 +38,11 @@ pub(super) fn replace(
     let mut may_start = !is_coming && !is_removing && autoscaler.memory.replacement.is_none();
     let mut stuck: Vec<&Candidate> = stuck.iter().filter(|_| spec.replaces).collect();
     stuck.sort_by_key(|it| Reverse(round.supplies[it.supply].group.price));
+    // Each minute other nodes get their turn, so that those without a replacement hide none.
+    let turn = usize::try_from(now.as_second() / 60).unwrap_or(0) * MAX_TRIED;
+    let shift = if MAX_TRIED < stuck.len() { turn % stuck.len() } else { 0 };
+    stuck.rotate_left(shift);
+    stuck.sort_by_key(|it| round.machines[it.at].memory.replaceable_since.is_none());
     let mut timers = vec![None; round.machines.len()];
     for candidate in stuck.into_iter().take(MAX_TRIED) {
         let Some((supply, saving)) = cheaper(round, owner, simulation, candidate) else { continue };

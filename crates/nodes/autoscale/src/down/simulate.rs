@@ -15,9 +15,6 @@ use crate::{
     up::{average_pod, pod_capacity},
 };
 
-/// The reason of a node that stays only because a pod has no other place.
-pub(super) const NO_PLACE: &str = "NoPlaceToMovePods";
-
 pub(super) struct Simulation {
     owner: usize,
     /// The nodes that may take pods: the needed ones, and then the candidates from the last.
@@ -101,7 +98,10 @@ impl Simulation {
         }
         let moves = self.evacuate(round, candidate, None).map_err(|number| {
             let pod = round.pod(number);
-            (NO_PLACE, format!("pod {}/{} fits on no other node", pod.namespace, pod.name))
+            (
+                "NoPlaceToMovePods",
+                format!("pod {}/{} fits on no other node", pod.namespace, pod.name),
+            )
         })?;
         round.moves.extend(moves);
         (self.nodes, self.capacity) = (self.nodes - 1, capacity);
@@ -161,7 +161,7 @@ impl Simulation {
     fn skip_full(&mut self, round: &Round<'_>, class: ClassId) {
         let skipped = self.skipped.entry(class).or_default();
         let is_full = |at: &&usize| {
-            self.is_removed[**at] || round.snapshot.suits(class, round.snapshot.node(**at)).is_err()
+            self.is_removed[**at] || !round.snapshot.may_take(class, round.snapshot.node(**at))
         };
         *skipped += self.destinations[*skipped..].iter().take_while(is_full).count();
     }

@@ -193,7 +193,7 @@ impl<'a> Pass<'a> {
             }
             for offer in problem.balanced(*set, &self.used) {
                 let (pattern, twin) = (&problem.offers[offer].pattern, problem.twins[offer]);
-                if refused.contains(&twin) || self.snapshot.suits(class, pattern).is_err() {
+                if refused.contains(&twin) || !self.snapshot.may_take(class, pattern) {
                     continue;
                 }
                 let mark = self.snapshot.mark();

@@ -40,7 +40,7 @@ pub(crate) fn pack(
 ) -> Packing {
     let without = fit(snapshot, demand, open);
     let can_help = |(it, left): (&Demand, &i64)| {
-        0 < *left && offers.iter().any(|offer| snapshot.suits(it.class, &offer.pattern).is_ok())
+        0 < *left && offers.iter().any(|offer| snapshot.may_take(it.class, &offer.pattern))
     };
     if limit == 0 || !demand.iter().zip(&without.left).any(can_help) {
         return without;

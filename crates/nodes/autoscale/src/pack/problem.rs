@@ -78,12 +78,11 @@ impl<'a> Problem<'a> {
         offers: &'a [Offer],
         limit: usize,
     ) -> Self {
-        let is_useful = |at: &usize| {
-            demand.iter().any(|it| snapshot.suits(it.class, snapshot.node(*at)).is_ok())
-        };
+        let is_useful =
+            |at: &usize| demand.iter().any(|it| snapshot.may_take(it.class, snapshot.node(*at)));
         let mut sets: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for (at, offer) in offers.iter().enumerate() {
-            if demand.iter().any(|it| snapshot.suits(it.class, &offer.pattern).is_ok()) {
+            if demand.iter().any(|it| snapshot.may_take(it.class, &offer.pattern)) {
                 sets.entry((offer.tier, offer.cost, offer.pattern.free())).or_default().push(at);
             }
         }

@@ -38,7 +38,7 @@ pub(super) fn shrink(
             }
             let mut node = problem.offers[*other].pattern.clone();
             classes.iter().all(|class| {
-                let suits = snapshot.suits(*class, &node).is_ok();
+                let suits = snapshot.may_take(*class, &node);
                 snapshot.preload(&mut node, *class);
                 suits
             })

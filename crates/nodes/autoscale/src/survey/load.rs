@@ -108,8 +108,8 @@ fn add_supply(round: &mut Round<'_>, at: usize, daemons: &[Daemon]) {
             round.snapshot.preload(&mut pattern, round.classes[number]);
         }
     }
-    for _ in 0..supply.coming {
-        round.future.push((round.snapshot.add_copy(&pattern), at));
-    }
     round.supplies[at].pattern = Some(pattern);
+    for _ in 0..round.supplies[at].coming {
+        round.add_future(at);
+    }
 }

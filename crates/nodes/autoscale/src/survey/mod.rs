@@ -14,7 +14,7 @@ use kogge_api::reason;
 use kogge_model::well_known::NODE_GROUP_LABEL;
 use kogge_scheduling::Snapshot;
 
-pub(crate) use self::{stages::is_fresh, template::remember};
+pub(crate) use self::template::{is_fresh, remember};
 use crate::{
     input::{Group, Observed, Spec},
     memory::{NodeMemory, Pause, Timers},
@@ -97,6 +97,7 @@ fn supply<'a>(observed: &Observed, group: &'a Group, timers: &mut Timers) -> Sup
         coming: 0,
         stalled: 0,
         deleting: 0,
+        must_stay_small: false,
         memory,
     }
 }

@@ -29,9 +29,14 @@ pub(super) fn follow(round: &mut Round<'_>, at: usize, members: &[usize]) {
         |stage, id| stage == Stage::Leaving || (stage == Stage::Unready && is_unlisted(id));
     let present: Vec<_> =
         machines().filter(|it| !is_gone(it.stage, &it.node.provider_id)).collect();
-    // Then a listed machine without a node may belong to one of these nodes.
-    let has_strangers = present.iter().any(|it| is_unlisted(&it.node.provider_id));
     let missing = missing(group, &registered, present.len());
+    // A listed machine without a node may belong to a node whose id is absent, or spelt differently.
+    let may_match =
+        |id: &str| id.is_empty() || missing.iter().any(|it| it.id.eq_ignore_ascii_case(id));
+    let mut ungrouped =
+        round.machines.iter().filter(|it| it.supply.is_none() && !it.node.control_plane);
+    let has_strangers = present.iter().any(|it| is_unlisted(&it.node.provider_id))
+        || (!missing.is_empty() && ungrouped.any(|it| may_match(&it.node.provider_id)));
     let listed = |id: &str| group.instances.as_ref().is_some_and(|all| all.contains_key(id));
     let supply = &mut round.supplies[at];
     let remains = |id: &&String| listed(id) || registered.contains(id.as_str());
@@ -47,9 +52,9 @@ pub(super) fn follow(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let since = |it: &Missing| (it.id.clone(), before.get(&it.id).copied().unwrap_or(now));
     let since: BTreeMap<_, _> = missing.iter().map(since).collect();
     let limit = round.autoscalers[owner].spec.provision_time;
-    let is_short = |it: &Missing| {
+    let is_short = |instance: &Missing| {
         group.shortage.is_some()
-            && (group.instances.is_none() || it.state == Some(InstanceState::Requested))
+            && (group.instances.is_none() || instance.state == Some(InstanceState::Requested))
     };
     let (failed, coming): (Vec<_>, Vec<_>) = missing
         .into_iter()

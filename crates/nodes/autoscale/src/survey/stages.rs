@@ -1,26 +1,18 @@
 //! Finds the stage and the autoscaler of each node.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use kogge_api::nodes::{InstanceState, NodeChange};
 use kogge_model::{
     Node, duration,
     well_known::{DELETE_NODE, NODE_GROUP_LABEL},
 };
 
-use super::template::{self, is_startup_taint, lacks_devices};
+use super::template::{self, is_fresh, is_startup_taint, lacks_devices};
 use crate::{
     input::PROVISION_TIME,
     memory::Pause,
     round::{Round, Stage},
 };
-
-/// The time in which drivers and cloud controllers add their labels to a new node.
-const FRESH_TIME: SignedDuration = SignedDuration::from_mins(3);
-
-/// Whether a node has registered only a moment ago.
-pub(crate) fn is_fresh(node: &Node, now: Timestamp) -> bool {
-    now.duration_since(node.created) < FRESH_TIME
-}
 
 /// `members` has the nodes of each group.
 pub(super) fn assign(round: &mut Round<'_>, members: &[Vec<usize>]) {
@@ -97,6 +89,7 @@ fn find_leaving(round: &mut Round<'_>, at: usize, members: &[usize]) {
     staying.retain(|number| is_marked(round.machines[*number].node));
     for number in staying.into_iter().take(surplus) {
         round.machines[number].stage = Stage::Leaving;
+        round.supplies[at].must_stay_small = true;
     }
 }
 
@@ -136,6 +129,16 @@ fn update_memory(round: &mut Round<'_>, at: usize) {
         Pause::begin(&mut round.supplies[supply].memory.pause, now, cause);
     }
     let machine = &mut round.machines[at];
+    let is_born_cordoned =
+        had_started != Some(true) && machine.node.unschedulable && !machine.is_draining;
+    if let Some(supply) = machine.supply.filter(|_| is_born_cordoned && is_fresh(machine.node, now))
+    {
+        let cause = "has a new node that is cordoned".to_owned();
+        Pause::begin(&mut round.supplies[supply].memory.pause, now, cause);
+    }
+    if let Some(owner) = machine.owner.filter(|_| machine.stage != Stage::Leaving) {
+        round.autoscalers[owner].memory.forget_removal(machine.node);
+    }
     let has_started = had_started == Some(true) || machine.stage == Stage::Ready;
     machine.memory.has_started = is_young.then_some(has_started);
     let since = machine.memory.unready_since.unwrap_or(now);

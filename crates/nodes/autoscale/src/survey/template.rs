@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use jiff::{SignedDuration, Timestamp};
 use kogge_model::{
     Effect, Node, ResourceName, Resources, Taint,
     well_known::{HOSTNAME_LABEL, ZONE_LABEL},
@@ -11,7 +12,7 @@ use kogge_model::{
 use kogge_scheduling::VolumeLimits;
 
 use crate::{
-    memory::{FORGET_TIME, Sample},
+    memory::{Birth, FORGET_TIME, Sample},
     round::{Round, Stage},
 };
 
@@ -35,6 +36,14 @@ const STATUS_TAINTS: [&str; 5] = [
     "ToBeDeletedByClusterAutoscaler",
     "karpenter.sh/disrupted",
 ];
+
+/// The time in which drivers and cloud controllers add their labels to a new node.
+const FRESH_TIME: SignedDuration = SignedDuration::from_mins(3);
+
+/// Whether a node has registered only a moment ago.
+pub(crate) fn is_fresh(node: &Node, now: Timestamp) -> bool {
+    now.duration_since(node.created) < FRESH_TIME
+}
 
 pub(super) fn is_startup_taint(key: &str, further: &[String]) -> bool {
     STARTUP_TAINTS.iter().any(|it| key.starts_with(it)) || further.iter().any(|it| it == key)
@@ -62,6 +71,8 @@ pub(super) fn when_started(node: &Node, template: Option<&Node>, further: &[Stri
     let mut node = Node { ready: true, ..node.clone() };
     node.taints.retain(|taint| !is_startup_taint(&taint.key, further));
     let Some(template) = template else { return node };
+    // Only the end of its start shows which further taints last.
+    node.taints.retain(|taint| template.taints.contains(taint));
     if node.allocatable.milli_cpu() == 0 {
         node.allocatable = template.allocatable.clone();
     }
@@ -85,10 +96,23 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let last = supply.memory.sample.as_ref().map(|sample| recall(round, sample, declared));
     samples.splice(..0, last.iter().map(|node| (None, node)));
     let youngest = samples.iter().max_by_key(|it| it.1.created).copied();
+    let birth =
+        youngest.and_then(|it| birth_of(round, it.0?, declared)).or(supply.memory.birth.clone());
     let mut template = match youngest {
-        Some((_, node)) => like(node, &samples, declared),
+        Some((_, node)) => {
+            like(node, birth.as_ref().filter(|it| it.created == node.created), &samples, declared)
+        }
         None => with_zone_labels(round, declared),
     };
+    // A starting node lacks labels and devices, but its size is final.
+    let starting = members.iter().map(|number| &round.machines[*number]);
+    let starting = starting.filter(|it| it.stage == Stage::Starting).map(|it| it.node);
+    let sized = starting.filter(|it| 0 < it.allocatable.milli_cpu() && since <= it.created);
+    if let Some(node) = sized.max_by_key(|it| it.created) {
+        let before = template.clone();
+        template.allocatable.clone_from(&node.allocatable);
+        add_devices(&mut template, &before);
+    }
     let further = round.autoscalers.iter().find(|it| it.spec.selects(&template));
     let further = further.map_or(&[][..], |it| &it.spec.startup_taints);
     template.taints.retain(|taint| {
@@ -102,12 +126,30 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let limits = reported.max_by_key(|it| it.len()).or_else(remembered);
     let sample = youngest.and_then(|it| it.0).or(samples.last().and_then(|it| it.0));
     let supply = &mut round.supplies[at];
+    supply.memory.birth = birth;
     (supply.template, supply.limits, supply.sample) = (Arc::new(template), limits, sample);
 }
 
-/// Returns a template like the youngest node, without the labels and taints that somebody has put on
-/// single nodes.
-fn like(youngest: &Node, samples: &[(Option<usize>, &Node)], declared: &Node) -> Node {
+/// Describes a ready node that has only just started.
+fn birth_of(round: &Round<'_>, at: usize, declared: &Node) -> Option<Birth> {
+    let (node, has_started) = (round.machines[at].node, round.machines[at].memory.has_started);
+    let differing =
+        declared.labels.iter().filter(|(key, value)| node.labels.get(*key) != Some(*value));
+    (is_fresh(node, round.now) || has_started == Some(false)).then(|| Birth {
+        created: node.created,
+        taints: node.taints.iter().map(|it| it.key.clone()).collect(),
+        differing: differing.map(|it| it.0.clone()).collect(),
+    })
+}
+
+/// Returns a template like the youngest node, without the changes that people have made to single
+/// nodes. Where its birth is unknown, most of the `samples` decide what a change is.
+fn like(
+    youngest: &Node,
+    birth: Option<&Birth>,
+    samples: &[(Option<usize>, &Node)],
+    declared: &Node,
+) -> Node {
     let twice = |has: &dyn Fn(&Node) -> bool| 2 * samples.iter().filter(|it| has(it.1)).count();
     let mut template = Node {
         labels: youngest.labels.clone(),
@@ -119,9 +161,17 @@ fn like(youngest: &Node, samples: &[(Option<usize>, &Node)], declared: &Node) ->
         declared.labels.contains_key(key)
             || samples.len() < twice(&|it| it.labels.contains_key(key))
     });
+    for (key, value) in &declared.labels {
+        let is_usual = || samples.len() < twice(&|it| it.labels.get(key) == Some(value));
+        if birth.map_or_else(is_usual, |it| !it.differing.contains(key)) {
+            template.labels.insert(key.clone(), value.clone());
+        }
+    }
     template.labels.insert(HOSTNAME_LABEL.to_owned(), String::new());
     template.taints.retain(|taint| {
-        declared.taints.contains(taint) || samples.len() <= twice(&|it| it.taints.contains(taint))
+        let is_usual = || samples.len() <= twice(&|it| it.taints.contains(taint));
+        declared.taints.contains(taint)
+            || birth.map_or_else(is_usual, |it| it.taints.contains(&taint.key))
     });
     add_devices(&mut template, declared);
     template
@@ -138,8 +188,8 @@ fn with_zone_labels(round: &Round<'_>, declared: &Node) -> Node {
     template
 }
 
-/// Returns a removed node. Its taints expire, since one that somebody added to empty the node would
-/// keep the group at zero for ever.
+/// Returns a removed node. Its deviations from the declared taints and labels expire, since one that
+/// somebody made to empty the node would keep the group at zero for ever.
 fn recall(round: &Round<'_>, sample: &Sample, declared: &Node) -> Node {
     let taint = |(key, value, evicts): &(String, String, bool)| {
         let effect = if *evicts { Effect::NoExecute } else { Effect::NoSchedule };
@@ -152,7 +202,8 @@ fn recall(round: &Round<'_>, sample: &Sample, declared: &Node) -> Node {
     for (name, amount) in &sample.allocatable {
         allocatable.set(&ResourceName::of(name), *amount);
     }
-    let (created, labels) = (sample.created, sample.labels.clone());
+    let (created, mut labels) = (sample.created, sample.labels.clone());
+    labels.extend(declared.labels.clone().into_iter().filter(|_| !is_recent));
     Node { created, labels, taints: taints.collect(), allocatable, ..Node::default() }
 }
 

@@ -1,12 +1,11 @@
 //! Adds nodes for `minAvailable`, and for the capacity of `minPods` average pods.
 
-use std::collections::BTreeMap;
-
 use kogge_api::reason;
 use kogge_model::{Node, ResourceName, Resources, text};
 
 use super::{offers::offers, queue::signed};
 use crate::{
+    pack::Offer,
     plan::has_to_move,
     round::{Round, Stage, Supply},
 };
@@ -43,8 +42,8 @@ pub(crate) fn pod_capacity(node: &Node, average: &Resources) -> usize {
 pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
     let (spec, average) = (round.autoscalers[owner].spec, average_pod(round, owner));
     let (nodes, capacity) = usable(round, owner, &average);
-    let mut nodes_lacking = spec.min_available.saturating_sub(nodes);
-    let mut pods_lacking = spec.min_pods.saturating_sub(capacity);
+    let nodes_lacking = spec.min_available.saturating_sub(nodes);
+    let pods_lacking = spec.min_pods.saturating_sub(capacity);
     if nodes_lacking == 0 && pods_lacking == 0 {
         return;
     }
@@ -54,30 +53,44 @@ pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
         format!("for the capacity of minPods {}", spec.min_pods)
     };
     let (supplies, offers) = offers(round, owner, &average);
-    let mut added: BTreeMap<usize, usize> = BTreeMap::new();
-    for _ in 0..round.allowance(owner) {
-        let each = |at: usize| pod_capacity(offers[at].pattern.node(), &average);
-        let used = |at: usize| added.get(&at).copied().unwrap_or(0);
-        let helps = |at: &usize| 0 < nodes_lacking || (0 < pods_lacking && 0 < each(*at));
-        let able = (0..offers.len()).filter(|at| used(*at) < offers[*at].limit).filter(helps);
-        // Each offer is measured as if it had to supply all that is lacking.
-        let cheapest = able.min_by_key(|at| {
-            let nodes = nodes_lacking.max(pods_lacking.div_ceil(each(*at).max(1))) as u64;
-            (offers[*at].tier, offers[*at].cost.saturating_mul(nodes), offers[*at].size + used(*at))
-        });
-        let Some(at) = cheapest else { break };
-        nodes_lacking = nodes_lacking.saturating_sub(1);
-        pods_lacking = pods_lacking.saturating_sub(each(at));
-        *added.entry(at).or_default() += 1;
+    let each: Vec<usize> =
+        offers.iter().map(|it| pod_capacity(it.pattern.node(), &average)).collect();
+    let added = choose(&offers, &each, (nodes_lacking, pods_lacking), round.allowance(owner));
+    for (supply, by) in supplies.into_iter().zip(&added) {
+        round.grow(supply, *by, &purpose);
     }
-    for (at, by) in added {
-        round.grow(supplies[at], by, &purpose);
-    }
-    if 0 < nodes_lacking {
+    if added.iter().sum::<usize>() < nodes_lacking {
         let message =
             format!("minAvailable {} is not reached: {}", spec.min_available, limit(round, owner));
         round.report(owner, reason::MIN_AVAILABLE_NOT_REACHED, message);
     }
+}
+
+/// Returns the number of nodes of each offer that give the lacking nodes and pods. `each` has the
+/// pods that one node of an offer holds.
+fn choose(offers: &[Offer], each: &[usize], lacking: (usize, usize), limit: usize) -> Vec<usize> {
+    let (mut added, mut nodes, mut pods) = (vec![0; offers.len()], 0, 0_usize);
+    while nodes < limit {
+        let (nodes_lacking, pods_lacking) =
+            (lacking.0.saturating_sub(nodes), lacking.1.saturating_sub(pods));
+        let helps = |at: &usize| 0 < nodes_lacking || (0 < pods_lacking && 0 < each[*at]);
+        let able = (0..offers.len()).filter(|at| added[*at] < offers[*at].limit).filter(helps);
+        // Each offer is measured as if it had to supply all that is lacking.
+        let cheapest = able.min_by_key(|at| {
+            let (offer, count) =
+                (&offers[*at], nodes_lacking.max(pods_lacking.div_ceil(each[*at].max(1))));
+            (offer.tier, offer.cost.saturating_mul(count as u64), offer.size + added[*at])
+        });
+        let Some(at) = cheapest else { break };
+        (added[at], nodes, pods) = (added[at] + 1, nodes + 1, pods.saturating_add(each[at]));
+    }
+    // A large node at the end can make smaller ones needless.
+    for (count, each) in added.iter_mut().zip(each) {
+        while 0 < *count && lacking.0 < nodes && lacking.1 <= pods.saturating_sub(*each) {
+            (*count, nodes, pods) = (*count - 1, nodes - 1, pods.saturating_sub(*each));
+        }
+    }
+    added
 }
 
 /// Returns the number of nodes that are ready or coming, and their capacity for average pods.

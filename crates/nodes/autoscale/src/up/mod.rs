@@ -1,10 +1,11 @@
 //! Adds nodes: for waiting pods, for `minAvailable`, and for the capacity of `minPods`.
 //!
-//! Reading order: `queue` (the waiting pods), `offers`, `serve` (nodes for pods), `refusal` (the
+//! Reading order: `queue` (the waiting pods), `offers`, `serve` with `promise` (nodes for pods), `refusal` (the
 //! reasons for no node), `minimum`.
 
 mod minimum;
 mod offers;
+mod promise;
 mod queue;
 mod refusal;
 mod serve;

@@ -30,12 +30,15 @@ pub(super) fn explain(round: &mut Round<'_>, owner: usize, queues: &mut [Queue])
             format!("the cluster has reached maxPods {max_pods}, so further pods get no nodes");
         round.report(owner, reason::MAX_PODS_REACHED, message);
     }
+    let is_needed = queues.iter().any(|it| !it.pods.is_empty());
+    let obstacles: Vec<Option<String>> =
+        round.supplies.iter().filter(|_| is_needed).map(|it| it.obstacle(round.now)).collect();
     for queue in queues.iter_mut().filter(|it| !it.pods.is_empty()) {
         if queue.refusal.as_ref().is_some_and(|it| it.is_close) {
             continue;
         }
         let mut patterns = round.supplies_of(owner).filter_map(|it| it.1.pattern.as_ref());
-        let is_close = patterns.any(|it| round.snapshot.suits(queue.class, it).is_ok());
+        let is_close = patterns.any(|it| round.snapshot.may_take(queue.class, it));
         drop(patterns);
         if !is_close && queue.refusal.is_some() {
             continue;
@@ -48,30 +51,35 @@ pub(super) fn explain(round: &mut Round<'_>, owner: usize, queues: &mut [Queue])
             (_, Some(most)) if is_close && allowance == 0 => {
                 format!("the cluster has reached maxAvailable {most}")
             }
-            _ => by_group(round, owner, queue.class),
+            _ => by_group(round, owner, queue.class, &obstacles),
         };
         queue.refusal = Some(Refusal { owner, is_close, cause });
     }
 }
 
 /// Names the obstacle of each group. Groups with the same obstacle share a clause.
-fn by_group(round: &mut Round<'_>, owner: usize, class: ClassId) -> String {
-    let mut clauses: BTreeMap<Result<String, Reason>, Vec<usize>> = BTreeMap::new();
+fn by_group(
+    round: &mut Round<'_>,
+    owner: usize,
+    class: ClassId,
+    obstacles: &[Option<String>],
+) -> String {
+    let mut clauses: BTreeMap<Result<Option<&str>, Reason>, Vec<usize>> = BTreeMap::new();
     for (at, supply) in round.supplies_of(owner) {
         let Some(pattern) = &supply.pattern else { continue };
         let suits = round.snapshot.suits(class, pattern);
-        let limit = suits.map(|()| supply.obstacle(round.now).unwrap_or_default());
+        let limit = suits.map(|()| obstacles[at].as_deref());
         clauses.entry(limit).or_default().push(at);
     }
     if clauses.is_empty() {
         return without_groups(round).to_owned();
     }
-    let clause = |(limit, groups): (Result<String, Reason>, Vec<usize>)| {
+    let clause = |(limit, groups): (Result<Option<&str>, Reason>, Vec<usize>)| {
         let first = &round.supplies[groups[0]];
         let others = text::count(groups.len() - 1, "other");
         let others = if groups.len() == 1 { String::new() } else { format!(" (like {others})") };
         let name = format!("node group {}{others}", first.group.name);
-        if let Some(limit) = limit.ok().filter(|it| !it.is_empty()) {
+        if let Ok(Some(limit)) = limit {
             return format!("{name} {limit}");
         }
         let mark = round.snapshot.mark();
@@ -79,9 +87,7 @@ fn by_group(round: &mut Round<'_>, owner: usize, class: ClassId) -> String {
         let reasons = copy.map(|at| round.snapshot.explain(class, at)).unwrap_or_default();
         round.snapshot.revert(mark);
         if reasons.is_empty() {
-            return format!(
-                "a node of {name} would break the spread constraints of other waiting pods"
-            );
+            return format!("{name} would fit, but not together with the other waiting pods");
         }
         format!("{name} does not fit: {}", reasons.join(", "))
     };
@@ -123,11 +129,11 @@ fn list(round: &mut Round<'_>, owner: usize) {
         let pod = &round.observed.pods[verdict.pods[verdict.pods.len() - 1]];
         let (kind, name) = workload(pod);
         let count = u32::try_from(verdict.pods.len()).unwrap_or(u32::MAX);
-        let is_same = |it: &&mut PodDecision| {
-            it.name == name
-                && it.reason == *reason
-                && it.namespace == pod.namespace
-                && it.kind == kind
+        let is_same = |known: &&mut PodDecision| {
+            known.name == name
+                && known.reason == *reason
+                && known.namespace == pod.namespace
+                && known.kind == kind
         };
         if let Some(known) = listed.iter_mut().rev().find(is_same) {
             known.count += count;

@@ -1,10 +1,6 @@
 //! Finds present, coming or new nodes for the waiting pods that one autoscaler may serve.
 
-use std::{
-    collections::BTreeMap,
-    hash::{DefaultHasher, Hash as _, Hasher as _},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::SignedDuration;
 use kogge_api::reason;
@@ -12,13 +8,14 @@ use kogge_model::{Pod, Resources, text, well_known::KUBE_SYSTEM};
 
 use super::{
     offers::offers,
+    promise,
     queue::{Queue, describe, signed},
 };
 use crate::{
     memory::Promise,
     pack::{Demand, Packing, fit, pack},
     plan::{Target, Verdict, has_to_move},
-    round::{Round, Stage, Supply},
+    round::{Round, Stage},
     survey::is_fresh,
 };
 
@@ -40,45 +37,47 @@ pub(super) fn open_nodes(round: &Round<'_>) -> Vec<usize> {
 }
 
 pub(super) fn serve(round: &mut Round<'_>, owner: usize, queues: &mut [Queue]) {
-    let promise = round.autoscalers[owner].memory.promise.take();
-    let mut demand = allowed(round, owner, queues);
-    if demand.iter().all(|it| it.pods == 0) {
+    let last = round.autoscalers[owner].memory.promise.take();
+    let allowed = allowed(round, owner, queues);
+    if allowed.iter().all(|it| it.pods == 0) {
         return;
     }
-    let (open, first_verdict) = (open_nodes(round), round.verdicts.len());
-    if let Some(promise) = promise {
-        keep_promise(round, promise, queues, &mut demand, &open);
+    let lengths: Vec<usize> = queues.iter().map(|it| it.pods.len()).collect();
+    let (first_verdict, mut demand) = (round.verdicts.len(), allowed.clone());
+    let mut promise = promise::begin(round, queues, &allowed);
+    if let Some(last) = last {
+        keep_promise(round, owner, last, queues, &mut demand);
     }
-    let mut requests = Resources::default();
-    for it in &demand {
-        requests.add(&round.snapshot.pod(it.class).spec.requests.times(it.pods));
-    }
-    let ((supplies, offers), limit) = (offers(round, owner, &requests), round.allowance(owner));
-    let mut packing = pack(&mut round.snapshot, &demand, &open, &offers, limit);
-    let mut added = Vec::new();
-    for offer in &packing.nodes {
-        added.push(round.snapshot.add_copy(&offers[*offer].pattern));
-        round.future.extend(added.last().map(|at| (*at, supplies[*offer])));
-    }
-    let sizes = request(round, &packing, &demand, &supplies);
-    for step in packing.steps.iter_mut().filter(|it| it.is_new) {
-        step.node = added[step.node];
-    }
-    commit(round, &packing, queues);
+    buy(round, owner, queues, &demand);
     let verdicts = &round.verdicts[first_verdict..];
     let served: Vec<usize> = verdicts.iter().flat_map(|it| &it.pods).copied().collect();
-    let mut promise = Promise { sizes, ..Promise::default() };
-    for verdict in verdicts {
-        let (oldest, youngest) = (verdict.pods[verdict.pods.len() - 1], verdict.pods[0]);
-        promise.youngest = promise.youngest.max(round.pod(youngest).created);
-        *promise.pods.entry(fingerprint(round.pod(oldest))).or_default() +=
-            signed(verdict.pods.len());
+    let is_on_old_node =
+        |it: &Verdict| matches!(it.target, Some(Target::Node(at)) if !is_new(round, at));
+    if !verdicts.iter().all(is_on_old_node) {
+        let counts =
+            queues.iter().zip(lengths).map(|(queue, before)| signed(before - queue.pods.len()));
+        promise::complete(&mut promise, round, owner, allowed.iter().copied().zip(counts));
+        round.autoscalers[owner].memory.promise = Some(promise);
     }
-    let is_pending = verdicts
-        .iter()
-        .any(|it| !matches!(it.target, Some(Target::Node(at)) if !is_new(round, at)));
-    let autoscaler = &mut round.autoscalers[owner];
-    (autoscaler.memory.promise, autoscaler.served) = (is_pending.then_some(promise), served);
+    round.autoscalers[owner].served = served;
+}
+
+/// Places the demand, and requests the nodes that it lacks.
+fn buy(round: &mut Round<'_>, owner: usize, queues: &mut [Queue], demand: &[Demand]) {
+    let mut requests = Resources::default();
+    for it in demand {
+        requests.add(&round.snapshot.pod(it.class).spec.requests.times(it.pods));
+    }
+    let ((supplies, offers), open) = (offers(round, owner, &requests), open_nodes(round));
+    let limit = round.allowance(owner);
+    let mut packing = pack(&mut round.snapshot, demand, &open, &offers, limit);
+    let added: Vec<Option<usize>> =
+        packing.nodes.iter().map(|it| round.add_future(supplies[*it])).collect();
+    request(round, &packing, demand, &supplies);
+    for step in packing.steps.iter_mut().filter(|it| it.is_new) {
+        step.node = added[step.node].expect("each offer has a pattern");
+    }
+    commit(round, &packing, queues);
 }
 
 /// Whether the scheduler may not have filled the node yet.
@@ -89,9 +88,15 @@ fn is_new(round: &Round<'_>, at: usize) -> bool {
         .is_none_or(|it| it.stage == Stage::Starting || is_fresh(it.node, round.now))
 }
 
-/// Returns the demand of each queue within `maxPods`. System pods, and pods that no group of this
-/// autoscaler suits, use none of that limit.
+/// Returns the demand of each queue within `maxPods`. System pods use none of that limit, and neither
+/// do pods for which no group of this autoscaler has a node.
 fn allowed(round: &Round<'_>, owner: usize, queues: &mut [Queue]) -> Vec<Demand> {
+    let starting = round.machines_of(owner).filter(|it| it.1.stage == Stage::Starting);
+    let starting: Vec<usize> = starting.filter_map(|it| it.1.supply).collect();
+    let delivering = round
+        .supplies_of(owner)
+        .filter(|(at, it)| 0 < it.coming + it.available(round.now) || starting.contains(at));
+    let patterns: Vec<_> = delivering.filter_map(|it| it.1.pattern.as_ref()).collect();
     let counts = |pod: &Pod| has_to_move(pod) && !pod.deleting() && pod.namespace != KUBE_SYSTEM;
     let running = || {
         let pods = round.machines_of(owner).flat_map(|it| &it.1.pods);
@@ -101,11 +106,10 @@ fn allowed(round: &Round<'_>, owner: usize, queues: &mut [Queue]) -> Vec<Demand>
     let mut spare = most.map(|most| most.saturating_sub(running()));
     let demand = |queue: &mut Queue| {
         let mut pods = if queue.is_plannable { queue.pods.len() } else { 0 };
-        let mut patterns = round.supplies_of(owner).filter_map(|it| it.1.pattern.as_ref());
         queue.past_limit = 0;
         if let Some(spare) = &mut spare
             && counts(round.snapshot.pod(queue.class))
-            && patterns.any(|it| round.snapshot.suits(queue.class, it).is_ok())
+            && patterns.iter().any(|it| round.snapshot.may_take(queue.class, it))
         {
             queue.past_limit = pods.saturating_sub(*spare);
             pods -= queue.past_limit;
@@ -116,41 +120,29 @@ fn allowed(round: &Round<'_>, owner: usize, queues: &mut [Queue]) -> Vec<Demand>
     queues.iter_mut().map(demand).collect()
 }
 
-fn fingerprint(pod: &Pod) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    (&pod.namespace, &pod.spec).hash(&mut hasher);
-    hasher.finish()
-}
-
-/// Takes the pods that the last plan has served out of `demand`, while its nodes are still coming.
+/// Takes the pods of the last plan out of `demand`, while its nodes are still coming.
 fn keep_promise(
     round: &mut Round<'_>,
-    mut promise: Promise,
+    owner: usize,
+    mut last: Promise,
     queues: &mut [Queue],
     demand: &mut [Demand],
-    open: &[usize],
 ) {
-    let is_short =
-        |it: &Supply<'_>| promise.sizes.get(&it.group.name).is_some_and(|size| it.target < *size);
-    if round.supplies.iter().any(is_short) {
+    let (served, refused) = promise::split(round, &mut last, queues, demand);
+    if !promise::finish_requests(round, owner, &last) {
         return;
     }
-    let mut promised = demand.to_vec();
-    for (it, queue) in promised.iter_mut().zip(&*queues) {
-        let old =
-            queue.pods.iter().filter(|it| round.pod(**it).created <= promise.youngest).count();
-        let count = promise.pods.entry(fingerprint(round.snapshot.pod(it.class))).or_default();
-        it.pods = it.pods.min(signed(old)).min(*count);
-        *count -= it.pods;
-    }
-    let packing = fit(&mut round.snapshot, &promised, open);
+    let open = open_nodes(round);
+    let packing = fit(&mut round.snapshot, &served, &open);
     if !packing.steps.iter().any(|step| is_new(round, step.node)) {
         return;
     }
     commit(round, &packing, queues);
-    let event = Some((reason::TRIGGERED_SCALE_UP, Arc::from("waits for nodes that are starting")));
+    let has_same_limits = last.limits == promise::limits(round, owner);
+    let event =
+        Some((reason::TRIGGERED_SCALE_UP, Arc::from("waiting for nodes that are starting")));
     for (at, queue) in queues.iter_mut().enumerate() {
-        demand[at].pods -= promised[at].pods;
+        demand[at].pods -= served[at].pods + if has_same_limits { refused[at] } else { 0 };
         if 0 < packing.left[at] {
             let pods = take(queue, packing.left[at]);
             round.verdicts.push(Verdict { pods, target: None, event: event.clone() });
@@ -163,20 +155,14 @@ fn take(queue: &mut Queue, pods: i64) -> Vec<usize> {
     queue.pods.split_off(queue.pods.len() - usize::try_from(pods).unwrap_or(0))
 }
 
-/// Requests the new nodes of a plan, and returns the new sizes of their groups.
-fn request(
-    round: &mut Round<'_>,
-    packing: &Packing,
-    demand: &[Demand],
-    supplies: &[usize],
-) -> BTreeMap<String, usize> {
+/// Requests the new nodes of a plan.
+fn request(round: &mut Round<'_>, packing: &Packing, demand: &[Demand], supplies: &[usize]) {
     // For each offer, its pods by demand.
     let mut offers: BTreeMap<usize, BTreeMap<usize, i64>> = BTreeMap::new();
     for step in packing.steps.iter().filter(|it| it.is_new) {
         *offers.entry(packing.nodes[step.node]).or_default().entry(step.demand).or_default() +=
             step.pods;
     }
-    let mut sizes = BTreeMap::new();
     for (offer, pods) in offers {
         let mut workloads: BTreeMap<_, (&Pod, i64)> = BTreeMap::new();
         for (at, count) in pods {
@@ -190,10 +176,7 @@ fn request(
             packing.nodes.iter().filter(|it| **it == offer).count(),
             &purpose,
         );
-        let supply = &round.supplies[supplies[offer]];
-        sizes.insert(supply.group.name.clone(), supply.target);
     }
-    sizes
 }
 
 /// Binds the pods of a plan whose nodes are all in the snapshot, and records their verdicts.
@@ -207,7 +190,7 @@ fn commit(round: &mut Round<'_>, packing: &Packing, queues: &mut [Queue]) {
             let supply = round.future[at].1;
             let name = round.supplies[supply].group.name.as_str();
             let new_texts =
-                || (name.into(), format!("waits for a new node of node group {name}").into());
+                || (name.into(), format!("waiting for a new node of node group {name}").into());
             let (group, message) = texts.entry(supply).or_insert_with(new_texts).clone();
             let target = Some(Target::New { group, number: step.node });
             Verdict { pods, target, event: Some((reason::TRIGGERED_SCALE_UP, message)) }
@@ -226,7 +209,7 @@ fn on_present_node(round: &Round<'_>, at: usize, pod: &Pod) -> Option<(&'static 
     if machine.stage == Stage::Starting {
         return Some((
             reason::TRIGGERED_SCALE_UP,
-            format!("waits for node {name}, which is starting").into(),
+            format!("waiting for node {name}, which is starting").into(),
         ));
     }
     let is_overdue = !is_new(round, at) && SCHEDULER_TIME <= round.now.duration_since(pod.created);

@@ -201,6 +201,16 @@ fn drained_node_waits_only_for_its_own_pods() {
 }
 
 #[test]
+fn drained_node_stays_if_the_scheduler_refuses_a_moved_pod() {
+    let mut world = with_guest(&json!({}), &plain("web", 100));
+    // The replacement gets a gate, which stands for a rule that the planner cannot see.
+    world.deploy(&pod("web", 100, &json!({"schedulingGates": [{"name": "odd"}]})), 1);
+    world.run(17);
+    assert_eq!((world.sizes().as_str(), world.nodes["g-2"].unschedulable), ("g=2", false));
+    assert!(world.why("g-2").ends_with("a moved pod has found no node"), "{}", world.why("g-2"));
+}
+
+#[test]
 fn large_pod_is_evicted_before_a_small_one_can_take_its_gap() {
     let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 3)]);
     world.run_on("g-1", &plain("one", 2500));

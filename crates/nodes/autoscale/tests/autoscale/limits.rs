@@ -71,6 +71,41 @@ fn pods_up_to_max_pods_get_nodes_the_highest_priority_first() {
 }
 
 #[test]
+fn pods_of_a_full_group_use_none_of_max_pods() {
+    let full = with(group("large", 8, "0.4", 0), &json!({"spec": {"maxSize": 0}}));
+    let mut world = World::new(&json!({"maxPods": 5}), &[group("g", 4, "0.2", 0), full]);
+    world.deploy(&plain("big", 6000), 9);
+    world.run(1);
+    world.deploy(&plain("web", 3000), 1);
+    world.run(1);
+    assert_eq!(world.sizes(), "g=1 large=0");
+}
+
+#[test]
+fn provider_without_a_list_of_instances_never_grows_and_shrinks_at_once() {
+    let mut world = World::new(&json!({"scaleDownUnneededTime": "0s"}), &[group("g", 4, "0.2", 2)]);
+    world.run_on("g-1", &plain("base", 3000));
+    world.deploy(&plain("web", 5000), 1);
+    world.tick(0);
+    let unlisted = |world: &mut World, size: u32| {
+        let group = &mut world.group("g").object;
+        (group["status"], group["spec"]["desiredSize"]) = (json!({}), size.into());
+        for name in ["g-1", "g-2"] {
+            world.node(name).labels.insert("kogge.dev/node-group".to_owned(), "g".to_owned());
+        }
+        world.round(usize::MAX);
+    };
+    unlisted(&mut world, 3);
+    assert_eq!(world.why("g-2"), "stays: node group g does not list its instances, and is growing");
+    world.autoscalers.insert("all".to_owned(), Spec::read(&json!({"minAvailable": 2})).unwrap());
+    world.node("g-2").annotations.insert("kogge.dev/delete".to_owned(), "true".to_owned());
+    unlisted(&mut world, 1);
+    assert!(
+        world.log.is_empty() && world.said("MinAvailableNotReached").contains("has removed one")
+    );
+}
+
+#[test]
 fn priority_decides_when_the_maximum_binds() {
     let mut world = World::new(
         &json!({"maxAvailable": 1}),
@@ -97,6 +132,14 @@ fn cluster_keeps_min_available_and_the_capacity_for_min_pods() {
         world.run(15);
         assert_eq!(world.sizes(), want, "{spec}");
     }
+}
+
+#[test]
+fn large_node_for_min_pods_makes_a_small_one_needless() {
+    let small = with(group("small", 2, "0.01", 0), &json!({"spec": {"maxSize": 1}}));
+    let mut world = World::new(&json!({"minPods": 30}), &[small, group("large", 8, "0.4", 0)]);
+    world.run(1);
+    assert_eq!(world.sizes(), "large=1 small=0");
 }
 
 #[test]

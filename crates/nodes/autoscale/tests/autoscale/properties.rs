@@ -76,7 +76,13 @@ fn restart_at_any_step_buys_nothing_twice() {
             for _ in 0..3 {
                 world.round(1000);
             }
-            assert_eq!(world.sizes(), calm.sizes(), "after {steps} steps");
+            assert_eq!(
+                world.sizes(),
+                calm.sizes(),
+                "after {steps} steps: {:?} {:?}",
+                world.reasons,
+                calm.reasons
+            );
         }
     });
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jiff::SignedDuration;
 use kogge_autoscale::Spec;
 use serde_json::{Value, json};
 
@@ -44,9 +45,9 @@ fn node_with_a_startup_taint_is_still_coming() {
     world.group("g").behaviour.taint_time = Duration::from_mins(5);
     world.deploy(&plain("web", 1000), 1);
     world.run(1);
-    assert_eq!(world.event("web"), "waits for a new node of node group g");
+    assert_eq!(world.event("web"), "waiting for a new node of node group g");
     world.run(3);
-    assert_eq!(world.event("web"), "waits for node g-1, which is starting");
+    assert_eq!(world.event("web"), "waiting for node g-1, which is starting");
     check(&mut world, "g=1", 1);
     assert_eq!(
         world.outcome().decisions.changes[0].message,
@@ -242,6 +243,55 @@ fn label_that_somebody_put_on_a_node_costs_one_node_at_most() {
     world.deploy(&pod("web", 3000, &json!({"nodeSelector": {"special": "yes"}})), 2);
     world.run(60);
     assert_eq!((world.sizes().as_str(), world.bought()), ("g=1", 1));
+}
+
+#[test]
+fn new_nodes_with_a_lasting_surprise_cause_no_further_ones() {
+    let taint = json!({"spec": {"taints": [{"key": "new", "effect": "NoSchedule"}]}});
+    let other_label = json!({"metadata": {"labels": {ZONE: "b"}}});
+    for (surprise, most) in
+        [(taint, 1), (other_label, 2), (json!({"spec": {"unschedulable": true}}), 4)]
+    {
+        let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 5)]);
+        world.group("g").surprise = surprise.clone();
+        world.deploy(&pod("web", 3000, &json!({"nodeSelector": {ZONE: "a"}})), 6);
+        world.run(45);
+        assert!((1..=most).contains(&world.bought()), "{surprise}: {}", world.bought());
+    }
+}
+
+#[test]
+fn node_that_somebody_has_relabelled_does_not_stop_its_group() {
+    for size in [1, 3] {
+        let mut world = World::new(&json!({}), &[group("g", 4, "0.2", size)]);
+        let web = pod("web", 3000, &json!({"nodeSelector": {ZONE: "a"}}));
+        world.node(&format!("g-{size}")).labels.insert(ZONE.to_owned(), "out".to_owned());
+        world.deploy(&web, usize::try_from(size).unwrap() - 1);
+        world.run(12);
+        // Without other nodes the label counts as a fact until it expires.
+        world.now += SignedDuration::from_hours(if size == 1 { 3 } else { 0 });
+        world.deploy(&web, usize::try_from(size).unwrap());
+        world.run(4);
+        assert_eq!((world.bought(), world.pending()), (1, 0), "{size}");
+    }
+}
+
+#[test]
+fn group_that_refuses_a_request_pauses() {
+    let mut world = small_and_large(&json!({}));
+    world.memory.pause_group("small", world.now, "a webhook denies it");
+    world.deploy(&plain("web", 100), 1);
+    check(&mut world, "large=1 small=0", 1);
+    assert!(world.said("FailedToScaleUpGroup").contains("a webhook denies it"));
+}
+
+#[test]
+fn machine_whose_node_has_another_id_is_not_cancelled() {
+    let mut world = one_group();
+    world.group("g").surprise = json!({"spec": {"providerID": "CLOUD://g/1"}});
+    world.deploy(&plain("web", 100), 1);
+    world.run(20);
+    assert_eq!((world.sizes().as_str(), world.pending()), ("g=1", 0));
 }
 
 #[test]

@@ -35,7 +35,7 @@ rbac:
   # true, false, or auto: true unless `resources` or `namespaces` narrow the role.
   # Impersonation serves logs, exec and the cluster's API through the hub. It equals cluster-admin.
   impersonate: auto
-  # The node autoscaler cordons nodes, evicts pods, and resizes NodeGroups.
+  # The node autoscaler cordons nodes, evicts pods, resizes NodeGroups, and reads volumes and budgets.
   nodeAutoscaler: auto
 
 # The identity is in the Secret NAME-identity. A volume also keeps the last desired state, so that a

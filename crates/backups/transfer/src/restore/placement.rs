@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kogge_api::work::ObjectReference;
 use kogge_backup::{EarlierPlacement, Prepared, Problem, RestoreRules};
 use kogge_bucket::Objects;
-use kogge_model::{ObjectKey, Resource};
+use kogge_model::{ObjectKey, Resource, object};
 use serde_json::Value;
 
 use super::{checkpoint::Retry, failure::Failure, plan::read};
@@ -110,17 +110,29 @@ impl Bindings {
             Ok(None) => {}
             other => return Ok(other),
         }
+        let placed_again = |cause: &str| {
+            let message = format!("the hub places it as a new object, since {cause}");
+            Ok(Some(Problem::new("PlacedAgain", message)))
+        };
         Ok(match api.post(&path(&bindings, &at.namespace, None), &earlier.binding).await? {
             Err(it) if it.is_unavailable() => {
                 Err(Failure::of(&it, "could not create its binding", &Value::Null))
             }
-            // An existing binding records the same template's last decision.
-            Err(it) if !it.is(409) => {
-                let message = "the hub places it as a new object, since it refused the earlier \
-                               placement; that needs every right in the fleet";
-                Ok(Some(Problem::new("PlacedAgain", message)))
+            Err(it) if it.is(409) => {
+                let binding = path(&bindings, &at.namespace, Some(object::name(&earlier.binding)));
+                let stored = api.find(&binding).await?.ok().flatten();
+                // A binding of the same template records its last decision.
+                match stored.as_ref().and_then(ObjectReference::in_binding) {
+                    Some(other) if other.name != at.name => {
+                        placed_again(&format!("{} has the name of its binding", other.name))
+                    }
+                    _ => Ok(None),
+                }
             }
-            _ => Ok(None),
+            Err(_) => placed_again(
+                "it refused the earlier placement; that needs every right in the fleet",
+            ),
+            Ok(_) => Ok(None),
         })
     }
 }

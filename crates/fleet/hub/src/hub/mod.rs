@@ -1,5 +1,6 @@
 //! Starts the API server and the controllers, and connects them.
 
+mod binding_names;
 mod controllers;
 mod dispatch;
 mod kinds;

@@ -20,6 +20,7 @@ use kogge_model::{Resource, object, well_known};
 use kogge_placement::reserved::{ALLOW_OVERWRITE, RESERVED};
 use serde_json::{Value, json};
 
+use super::binding_names;
 use crate::{
     controllers::{
         cluster::{ENDPOINT, missing_record, secret_key},
@@ -49,6 +50,7 @@ pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), E
     let autoscalers = [scaling::HPA_KIND, scaling::CRON_KIND];
     deactivate(client, scaling::GROUP, &autoscalers, AUTOSCALERS_DONE).await?;
     record_flux(client).await?;
+    binding_names::record(client).await?;
     record_pods(client).await
 }
 

@@ -1,13 +1,21 @@
-//! Pods that the hub stores, but does not place.
+//! Pods and roles that the hub stores, but does not place.
 
-use kogge_model::{command, object};
+use kogge_model::{command, json, object, well_known::RBAC_GROUP};
 use serde_json::Value;
 
-/// The annotation that keeps a Pod from being placed. Its value is the reason.
+/// The annotation that keeps a Pod or an object of RBAC from being placed. Its value is the reason.
 pub(crate) const UNPLACED: &str = "kogge.dev/unplaced";
 
-/// Returns the message for a Pod that must not be placed. `None` for all other objects.
+/// Returns the message for such an object that must not be placed. `None` for all others.
 pub(crate) fn explain(template: &Value) -> Option<String> {
+    if object::group(template) == RBAC_GROUP {
+        let reason = object::annotation(template, UNPLACED)?;
+        let kind = json::text(&template["kind"]);
+        return Some(format!(
+            "the hub does not place a {kind} with the annotation {UNPLACED} ({reason:?}); to place \
+             it, remove the annotation"
+        ));
+    }
     if !kogge_sync::pod::is_pod(template) {
         return None;
     }

@@ -1,5 +1,6 @@
 //! Policies and Karmada's other kinds on simulated clusters, with the built binary and kubectl.
 
+mod binding_names;
 mod complaints;
 mod overrides;
 mod placement;

@@ -7,7 +7,10 @@ use kogge_client::{
     Apply, Client, DeleteOptions, Error, Fault,
     command_error::{Context as _, Result, require},
 };
-use kogge_engine::recovery::RECOVERED;
+use kogge_engine::{
+    bindings::{hashed_key_for, template_of},
+    recovery::RECOVERED,
+};
 use kogge_flux::kinds::ON_CLUSTERS;
 use kogge_hub::{Sandbox, handed_over, pull::RECOVERY_PATH};
 use kogge_model::{ObjectKey, object, well_known::LAST_APPLIED};
@@ -170,14 +173,23 @@ async fn write_one(hub: &Client, item: &Item) -> Result<(), Error> {
 async fn write_binding(hub: &Client, binding: &Value) -> Result<(), Error> {
     let resource = resource_of(hub, binding).await?;
     match hub.create(&resource, binding).await {
-        // The binding of an interrupted run may be about to expire.
-        Err(error) if error.is_conflict() => {
-            let (namespace, name) = (object::namespace(binding), object::name(binding));
-            hub.delete(&resource, namespace, name, &DeleteOptions::default()).await?;
-            hub.create(&resource, binding).await.map(drop)
-        }
-        created => created.map(drop),
+        Err(error) if error.is_conflict() => {}
+        created => return created.map(drop),
     }
+    let (namespace, name) = (object::namespace(binding), object::name(binding));
+    let owner = template_of(&hub.get(&resource, namespace, name).await?);
+    if let Some(template) = template_of(binding).filter(|it| Some(it) != owner.as_ref()) {
+        // Another template has the name, as `a.b` has that of `a:b`.
+        let mut renamed = binding.clone();
+        renamed["metadata"]["name"] = hashed_key_for(&template).name.into();
+        return match hub.create(&resource, &renamed).await {
+            Err(error) if !error.is_conflict() => Err(error),
+            _ => Ok(()),
+        };
+    }
+    // The binding of an interrupted run may be about to expire.
+    hub.delete(&resource, namespace, name, &DeleteOptions::default()).await?;
+    hub.create(&resource, binding).await.map(drop)
 }
 
 async fn wait_until_served(hub: &Client, item: &Item) -> Result<()> {

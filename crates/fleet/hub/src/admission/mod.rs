@@ -301,7 +301,8 @@ mod tests {
 
     #[track_caller]
     fn check(spec: &Value, want: &[&str]) {
-        let causes = [crossed_bounds(spec), policy::crossed_groups(spec)].concat();
+        let policy = serde_json::from_value(spec.clone()).unwrap();
+        let causes = [crossed_bounds(spec), policy::crossed_groups(&policy)].concat();
         let faults: Vec<String> =
             causes.iter().map(|it| format!("{}: {}", it.field, it.message)).collect();
         assert_eq!(faults, want);

@@ -16,7 +16,7 @@ use kogge_placement::{
     reserved::{ALLOW_OVERWRITE, RESERVED, allows_overwrite},
 };
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{crossed, invalid, template::ignored_marks};
 use crate::{
@@ -69,7 +69,7 @@ pub(crate) fn checked_spec(
     let mut spec: PolicySpec = read(object.get("spec")).map_err(|it| vec![it])?;
     spec.ignored = policies::ignored(kind, object);
     spec.takes_over = policies::takes_over(object);
-    let faults = new_faults(object, &spec, old);
+    let faults = new_faults(&spec, old);
     if faults.is_empty() { Ok(spec) } else { Err(faults) }
 }
 
@@ -107,13 +107,13 @@ pub(super) fn read<T: DeserializeOwned>(spec: Option<&Value>) -> Result<T, Cause
 }
 
 /// The faults that a write adds. A policy that was stored with a fault can still be changed.
-fn new_faults(object: &Value, spec: &PolicySpec, old: &Value) -> Vec<Cause> {
-    let all = |object: &Value, spec: &PolicySpec| {
+fn new_faults(spec: &PolicySpec, old: &Value) -> Vec<Cause> {
+    let all = |spec: &PolicySpec| {
         let contradictions = audit::contradictions(spec).into_iter().map(cause);
-        [crossed_groups(&object["spec"]), contradictions.collect()].concat()
+        [crossed_groups(spec), contradictions.collect()].concat()
     };
-    let known = read(old.get("spec")).map(|before| all(old, &before)).unwrap_or_default();
-    let mut faults = all(object, spec);
+    let known = read(old.get("spec")).map(|before| all(&before)).unwrap_or_default();
+    let mut faults = all(spec);
     faults.retain(|it| {
         !known.iter().any(|old| (&old.field, &old.message) == (&it.field, &it.message))
     });
@@ -125,13 +125,12 @@ pub(super) fn cause(finding: Finding) -> Cause {
 }
 
 /// Checks that `minGroups` is not above `maxGroups`. 0 means no limit.
-pub(super) fn crossed_groups(spec: &Value) -> Vec<Cause> {
-    let all = spec["placement"]["spreadConstraints"].as_array();
-    let all = all.into_iter().flatten().enumerate();
-    all.filter(|(_, it)| it["maxGroups"] != 0)
+pub(super) fn crossed_groups(spec: &PolicySpec) -> Vec<Cause> {
+    let all = spec.placement.spread_constraints.iter().enumerate();
+    all.filter(|(_, it)| it.max_groups != 0)
         .filter_map(|(index, constraint)| {
             let path = format!("spec.placement.spreadConstraints[{index}]");
-            crossed(constraint, &path, ("minGroups", "maxGroups"))
+            crossed(&json!(constraint), &path, ("minGroups", "maxGroups"))
         })
         .collect()
 }
@@ -216,8 +215,6 @@ fn holder(policy: &Policy, all: &PolicyIndex, object: &Value, cache: &Cache) -> 
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
@@ -268,7 +265,7 @@ mod tests {
         let stored = json!({"spec": {"placement": both}});
         let faults = |object: &Value, old: &Value| {
             let spec = read(object.get("spec")).expect("a spec");
-            let fields = new_faults(object, &spec, old).into_iter().map(|it| it.field);
+            let fields = new_faults(&spec, old).into_iter().map(|it| it.field);
             fields.collect::<Vec<_>>()
         };
         assert_eq!(faults(&stored, &Value::Null), ["spec.placement.clusterAffinities"]);

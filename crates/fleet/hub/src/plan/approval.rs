@@ -3,15 +3,12 @@
 
 use kogge_api::{
     condition,
-    fleet::{Cluster, Taint},
+    fleet::{Cluster, Federation, Taint},
     rollout::API_VERSION,
 };
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, runner::Controller as _};
-use kogge_model::{
-    ObjectKey,
-    object::{items, text},
-};
+use kogge_model::ObjectKey;
 use kogge_plan::{Action, Approval, Change, Plan, Remark};
 use serde_json::{Value, json};
 
@@ -67,10 +64,9 @@ pub(super) async fn approve(
     }
     let mut clusters = Vec::new();
     if subject.kind == "Federation" {
-        let federation = hub.cache.value(subject).unwrap_or_default();
-        let held = items(&federation, "/status/members").iter();
-        for member in held.filter(|it| it["reason"] == condition::REMOVAL_HELD) {
-            let key = cluster_key(text(member, "/name"));
+        let members = hub.cache.read::<Federation>(subject).unwrap_or_default().status.members;
+        for member in members.iter().filter(|it| it.reason == condition::REMOVAL_HELD) {
+            let key = cluster_key(&member.name);
             sandbox.run(taint_as_leaving(hub, &key)).await?;
             plan.hub.push(Change::new(Action::Delete, key.clone()));
             clusters.push(key.name);

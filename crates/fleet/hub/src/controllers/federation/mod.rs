@@ -238,9 +238,8 @@ impl FederationController {
 
     fn listing(&self, member: &str) -> Vec<ObjectKey> {
         let lists = |stored: &Object| {
-            let federation = stored.value();
-            let members = federation["members"].as_array();
-            members.into_iter().flatten().any(|listed| listed["name"] == member)
+            let members = stored.read::<Federation>().unwrap_or_default().members;
+            members.iter().any(|listed| listed.name == member)
         };
         let all = self.hub.cache.all(FEDERATION.group, FEDERATION.name).into_iter();
         all.filter(|(_, it)| lists(it)).map(|(key, _)| key).collect()

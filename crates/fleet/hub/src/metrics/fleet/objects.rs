@@ -2,8 +2,12 @@
 //! kinds. Pure.
 
 use kogge_api::{
-    Condition, ConditionStatus, condition, find_condition, flux::NOTIFICATION_GROUP,
-    kind::AUTOSCALER, policy::QuotaStatus, rollout,
+    Condition, ConditionStatus, condition, find_condition,
+    fleet::FederationStatus,
+    flux::NOTIFICATION_GROUP,
+    kind::AUTOSCALER,
+    policy::QuotaStatus,
+    rollout::{self, RolloutStatus},
 };
 use kogge_flux::kinds::is_flux;
 use kogge_model::{ObjectKey, object};
@@ -60,13 +64,18 @@ impl ObjectSummary {
         for condition in &conditions {
             own.add_condition(CONDITION, &labels, condition);
         }
-        let phase = object::text(object, "/status/phase");
         if is_flux(&key.group) {
             flux::add(&mut own, &labels, object);
         } else if is_quota(key) {
             add_quota(&mut own, key, object);
-        } else if is_rollout(&key.group, &key.kind) && !phase.is_empty() {
-            own.add(PHASE, &[&labels[..], &[("phase", phase)]].concat(), 1);
+        } else if is_rollout(&key.group, &key.kind)
+            && let Ok(status) = RolloutStatus::deserialize(&object["status"])
+        {
+            own.add(
+                PHASE,
+                &[&labels[..], &[("phase", &format!("{:?}", status.phase))]].concat(),
+                1,
+            );
         }
         let is_healthy = !conditions.iter().any(is_fault);
         Self { is_healthy, sums: sums(key, object, &conditions), own }
@@ -109,8 +118,8 @@ fn sums(key: &ObjectKey, object: &Value, conditions: &[Condition]) -> Series {
         sums.add(UNSUPPORTED, &[kind], 1);
     }
     if key.kind == "Federation" {
-        for member in object::items(object, "/status/members") {
-            let (state, reason) = (object::text(member, "/state"), object::text(member, "/reason"));
+        for member in FederationStatus::deserialize(&object["status"]).unwrap_or_default().members {
+            let (state, reason) = (&format!("{:?}", member.state), &member.reason);
             sums.add(
                 MEMBERS,
                 &[("federation", &key.name), ("state", state), ("reason", reason)],

@@ -84,7 +84,14 @@ fn count(budget: &Value, pods: &[Value]) -> (i64, i64) {
     let number = |many: usize| i64::try_from(many).unwrap_or(i64::MAX);
     let total = number(covered.len());
     let healthy = number(covered.iter().filter(|it| is_ready(it) && !is_terminating(it)).count());
-    let spec = &budget["spec"];
+    let (spec, status) = (&budget["spec"], &budget["status"]);
+    // Only the disruption controller reads the replicas of the pods' owners. A budget that expects
+    // no pods allows no eviction.
+    let observed = &status["observedGeneration"];
+    if observed.is_number() && *observed == budget["metadata"]["generation"] {
+        let desired = status["desiredHealthy"].as_i64().unwrap_or(0);
+        return (healthy, if status["expectedPods"] == 0 { desired.max(healthy) } else { desired });
+    }
     let amount =
         |field: &str| IntOrPercent::from_value(&spec[field]).map_or(0, |it| it.of(total, true));
     let required = if spec["minAvailable"].is_null() && spec["maxUnavailable"].is_null() {

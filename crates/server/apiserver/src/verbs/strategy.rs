@@ -21,7 +21,9 @@ const REQUESTS: &str = "certificatesigningrequests";
 
 /// Sets the initial status, the generation and the fields of some kinds.
 pub(super) fn on_create(resource: &Resource, object: &mut Value) {
-    if resource.status {
+    // A kubelet registers its node together with the status.
+    let keeps_status = resource.is("", "nodes") && object["status"].is_object();
+    if resource.status && !keeps_status {
         // Go writes the complete struct, and clients rely on it.
         let built_in = resource.ty().filter(|_| !resource.custom);
         match built_in.and_then(|it| normalize::empty(it.field("status")?)) {
@@ -44,6 +46,7 @@ pub(super) fn on_create(resource: &Resource, object: &mut Value) {
             }
             object["status"]["phase"] = "Pending".into();
             object["status"]["qosClass"] = class.into();
+            mark_gated(object);
         }
         (DEFINITION_GROUP, "customresourcedefinitions") => {
             let versions = object["spec"]["versions"].as_array();
@@ -57,6 +60,18 @@ pub(super) fn on_create(resource: &Resource, object: &mut Value) {
         _ => {}
     }
     on_every_write(resource, object);
+}
+
+/// Gives a new pod with scheduling gates its condition. The scheduler does not see such a pod.
+fn mark_gated(pod: &mut Value) {
+    if pod["spec"]["schedulingGates"].as_array().is_none_or(Vec::is_empty) {
+        return;
+    }
+    pod["status"]["conditions"] = json!([{
+        "type": "PodScheduled", "status": "False", "reason": "SchedulingGated",
+        "message": "Scheduling is blocked due to non-empty scheduling gates",
+        "lastTransitionTime": object::meta(pod, "creationTimestamp"),
+    }]);
 }
 
 /// Sets the requester of a CertificateSigningRequest to the authenticated user.

@@ -10,7 +10,10 @@ use kogge_client::{
     Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::{object, well_known::STORAGE_PROVISIONER};
+use kogge_model::{
+    Resource, object,
+    well_known::{SELECTED_NODE, STORAGE_PROVISIONER},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -60,10 +63,9 @@ async fn reconcile(client: &Client, item: &Value) -> Result<(), Error> {
     if is_waiting_claim(item) {
         let class = object::text(item, "/spec/storageClassName");
         let class = client.get(&kinds::storage_classes(), "", class).await?;
-        let mut volume = storage::new_volume(&class, item);
-        let simulated =
-            json!({"matchExpressions": [{"key": SIMULATED_LABEL, "operator": "Exists"}]});
-        volume["spec"]["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [simulated]}});
+        let zone = zone(client, &class, item).await?;
+        let mut volume = storage::new_volume(&class, item, zone.as_deref());
+        storage::require(&mut volume, json!({"key": SIMULATED_LABEL, "operator": "Exists"}));
         client.create(&kinds::volumes(), &volume).await?;
     } else if is_released_volume(item) {
         let uid = Some(object::uid(item).to_owned());
@@ -71,6 +73,18 @@ async fn reconcile(client: &Client, item: &Value) -> Result<(), Error> {
         client.delete(&kinds::volumes(), "", object::name(item), &options).await?;
     }
     Ok(())
+}
+
+/// Returns the zone of the node that the scheduler has selected, or else of any simulated node.
+async fn zone(client: &Client, class: &Value, claim: &Value) -> Result<Option<String>, Error> {
+    if let Some(name) = object::annotation(claim, SELECTED_NODE) {
+        match client.get(&Resource::nodes(), "", name).await {
+            Err(error) if error.is_not_found() => {}
+            node => return Ok(storage::zone_of(&node?).map(str::to_owned)),
+        }
+    }
+    let nodes = client.list(&Resource::nodes(), "", SIMULATED_LABEL).await?;
+    Ok(storage::any_zone(class, claim, nodes.iter()).map(str::to_owned))
 }
 
 fn is_waiting_claim(item: &Value) -> bool {

@@ -1,8 +1,10 @@
 //! The simulated storage class and its volumes. `controllers::volumes` provisions them on a
 //! simulated cluster, `provisioner` on a real one.
 
+use std::collections::BTreeSet;
+
 use kogge_client::{Client, Error};
-use kogge_model::object;
+use kogge_model::{json, object, well_known::ZONE_LABEL};
 use serde_json::{Value, json};
 
 use crate::kinds::{self, SIMULATED_LABEL};
@@ -56,9 +58,48 @@ pub(crate) fn claim_reference(claim: &Value) -> Value {
     })
 }
 
-pub(crate) fn new_volume(class: &Value, claim: &Value) -> Value {
+pub(crate) fn zone_of(node: &Value) -> Option<&str> {
+    object::label(node, ZONE_LABEL)
+}
+
+/// Whether late binding waits for the scheduler's choice of a node. `has_zone` has one entry for
+/// each node. Among nodes without zones, the choice makes no difference.
+pub(crate) fn needs_selection(has_zone: impl Iterator<Item = bool>) -> bool {
+    has_zone.max().unwrap_or(true)
+}
+
+/// Chooses the zone of a volume that no node is selected for: one that the class allows, if
+/// possible with a node. Returns `None` if no node has a zone.
+pub(crate) fn any_zone<'a>(
+    class: &'a Value,
+    claim: &Value,
+    nodes: impl Iterator<Item = &'a Value>,
+) -> Option<&'a str> {
+    let present: BTreeSet<&str> = nodes.filter_map(zone_of).collect();
+    let terms = json::items(&class["allowedTopologies"]).iter();
+    let rules = terms.flat_map(|it| json::items(&it["matchLabelExpressions"]));
+    let values =
+        rules.filter(|it| it["key"] == ZONE_LABEL).flat_map(|it| json::items(&it["values"]));
+    let allowed: Vec<&str> = values.map(json::text).collect();
+    let is_allowed = |zone: &&str| allowed.is_empty() || allowed.contains(zone);
+    let usable: Vec<&str> = present.iter().copied().filter(is_allowed).collect();
+    let zones = if usable.is_empty() && !present.is_empty() { &allowed } else { &usable };
+    let random: usize = object::uid(claim).bytes().map(usize::from).sum();
+    Some(zones[random.checked_rem(zones.len())?])
+}
+
+/// Restricts a new volume to the nodes that meet a requirement, besides its earlier ones.
+pub(crate) fn require(volume: &mut Value, requirement: Value) {
+    let path = "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions";
+    let mut all = object::items(volume, path).to_vec();
+    all.push(requirement);
+    volume["spec"]["nodeAffinity"] =
+        json!({"required": {"nodeSelectorTerms": [{"matchExpressions": all}]}});
+}
+
+pub(crate) fn new_volume(class: &Value, claim: &Value, zone: Option<&str>) -> Value {
     let (name, spec) = (format!("pvc-{}", object::uid(claim)), &claim["spec"]);
-    json!({
+    let mut volume = json!({
         "apiVersion": "v1", "kind": "PersistentVolume",
         "metadata": {"name": name, "annotations": {PROVISIONED_BY: PROVISIONER}},
         "spec": {
@@ -68,5 +109,9 @@ pub(crate) fn new_volume(class: &Value, claim: &Value) -> Value {
             "storageClassName": object::name(class), "claimRef": claim_reference(claim),
             "csi": {"driver": "simulated.kogge.dev", "volumeHandle": name},
         },
-    })
+    });
+    if let Some(zone) = zone {
+        require(&mut volume, json!({"key": ZONE_LABEL, "operator": "In", "values": [zone]}));
+    }
+    volume
 }

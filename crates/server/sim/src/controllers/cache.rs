@@ -159,6 +159,7 @@ impl Cache {
         match kind {
             Kind::Pod => {
                 keys.extend(self.keys(Kind::Service, namespace));
+                keys.extend(self.keys(Kind::PodDisruptionBudget, namespace));
                 let claims = claims_of(stored)
                     .map(|name| Key::new(Kind::PersistentVolumeClaim, namespace, &name));
                 keys.extend(claims);
@@ -169,6 +170,7 @@ impl Cache {
             }
             Kind::Node => {
                 keys.extend(self.all(Kind::DaemonSet).map(|it| Key::of(Kind::DaemonSet, it)));
+                keys.extend(self.unbound_claims());
             }
             Kind::ServiceAccount => keys.push(Key::new(Kind::Namespace, "", namespace)),
             // The Service of these Endpoints may be gone.
@@ -180,20 +182,23 @@ impl Cache {
                     keys.push(Key::new(Kind::PersistentVolume, "", volume));
                 }
             }
-            Kind::StorageClass | Kind::PersistentVolume => keys.extend(
-                self.all(Kind::PersistentVolumeClaim)
-                    .filter(|it| it["status"]["phase"] != "Bound")
-                    .map(|it| Key::of(Kind::PersistentVolumeClaim, it)),
-            ),
+            Kind::StorageClass | Kind::PersistentVolume => keys.extend(self.unbound_claims()),
             Kind::Deployment
             | Kind::ReplicaSet
             | Kind::ReplicationController
             | Kind::StatefulSet => {
                 keys.extend(self.keys(Kind::HorizontalPodAutoscaler, namespace));
+                keys.extend(self.keys(Kind::PodDisruptionBudget, namespace));
             }
             _ => {}
         }
         keys
+    }
+
+    fn unbound_claims(&self) -> impl Iterator<Item = Key> {
+        let claims = self.all(Kind::PersistentVolumeClaim);
+        let unbound = claims.filter(|it| it["status"]["phase"] != "Bound");
+        unbound.map(|it| Key::of(Kind::PersistentVolumeClaim, it))
     }
 
     /// Returns the keys of controllers that may adopt an object without a controller.

@@ -17,6 +17,7 @@ pub(super) enum Kind {
     CronJob,
     Job,
     Pod,
+    PodDisruptionBudget,
     StorageClass,
     PersistentVolumeClaim,
     PersistentVolume,
@@ -27,7 +28,7 @@ pub(super) enum Kind {
 }
 
 /// The API group, version, name and plural of each kind.
-const SERVED: [(Kind, &str, &str, &str, &str); 19] = [
+const SERVED: [(Kind, &str, &str, &str, &str); 20] = [
     (Kind::Namespace, "", "v1", "Namespace", "namespaces"),
     (Kind::ServiceAccount, "", "v1", "ServiceAccount", "serviceaccounts"),
     (
@@ -46,6 +47,7 @@ const SERVED: [(Kind, &str, &str, &str, &str); 19] = [
     (Kind::CronJob, "batch", "v1", "CronJob", "cronjobs"),
     (Kind::Job, "batch", "v1", "Job", "jobs"),
     (Kind::Pod, "", "v1", "Pod", "pods"),
+    (Kind::PodDisruptionBudget, "policy", "v1", "PodDisruptionBudget", "poddisruptionbudgets"),
     (Kind::StorageClass, "storage.k8s.io", "v1", "StorageClass", "storageclasses"),
     (Kind::PersistentVolumeClaim, "", "v1", "PersistentVolumeClaim", "persistentvolumeclaims"),
     (Kind::PersistentVolume, "", "v1", "PersistentVolume", "persistentvolumes"),

@@ -11,6 +11,7 @@ mod claim;
 mod cron_job;
 mod daemon_set;
 mod deployment;
+mod disruption;
 mod ephemeral_volumes;
 mod event_template;
 mod job;
@@ -254,6 +255,7 @@ fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
         Kind::Namespace => service_account::decide(cache, key).into(),
         Kind::Node => pod_gc::decide(cache, key, now),
         Kind::Pod => ephemeral_volumes::decide(cache, key).into(),
+        Kind::PodDisruptionBudget => disruption::decide(cache, key, now).into(),
         Kind::PersistentVolumeClaim => volumes::claim(cache, key).into(),
         Kind::PersistentVolume => volumes::volume(cache, key).into(),
         Kind::StorageClass

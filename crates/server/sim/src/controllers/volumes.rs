@@ -1,9 +1,13 @@
 //! Binds claims to volumes: to an existing volume that fits, or to a new one of their class.
 //!
-//! Simulated volumes store nothing, so any node can mount any of them. A class with the binding
-//! mode `WaitForFirstConsumer` provisions a volume when a pod uses the claim.
+//! A class with the binding mode `WaitForFirstConsumer` provisions a volume when a pod uses the
+//! claim. If nodes have zones, it also waits for the scheduler to select a node, and the volume
+//! gets the zone of that node.
 
-use kogge_model::{Quantity, object, well_known::BIND_COMPLETED};
+use kogge_model::{
+    NodeSelectorTerm, Quantity, labels_of, object,
+    well_known::{BIND_COMPLETED, SELECTED_NODE},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -12,7 +16,9 @@ use super::{
     kind::{Key, Kind},
     pods::is_active,
 };
-use crate::storage::{DEFAULT, PROVISIONER, claim_reference, new_volume};
+use crate::storage::{
+    DEFAULT, PROVISIONER, any_zone, claim_reference, needs_selection, new_volume, zone_of,
+};
 
 pub(super) fn claim(cache: &Cache, key: &Key) -> Vec<Effect> {
     let Some(claim) = cache.get(key).filter(|it| !object::is_deleting(it)) else {
@@ -34,10 +40,32 @@ pub(super) fn claim(cache: &Cache, key: &Key) -> Vec<Effect> {
     }
     let class = cache.get(&Key::new(Kind::StorageClass, "", class_name(claim)));
     let waits = class.is_some_and(|it| it["volumeBindingMode"] == "WaitForFirstConsumer");
-    if waits && !is_used(cache, key) {
-        return Vec::new();
+    let node = if waits { node_of(cache, key, claim) } else { None };
+    if waits && node.is_none() {
+        if object::annotation(claim, SELECTED_NODE).is_some() {
+            // The node is gone, so the scheduler has to select another one.
+            let patch = json!({"metadata": {"annotations": {SELECTED_NODE: null}}});
+            return vec![Effect::Patch { key: key.clone(), subresource: None, patch }];
+        }
+        let zones = cache.all(Kind::Node).map(|it| zone_of(it).is_some());
+        // The scheduler selects no node for a claim that names its volume.
+        let is_open = object::text(claim, "/spec/volumeName").is_empty();
+        if users(cache, key).next().is_none() || (is_open && needs_selection(zones)) {
+            return Vec::new();
+        }
     }
-    if let Some(volume) = fitting(cache, claim) {
+    bind_or_provision(cache, claim, class, node)
+}
+
+/// `node` is the node that has to mount the volume, if it is known.
+fn bind_or_provision(
+    cache: &Cache,
+    claim: &Value,
+    class: Option<&Value>,
+    node: Option<&Value>,
+) -> Vec<Effect> {
+    let key = &Key::of(Kind::PersistentVolumeClaim, claim);
+    if let Some(volume) = fitting(cache, claim, node) {
         let reference = json!({"spec": {"claimRef": claim_reference(claim)}});
         let mut effects = vec![Effect::Patch {
             key: Key::of(Kind::PersistentVolume, volume),
@@ -50,7 +78,8 @@ pub(super) fn claim(cache: &Cache, key: &Key) -> Vec<Effect> {
     let Some(class) = class.filter(|it| it["provisioner"] == PROVISIONER) else {
         return Vec::new();
     };
-    let volume = new_volume(class, claim);
+    let zone = node.map_or_else(|| any_zone(class, claim, cache.all(Kind::Node)), zone_of);
+    let volume = new_volume(class, claim, zone);
     let mut effects = vec![Effect::Create { kind: Kind::PersistentVolume, object: volume.clone() }];
     effects.extend(bind(key, claim, &volume));
     effects
@@ -90,10 +119,24 @@ fn default_class(cache: &Cache) -> Option<&Value> {
     classes.find(|it| object::annotation(it, DEFAULT) == Some("true"))
 }
 
-/// Whether an active pod mounts the claim.
-fn is_used(cache: &Cache, key: &Key) -> bool {
-    let mut pods = cache.in_namespace(Kind::Pod, &key.namespace).filter(|it| is_active(it));
-    pods.any(|it| claims_of(it).any(|claim| claim == key.name))
+/// Returns the active pods that mount the claim.
+fn users<'a>(cache: &'a Cache, key: &'a Key) -> impl Iterator<Item = &'a Value> {
+    let pods = cache.in_namespace(Kind::Pod, &key.namespace).filter(|it| is_active(it));
+    pods.filter(|it| claims_of(it).any(|claim| claim == key.name))
+}
+
+/// Returns the node that the scheduler has selected for the claim, or that one of its pods names.
+fn node_of<'a>(cache: &'a Cache, key: &Key, claim: &Value) -> Option<&'a Value> {
+    let named = users(cache, key).map(|it| object::text(it, "/spec/nodeName"));
+    let mut names = object::annotation(claim, SELECTED_NODE).into_iter().chain(named);
+    names.find_map(|name| cache.get(&Key::new(Kind::Node, "", name)))
+}
+
+fn can_mount(node: &Value, volume: &Value) -> bool {
+    let terms = object::items(volume, "/spec/nodeAffinity/required/nodeSelectorTerms");
+    let labels = labels_of(&node["metadata"]["labels"]);
+    let mut read = terms.iter().filter_map(|it| NodeSelectorTerm::from_value(it).ok());
+    terms.is_empty() || read.any(|it| it.matches(object::name(node), &labels))
 }
 
 /// Whether the volume is reserved for the claim. A reservation by a user may lack the claim's uid.
@@ -107,7 +150,7 @@ fn is_reserved(volume: &Value, claim: &Value) -> bool {
 }
 
 /// Returns the smallest free volume of the claim's class with its access modes and enough capacity.
-fn fitting<'a>(cache: &'a Cache, claim: &Value) -> Option<&'a Value> {
+fn fitting<'a>(cache: &'a Cache, claim: &Value, node: Option<&Value>) -> Option<&'a Value> {
     let amount = |it: &Value| it.as_str()?.parse::<Quantity>().ok();
     let requested = amount(&claim["spec"]["resources"]["requests"]["storage"])?;
     let size = |it: &&Value| amount(&it["spec"]["capacity"]["storage"]).unwrap_or_default();
@@ -119,6 +162,7 @@ fn fitting<'a>(cache: &'a Cache, claim: &Value) -> Option<&'a Value> {
             && class_name(volume) == class_name(claim)
             && needed_modes.iter().all(|mode| modes(volume).contains(mode))
             && requested <= size(volume)
+            && node.is_none_or(|node| can_mount(node, volume))
     });
     volumes.min_by_key(size)
 }
@@ -146,7 +190,7 @@ mod tests {
         for (field, value) in [("name", name), ("uid", name)] {
             it["metadata"][field] = value.into();
         }
-        if !matches!(kind, Kind::StorageClass | Kind::PersistentVolume) {
+        if !matches!(kind, Kind::StorageClass | Kind::PersistentVolume | Kind::Node) {
             it["metadata"]["namespace"] = "shop".into();
         }
         cache.upsert(kind, it);
@@ -180,6 +224,7 @@ mod tests {
     #[test]
     fn a_late_binding_volume_is_created_for_the_first_pod() {
         let mut cache = Cache::default();
+        set(&mut cache, Kind::Node, "n", &json!({}));
         set(&mut cache, Kind::StorageClass, "late", &class("WaitForFirstConsumer"));
         set(&mut cache, Kind::PersistentVolumeClaim, "data", &of_size("1Gi", &"late".into()));
         assert_eq!(claim(&cache, &key()), []);
@@ -192,6 +237,26 @@ mod tests {
         };
         assert_eq!(volume["spec"]["capacity"]["storage"], "1Gi");
         assert_eq!(patch["spec"]["volumeName"], volume["metadata"]["name"]);
+    }
+
+    #[test]
+    fn an_immediate_volume_gets_a_zone_that_its_class_allows() {
+        let mut cache = Cache::default();
+        let label = "topology.kubernetes.io/zone";
+        for zone in ["a", "b", "c"] {
+            set(&mut cache, Kind::Node, zone, &json!({"metadata": {"labels": {label: zone}}}));
+        }
+        let mut class = class("Immediate");
+        class["allowedTopologies"] =
+            json!([{"matchLabelExpressions": [{"key": label, "values": ["b", "empty"]}]}]);
+        set(&mut cache, Kind::StorageClass, "now", &class);
+        set(&mut cache, Kind::PersistentVolumeClaim, "data", &of_size("1Gi", &"now".into()));
+        let effects = claim(&cache, &key());
+        let [Effect::Create { object: volume, .. }, ..] = &effects[..] else {
+            panic!("{effects:?}")
+        };
+        let able = cache.all(Kind::Node).filter(|it| can_mount(it, volume));
+        assert_eq!(able.map(object::name).collect::<Vec<_>>(), ["b"]);
     }
 
     #[test]

@@ -6,15 +6,20 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use futures::{FutureExt as _, StreamExt as _, future::join_all};
+use futures::{FutureExt as _, StreamExt as _, future::join_all, stream::select_all};
 use jiff::Timestamp;
 use kogge_client::{
     Client, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::{Pod, Resource, object};
+use kogge_model::{Pod, Resource, object, well_known::SELECTED_NODE};
+use kogge_scheduling::Surroundings;
 use serde_json::json;
 
 use self::state::{Decision, NAME, State};
@@ -28,9 +33,13 @@ const IDLE: Duration = Duration::from_hours(24);
 /// Schedules the pods that name the default scheduler. Does not return.
 pub async fn run(client: Client, now: fn() -> Timestamp) {
     let all = |resource| Box::pin(watch(client.clone(), resource, Scope::default()));
-    let (mut pods, mut nodes, mut claims) =
-        (all(Resource::pods()), all(Resource::nodes()), all(kinds::claims()));
-    let mut classes = all(kinds::storage_classes());
+    let (mut pods, mut nodes) = (all(Resource::pods()), all(Resource::nodes()));
+    // The pods of DaemonSets come like all others.
+    let others = Surroundings::resources().into_iter().filter(|it| it.kind != "DaemonSet");
+    let mut others = select_all(others.map(|resource| {
+        let kind = resource.kind.clone();
+        all(resource).map(move |event| (kind.clone(), event)).boxed()
+    }));
     let mut scheduler = Scheduler {
         client: client.clone(),
         now,
@@ -42,15 +51,14 @@ pub async fn run(client: Client, now: fn() -> Timestamp) {
         tokio::select! {
             Some(event) = pods.next() => scheduler.handle_pods(event),
             Some(event) = nodes.next() => scheduler.handle_nodes(event),
-            Some(event) = claims.next() => scheduler.handle_claims(event),
-            Some(event) = classes.next() => scheduler.handle_classes(event),
+            Some((kind, event)) = others.next() => scheduler.handle_others(&kind, event),
             () = tokio::time::sleep(wait) => {}
         }
         while let Some(Some(event)) = nodes.next().now_or_never() {
             scheduler.handle_nodes(event);
         }
-        while let Some(Some(event)) = claims.next().now_or_never() {
-            scheduler.handle_claims(event);
+        while let Some(Some((kind, event))) = others.next().now_or_never() {
+            scheduler.handle_others(&kind, event);
         }
         while let Some(Some(event)) = pods.next().now_or_never() {
             scheduler.handle_pods(event);
@@ -99,30 +107,16 @@ impl Scheduler {
         }
     }
 
-    fn handle_claims(&mut self, event: WatchEvent) {
+    fn handle_others(&mut self, kind: &str, event: WatchEvent) {
         match event {
             WatchEvent::Reset { items, .. } => {
-                self.state.claims.clear();
-                for it in &items {
-                    self.state.upsert_claim(it);
+                self.state.clear(kind);
+                for it in items {
+                    self.state.update(it, true);
                 }
             }
-            WatchEvent::Applied(claim) => self.state.upsert_claim(&claim),
-            WatchEvent::Deleted(claim) => self.state.remove_claim(&claim),
-            WatchEvent::Broken(error) => log_broken_watch(&error),
-        }
-    }
-
-    fn handle_classes(&mut self, event: WatchEvent) {
-        match event {
-            WatchEvent::Reset { items, .. } => {
-                self.state.remove_classes();
-                for it in &items {
-                    self.state.upsert_class(it);
-                }
-            }
-            WatchEvent::Applied(class) => self.state.upsert_class(&class),
-            WatchEvent::Deleted(class) => self.state.remove_class(object::name(&class)),
+            WatchEvent::Applied(it) => self.state.update(it, true),
+            WatchEvent::Deleted(it) => self.state.update(it, false),
             WatchEvent::Broken(error) => log_broken_watch(&error),
         }
     }
@@ -135,7 +129,7 @@ impl Scheduler {
             .decide()
             .into_iter()
             .filter(|(pod, decision)| match decision {
-                Decision::Bind(_) => true,
+                Decision::Bind(_) | Decision::Select { .. } => true,
                 Decision::Unschedulable(message) => self.reported.get(&pod.uid) != Some(message),
             })
             .collect();
@@ -153,6 +147,7 @@ impl Scheduler {
                 (Ok(()), Decision::Unschedulable(message)) => {
                     self.reported.insert(pod.uid.clone(), message);
                 }
+                (Ok(()), Decision::Select { .. }) => {}
                 // The pod is gone or already bound. The watch will report that.
                 (Err(error), _) if error.is_not_found() || error.is_conflict() => {}
                 (Err(error), _) => {
@@ -167,8 +162,18 @@ impl Scheduler {
     async fn write(&self, pod: &Arc<Pod>, decision: &Decision) -> Result<(), Error> {
         match decision {
             Decision::Bind(node) => self.bind(pod, node).await,
+            Decision::Select { node, claims } => self.select(pod, node, claims).await,
             Decision::Unschedulable(message) => self.mark_unschedulable(pod, message).await,
         }
+    }
+
+    /// Names the node in whose zone the volumes of these claims are provisioned.
+    async fn select(&self, pod: &Pod, node: &str, claims: &BTreeSet<String>) -> Result<(), Error> {
+        let patch = json!({"metadata": {"annotations": {SELECTED_NODE: node}}});
+        for claim in claims {
+            self.client.merge(&kinds::claims(), &pod.namespace, claim, None, &patch).await?;
+        }
+        Ok(())
     }
 
     async fn bind(&self, pod: &Pod, node: &str) -> Result<(), Error> {

@@ -1,15 +1,18 @@
-//! The observed nodes, pods and claims, and the decision on every pending pod. Pure.
+//! The observed nodes, pods and surroundings, and the decision on every pending pod. Pure.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use kogge_model::{Node, Phase, Pod, object};
-use kogge_scheduling::{ClassId, Snapshot, Surroundings};
+use kogge_model::{
+    Node, Phase, Pod, json, object,
+    well_known::{SELECTED_NODE, ZONE_LABEL},
+};
+use kogge_scheduling::{ClassId, Snapshot, Surroundings, put};
 use serde_json::Value;
 
-use crate::storage::{DEFAULT, PROVISIONER};
+use crate::storage::{DEFAULT, PROVISIONER, needs_selection};
 
 /// The only scheduler of a simulated cluster.
 pub(super) const NAME: &str = "default-scheduler";
@@ -19,21 +22,26 @@ pub(super) struct State {
     pub nodes: BTreeMap<String, Node>,
     /// Pods that have not finished, by uid.
     pub pods: BTreeMap<String, Arc<Pod>>,
-    /// Claims by namespace and name.
-    pub claims: BTreeMap<(String, String), Claim>,
-    /// Storage classes with the binding mode `WaitForFirstConsumer`.
-    pub late_binding: BTreeSet<String>,
-    /// Storage classes with simulated volumes, which exist as soon as a pod needs them.
-    pub simulated: BTreeSet<String>,
-    /// The class of claims without a class.
-    pub default_class: Option<String>,
+    surroundings: Surroundings,
+    /// All claims, by `namespace/name`.
+    claims: BTreeMap<String, Claim>,
+    classes: BTreeMap<String, Class>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Claim {
-    bound: bool,
+/// The fields of a claim that show whether its volume is about to come.
+#[derive(Debug, PartialEq, Eq)]
+struct Claim {
+    is_bound: bool,
+    has_node: bool,
     /// `None` means the default class.
     class: Option<String>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+struct Class {
+    is_default: bool,
+    is_simulated: bool,
+    binds_late: bool,
 }
 
 /// The decision on a pending pod.
@@ -41,6 +49,8 @@ pub(super) struct Claim {
 pub(super) enum Decision {
     /// Binds the pod to the node of this name.
     Bind(String),
+    /// Selects a node for these claims. The pod waits for their volumes.
+    Select { node: String, claims: BTreeSet<String> },
     /// No node fits, for the reason in this message.
     Unschedulable(String),
 }
@@ -48,15 +58,12 @@ pub(super) enum Decision {
 impl State {
     pub fn upsert_pod(&mut self, pod: &Value) {
         let has_other_scheduler = !matches!(object::text(pod, "/spec/schedulerName"), "" | NAME);
-        let gated = pod["spec"]["schedulingGates"].as_array().is_some_and(|it| !it.is_empty());
-        match Pod::from_value(pod) {
-            Ok(it)
-                if it.phase != Phase::Finished
-                    && (it.node.is_some() || !(has_other_scheduler || gated)) =>
-            {
-                self.pods.insert(it.uid.clone(), Arc::new(it));
-            }
-            _ => drop(self.pods.remove(object::uid(pod))),
+        let it = Pod::read(pod);
+        if it.phase != Phase::Finished && (it.node.is_some() || !(has_other_scheduler || it.gated))
+        {
+            self.pods.insert(it.uid.clone(), Arc::new(it));
+        } else {
+            self.pods.remove(&it.uid);
         }
     }
 
@@ -67,40 +74,43 @@ impl State {
         }
     }
 
-    pub fn upsert_claim(&mut self, claim: &Value) {
-        let bound = object::text(claim, "/status/phase") == "Bound";
-        let class = claim["spec"]["storageClassName"].as_str().map(str::to_owned);
-        self.claims.insert(key(claim), Claim { bound, class });
-    }
-
-    pub fn remove_claim(&mut self, claim: &Value) {
-        self.claims.remove(&key(claim));
-    }
-
-    pub fn upsert_class(&mut self, class: &Value) {
-        let name = object::name(class).to_owned();
-        self.remove_class(&name);
-        if object::annotation(class, DEFAULT) == Some("true") {
-            self.default_class = Some(name.clone());
+    /// Records an object of the kinds of [`Surroundings`], or its deletion.
+    pub fn update(&mut self, mut item: Value, exists: bool) {
+        let name = object::name(&item).to_owned();
+        match json::text(&item["kind"]) {
+            "PersistentVolumeClaim" => {
+                let claim = exists.then(|| Claim {
+                    is_bound: item["status"]["phase"] == "Bound",
+                    has_node: object::annotation(&item, SELECTED_NODE).is_some(),
+                    class: item["spec"]["storageClassName"].as_str().map(str::to_owned),
+                });
+                put(&mut self.claims, format!("{}/{name}", object::namespace(&item)), claim);
+            }
+            "StorageClass" => {
+                let class = Class {
+                    is_default: object::annotation(&item, DEFAULT) == Some("true"),
+                    is_simulated: item["provisioner"] == PROVISIONER,
+                    binds_late: item["volumeBindingMode"] == "WaitForFirstConsumer",
+                };
+                if !class.is_simulated {
+                    // No other provisioner runs in a simulated cluster.
+                    item["provisioner"] = "kubernetes.io/no-provisioner".into();
+                }
+                put(&mut self.classes, name, exists.then_some(class));
+            }
+            _ => {}
         }
-        if class["provisioner"] == PROVISIONER {
-            self.simulated.insert(name.clone());
-        }
-        if class["volumeBindingMode"] == "WaitForFirstConsumer" {
-            self.late_binding.insert(name);
-        }
+        self.surroundings.update(&item, exists);
     }
 
-    pub fn remove_classes(&mut self) {
-        self.late_binding.clear();
-        self.simulated.clear();
-        self.default_class = None;
-    }
-
-    pub fn remove_class(&mut self, name: &str) {
-        self.late_binding.remove(name);
-        self.simulated.remove(name);
-        self.default_class.take_if(|it| it == name);
+    /// Removes all objects of a kind of [`Surroundings`], before a new list.
+    pub fn clear(&mut self, kind: &str) {
+        match kind {
+            "PersistentVolumeClaim" => self.claims.clear(),
+            "StorageClass" => self.classes.clear(),
+            _ => {}
+        }
+        self.surroundings.clear(kind);
     }
 
     /// Records the pod's node before the watch reports it. `None` takes that back.
@@ -119,66 +129,65 @@ impl State {
             return Vec::new();
         }
         pending.sort_by_key(|it| std::cmp::Reverse(it.priority));
-        // The claims are checked before the snapshot sees a pod.
-        let bare = |pod: &Arc<Pod>| Arc::new(Pod { claims: Vec::new(), ..(**pod).clone() });
         let bound = self.pods.values().filter(|it| it.node.is_some());
-        let all: Vec<Arc<Pod>> = pending.iter().chain(bound).map(bare).collect();
+        let all: Vec<Arc<Pod>> = pending.iter().chain(bound).cloned().collect();
         let nodes = self.nodes.values().cloned().map(Arc::new);
-        let (mut snapshot, classes) = Snapshot::of_cluster(nodes, &all, &Surroundings::default());
-        let ready = pending.into_iter().zip(classes).filter(|it| !self.is_provisioning(&it.0));
-        let decisions = ready.map(|(pod, class)| {
-            let decision = self.decide_one(&pod, class, &mut snapshot);
-            (pod, decision)
+        let (mut snapshot, classes) = Snapshot::of_cluster(nodes, &all, &self.surroundings);
+        let selects =
+            needs_selection(self.nodes.values().map(|it| it.labels.contains_key(ZONE_LABEL)));
+        let ready = pending.into_iter().zip(classes);
+        let ready = ready.filter(|it| !self.is_provisioning(&it.0, selects));
+        let decisions = ready.filter_map(|(pod, class)| {
+            let decision = self.decide_one(&pod, class, &mut snapshot, selects)?;
+            Some((pod, decision))
         });
         decisions.collect()
     }
 
-    fn class_of<'a>(&'a self, claim: &'a Claim) -> &'a str {
-        claim.class.as_ref().or(self.default_class.as_ref()).map_or("", String::as_str)
+    fn claim(&self, pod: &Pod, name: &str) -> Option<&Claim> {
+        self.claims.get(&format!("{}/{name}", pod.namespace))
     }
 
-    /// Whether the pod only lacks simulated volumes. They will exist in a moment, so there is no
-    /// decision yet.
-    fn is_provisioning(&self, pod: &Pod) -> bool {
-        let find = |claim: &String| self.claims.get(&(pod.namespace.clone(), claim.clone()));
-        let will_be_bound = |it: &Claim| it.bound || self.simulated.contains(self.class_of(it));
-        pod.claims.iter().all(|it| find(it).is_some_and(will_be_bound))
-            && pod.claims.iter().filter_map(find).any(|it| !it.bound)
-    }
-
-    /// Returns kube-scheduler's message for a pod that must wait for its claims. Claims with late
-    /// binding and another provisioner stay unbound, since nothing provisions their volumes here.
-    fn unbound_claims(&self, pod: &Pod) -> Option<String> {
-        let nodes = self.nodes.len();
-        let prefix = format!("0/{nodes} nodes are available: ");
-        let find = |claim: &String| self.claims.get(&(pod.namespace.clone(), claim.clone()));
-        if let Some(missing) = pod.claims.iter().find(|it| find(it).is_none()) {
-            return Some(format!("{prefix}persistentvolumeclaim {missing:?} not found."));
-        }
-        let unbound = || pod.claims.iter().filter_map(find).filter(|it| !it.bound);
-        if unbound().any(|it| !self.late_binding.contains(self.class_of(it))) {
-            return Some(prefix + "pod has unbound immediate PersistentVolumeClaims.");
-        }
-        unbound().next().map(|_| {
-            format!("{prefix}{nodes} node(s) didn't find available persistent volumes to bind.")
-        })
-    }
-
-    fn decide_one(&self, pod: &Pod, class: ClassId, snapshot: &mut Snapshot) -> Decision {
-        if let Some(message) = self.unbound_claims(pod) {
-            return Decision::Unschedulable(message);
-        }
-        match snapshot.choose(class) {
-            Some(at) => {
-                let node = snapshot.node(at).node().name.clone();
-                snapshot.bind(at, class, 1);
-                Decision::Bind(node)
-            }
-            None => Decision::Unschedulable(snapshot.summary(class)),
+    fn class_of(&self, claim: &Claim) -> Option<&Class> {
+        match &claim.class {
+            Some(name) => self.classes.get(name),
+            None => self.classes.values().find(|it| it.is_default),
         }
     }
-}
 
-fn key(claim: &Value) -> (String, String) {
-    (object::namespace(claim).to_owned(), object::name(claim).to_owned())
+    /// Whether a simulated volume of the pod will exist in a moment, without a further choice of a
+    /// node, and all others can follow. There is no decision until then.
+    fn is_provisioning(&self, pod: &Pod, selects: bool) -> bool {
+        let claims = || pod.claims.iter().map(|name| self.claim(pod, name));
+        let is_simulated = |claim: &Claim| self.class_of(claim).is_some_and(|it| it.is_simulated);
+        let binds_late = |claim: &Claim| self.class_of(claim).is_some_and(|it| it.binds_late);
+        claims().all(|claim| claim.is_some_and(|it| it.is_bound || is_simulated(it)))
+            && claims().flatten().any(|it| !(it.is_bound || (selects && binds_late(it))))
+    }
+
+    /// Returns `None` while the pod has its place, and waits for the binding of its claims.
+    fn decide_one(
+        &self,
+        pod: &Pod,
+        class: ClassId,
+        snapshot: &mut Snapshot,
+        selects: bool,
+    ) -> Option<Decision> {
+        if let Some(error) = &pod.unreadable {
+            return Some(Decision::Unschedulable(format!("the pod cannot be read: {error}")));
+        }
+        let Some(at) = snapshot.choose(class) else {
+            return Some(Decision::Unschedulable(snapshot.summary(class)));
+        };
+        let node = snapshot.node(at).node().name.clone();
+        snapshot.bind(at, class, 1);
+        let claims = pod.claims.iter().filter_map(|name| Some((name, self.claim(pod, name)?)));
+        let mut unbound = claims.filter(|it| !it.1.is_bound).peekable();
+        if unbound.peek().is_none() {
+            return Some(Decision::Bind(node));
+        }
+        let claims: BTreeSet<String> =
+            unbound.filter(|it| selects && !it.1.has_node).map(|it| it.0.clone()).collect();
+        (!claims.is_empty()).then_some(Decision::Select { node, claims })
+    }
 }

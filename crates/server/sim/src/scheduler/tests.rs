@@ -12,6 +12,24 @@ fn pod(name: &str, cpu: &str) -> Value {
         "spec": {"containers": [{"resources": {"requests": {"cpu": cpu}}}]}})
 }
 
+const CLAIM: &str = "PersistentVolumeClaim";
+const CLASS: &str = "StorageClass";
+
+fn upsert(state: &mut State, kind: &str, object: &Value) {
+    let mut object = object.clone();
+    object["kind"] = kind.into();
+    state.update(object, true);
+}
+
+/// Binds the claim to a new volume with this node affinity.
+fn bind(state: &mut State, claim: &mut Value, affinity: &Value) {
+    let volume = json!({"metadata": {"name": "v"}, "spec": {"nodeAffinity": affinity}});
+    upsert(state, "PersistentVolume", &volume);
+    claim["spec"]["volumeName"] = "v".into();
+    claim["status"]["phase"] = "Bound".into();
+    upsert(state, CLAIM, claim);
+}
+
 #[track_caller]
 fn check(state: &State, want: &[(&str, Decision)]) {
     let got: Vec<_> =
@@ -56,11 +74,10 @@ fn a_claim_must_be_bound() {
         )],
     );
     let mut claim = json!({"metadata": {"name": "data", "namespace": "shop"}});
-    state.upsert_claim(&claim);
+    upsert(&mut state, CLAIM, &claim);
     let unbound = "0/1 nodes are available: pod has unbound immediate PersistentVolumeClaims.";
     check(&state, &[("1", unschedulable(unbound))]);
-    claim["status"] = json!({"phase": "Bound"});
-    state.upsert_claim(&claim);
+    bind(&mut state, &mut claim, &Value::Null);
     check(&state, &[("1", Decision::Bind("a".into()))]);
 }
 
@@ -68,14 +85,16 @@ fn a_claim_must_be_bound() {
 fn a_late_binding_claim_without_a_simulated_class_stays_unbound() {
     let mut state = State::default();
     state.upsert_node(&node("a", "1"));
-    state.upsert_class(
+    upsert(
+        &mut state,
+        CLASS,
         &json!({"metadata": {"name": "late"}, "volumeBindingMode": "WaitForFirstConsumer"}),
     );
     let claim = |name: &str, class: &str| {
         json!({"metadata": {"name": name, "namespace": "shop"},
             "spec": {"storageClassName": class}})
     };
-    state.upsert_claim(&claim("data", "late"));
+    upsert(&mut state, CLAIM, &claim("data", "late"));
     let mut it = pod("1", "1m");
     it["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
     state.upsert_pod(&it);
@@ -87,7 +106,7 @@ fn a_late_binding_claim_without_a_simulated_class_stays_unbound() {
     state.upsert_pod(&it);
     let missing = "0/1 nodes are available: persistentvolumeclaim \"1-tmp\" not found.";
     check(&state, &[("1", unschedulable(missing))]);
-    state.upsert_claim(&claim("1-tmp", "soon"));
+    upsert(&mut state, CLAIM, &claim("1-tmp", "soon"));
     let unbound = "0/1 nodes are available: pod has unbound immediate PersistentVolumeClaims.";
     check(&state, &[("1", unschedulable(unbound))]);
 }
@@ -99,21 +118,20 @@ fn a_pod_whose_volume_is_being_provisioned_is_not_reported() {
     let mut class = json!({"metadata": {"name": "standard", "annotations": {
             "storageclass.kubernetes.io/is-default-class": "true"}},
         "provisioner": "kogge.dev/simulated", "volumeBindingMode": "WaitForFirstConsumer"});
-    state.upsert_class(&class);
+    upsert(&mut state, CLASS, &class);
     let mut claim = json!({"metadata": {"name": "data", "namespace": "shop"}, "spec": {}});
-    state.upsert_claim(&claim);
+    upsert(&mut state, CLAIM, &claim);
     let mut it = pod("1", "1m");
     it["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
     state.upsert_pod(&it);
     check(&state, &[]);
-    claim["status"]["phase"] = "Bound".into();
-    state.upsert_claim(&claim);
+    bind(&mut state, &mut claim, &Value::Null);
     check(&state, &[("1", Decision::Bind("a".into()))]);
     // Nothing provisions the volumes of another provisioner's class.
-    claim["status"] = json!({});
-    state.upsert_claim(&claim);
+    (claim["spec"], claim["status"]) = (json!({}), json!({}));
+    upsert(&mut state, CLAIM, &claim);
     class["provisioner"] = "example.com/disks".into();
-    state.upsert_class(&class);
+    upsert(&mut state, CLASS, &class);
     let none =
         "0/1 nodes are available: 1 node(s) didn't find available persistent volumes to bind.";
     check(&state, &[("1", unschedulable(none))]);
@@ -124,4 +142,35 @@ fn a_cluster_without_nodes_has_its_own_message() {
     let mut state = State::default();
     state.upsert_pod(&pod("1", "1m"));
     check(&state, &[("1", unschedulable("no nodes available to schedule pods"))]);
+}
+
+#[test]
+fn a_node_is_selected_for_a_new_volume_and_the_pod_stays_in_its_zone() {
+    let (mut state, label) = (State::default(), "topology.kubernetes.io/zone");
+    for (name, cpu) in [("a", "1"), ("b", "2")] {
+        let mut node = node(name, cpu);
+        node["metadata"]["labels"] = json!({label: name});
+        state.upsert_node(&node);
+    }
+    let class = json!({"metadata": {"name": "late"}, "provisioner": "kogge.dev/simulated",
+        "volumeBindingMode": "WaitForFirstConsumer",
+        "allowedTopologies": [{"matchLabelExpressions": [{"key": label, "values": ["a"]}]}]});
+    upsert(&mut state, CLASS, &class);
+    let mut claim = json!({"metadata": {"name": "data", "namespace": "shop"},
+        "spec": {"storageClassName": "late"}});
+    upsert(&mut state, CLAIM, &claim);
+    let mut it = pod("1", "500m");
+    it["spec"]["volumes"] = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
+    state.upsert_pod(&it);
+    check(&state, &[("1", Decision::Select { node: "a".into(), claims: ["data".into()].into() })]);
+    claim["metadata"]["annotations"] = json!({"volume.kubernetes.io/selected-node": "a"});
+    upsert(&mut state, CLAIM, &claim);
+    check(&state, &[]);
+    let zone = json!({"matchExpressions": [{"key": label, "operator": "In", "values": ["a"]}]});
+    bind(&mut state, &mut claim, &json!({"required": {"nodeSelectorTerms": [zone]}}));
+    check(&state, &[("1", Decision::Bind("a".into()))]);
+    state.nodes.remove("a");
+    let elsewhere =
+        "0/1 nodes are available: 1 node(s) didn't match PersistentVolume's node affinity.";
+    check(&state, &[("1", unschedulable(elsewhere))]);
 }

@@ -12,10 +12,11 @@ use kogge_model::{
     Node, PodSpec,
     object::{self, is_ready},
 };
+use kogge_scheduling::daemon_spec;
 use serde_json::{Value, json};
 
 use self::{
-    nodes::{Fit, fit, with_tolerations},
+    nodes::{Fit, fit},
     update::{Change, NodePods, Strategy, step},
 };
 use super::{
@@ -81,7 +82,7 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
 }
 
 fn fits(cache: &Cache, set: &Value) -> BTreeMap<String, Fit> {
-    let Ok(spec) = PodSpec::from_value(&with_tolerations(&set["spec"]["template"])) else {
+    let Ok(spec) = PodSpec::from_value(&daemon_spec(&set["spec"]["template"])) else {
         return BTreeMap::new();
     };
     let nodes = cache.all(Kind::Node).filter(|it| !object::is_deleting(it));
@@ -177,7 +178,7 @@ fn pod(set: &Value, node: &str, hash: &str) -> Value {
     pod["metadata"]["labels"][revision::LABEL] = hash.into();
     pod["metadata"]["labels"]["pod-template-generation"] =
         set["metadata"]["generation"].to_string().into();
-    pod["spec"] = with_tolerations(template);
+    pod["spec"] = daemon_spec(template);
     let field = json!({"key": "metadata.name", "operator": "In", "values": [node]});
     let required = "requiredDuringSchedulingIgnoredDuringExecution";
     let affinity = &mut pod["spec"]["affinity"]["nodeAffinity"][required];

@@ -1,7 +1,6 @@
 //! Finds the nodes on which a DaemonSet runs. Pure.
 
 use kogge_model::{Effect, Node, PodSpec, first_untolerated};
-use serde_json::{Value, json};
 
 /// Whether a node is eligible for a DaemonSet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,40 +12,9 @@ pub(super) enum Fit {
     No,
 }
 
-/// The taints that Kubernetes lets every DaemonSet tolerate. The last one is only for pods on the
-/// host network.
-const TOLERATED: [(&str, &str); 7] = [
-    ("node.kubernetes.io/not-ready", "NoExecute"),
-    ("node.kubernetes.io/unreachable", "NoExecute"),
-    ("node.kubernetes.io/disk-pressure", "NoSchedule"),
-    ("node.kubernetes.io/memory-pressure", "NoSchedule"),
-    ("node.kubernetes.io/pid-pressure", "NoSchedule"),
-    ("node.kubernetes.io/unschedulable", "NoSchedule"),
-    ("node.kubernetes.io/network-unavailable", "NoSchedule"),
-];
-
-/// Returns the template's pod spec with the tolerations that every DaemonSet has.
-pub(super) fn with_tolerations(template: &Value) -> Value {
-    let mut spec = template["spec"].clone();
-    let on_host = spec["hostNetwork"] == true;
-    let mut tolerations = spec["tolerations"].as_array().cloned().unwrap_or_default();
-    for (key, effect) in TOLERATED {
-        let same = |it: &Value| it["key"] == key && it["effect"] == effect;
-        if (on_host || !key.ends_with("network-unavailable")) && !tolerations.iter().any(same) {
-            tolerations.push(json!({"key": key, "operator": "Exists", "effect": effect}));
-        }
-    }
-    spec["tolerations"] = tolerations.into();
-    spec
-}
-
 /// Compares node selector, affinity and taints. The scheduler compares the resources.
 pub(super) fn fit(spec: &PodSpec, node: &Node) -> Fit {
-    let matches_affinity = spec
-        .node_affinity
-        .as_ref()
-        .is_none_or(|terms| terms.iter().any(|it| it.matches(&node.name, &node.labels)));
-    if !matches_affinity || spec.node_selector.iter().any(|(k, v)| node.labels.get(k) != Some(v)) {
+    if !spec.selects(node) {
         return Fit::No;
     }
     let tolerates =
@@ -60,11 +28,14 @@ pub(super) fn fit(spec: &PodSpec, node: &Node) -> Fit {
 
 #[cfg(test)]
 mod tests {
+    use kogge_scheduling::daemon_spec;
+    use serde_json::{Value, json};
+
     use super::*;
 
     #[track_caller]
     fn check(template: &Value, node: &Value, want: Fit) {
-        let spec = PodSpec::from_value(&with_tolerations(template)).unwrap();
+        let spec = PodSpec::from_value(&daemon_spec(template)).unwrap();
         assert_eq!(fit(&spec, &Node::from_value(node).unwrap()), want, "{template} on {node}");
     }
 

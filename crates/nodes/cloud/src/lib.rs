@@ -116,13 +116,7 @@ impl Cloud {
         };
         self.instances.retain(|instance| !is_gone(instance));
         let shortage = self.start(now, behaviour);
-        let state = |it: &Instance| match (it.started, it.removed) {
-            (_, Some(_)) => State::Deleting,
-            (Some(_), None) => State::Running,
-            (None, None) => State::Requested,
-        };
-        let instances = self.instances.iter().map(|it| (it.number, state(it))).collect();
-        let answer = Answer { instances, shortage };
+        let answer = Answer { instances: self.instances().collect(), shortage };
         if self.answers.back().is_none_or(|last| last.1 != answer) {
             self.answers.push_back((now, answer));
         }
@@ -165,6 +159,16 @@ impl Cloud {
             instance.is_lost = instance.number.checked_rem(behaviour.lose_every) == Some(0);
         }
         None
+    }
+
+    /// Returns each instance with its number as it is now, however late the group answers.
+    pub fn instances(&self) -> impl Iterator<Item = (u64, State)> {
+        let state = |instance: &Instance| match (instance.started, instance.removed) {
+            (_, Some(_)) => State::Deleting,
+            (Some(_), None) => State::Running,
+            (None, None) => State::Requested,
+        };
+        self.instances.iter().map(move |it| (it.number, state(it)))
     }
 
     /// Returns the group as it was `answer_time` before the last step, or at the first step.

@@ -1,18 +1,22 @@
-//! Keeps as many simulated nodes as the `desiredSize` of each node group.
+//! The provider of simulated node groups. Each group is a [`kogge_cloud::Cloud`].
 //!
-//! To grow a group, an autoscaler raises its `desiredSize`. To shrink it, the autoscaler annotates
-//! a drained node with `kogge.dev/delete=true` and lowers `desiredSize`. No other node is deleted.
+//! The contract of a provider is in `kogge_api::nodes`. Older agents name no instance: they annotate
+//! a drained node with `kogge.dev/delete=true`, and lower `desiredSize`.
 //!
-//! Reading order: [`decide`] (the rules), `heartbeats` (leases and status reports), `objects` (the
-//! objects that are written), `state` (observe and apply), `first_taint`, `errors`, this file (the
-//! loop).
+//! Reading order: `behaviour` (the annotations), `machines` (instances and their nodes), `startup`,
+//! `status`, `heartbeats` (leases and status reports), `objects` (the objects that are written),
+//! `state` (observe and apply), `first_taint`, `errors`, `definition`, this file (the loop).
 
-mod decide;
+mod behaviour;
+mod definition;
 mod errors;
 mod first_taint;
 mod heartbeats;
+mod machines;
 mod objects;
+mod startup;
 mod state;
+mod status;
 #[cfg(test)]
 mod tests;
 
@@ -23,7 +27,7 @@ use kogge_client::{
     Client, Error,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::{Resource, well_known};
+use kogge_model::{Resource, object, well_known};
 use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
@@ -76,23 +80,10 @@ pub struct PreparedGroup {
     pub is_new: bool,
 }
 
-/// Defines the kind NodeGroup if the cluster does not serve it, and creates the missing groups.
+/// Defines or updates the kind NodeGroup, and creates the missing groups.
 pub async fn prepare(client: &Client, groups: &[GroupSpec]) -> Result<Vec<PreparedGroup>, Error> {
     let kind = kinds::node_groups();
-    if client.list(&kind, "", "").await.is_err() {
-        let rows = kogge_api::rows();
-        let row = rows.iter().find(|it| it.kind == kind.kind && it.group == kind.group);
-        let definition = objects::definition(row.expect("the api crate has this kind"));
-        ignore_conflict(client.create(&kinds::definitions(), &definition).await)?;
-        // The API server serves a new kind a moment after its definition.
-        let deadline = Instant::now() + Duration::from_secs(10);
-        while let Err(error) = client.list(&kind, "", "").await {
-            if deadline < Instant::now() {
-                return Err(error);
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    }
+    definition::ensure(client).await?;
     let mut prepared = Vec::new();
     for spec in groups {
         prepared.push(match client.create(&kind, &objects::group(spec)).await {
@@ -122,14 +113,14 @@ async fn run_groups(mut state: State) {
     let mut nodes = Box::pin(watch(client, Resource::nodes(), labelled));
     let mut faults = state.config.faults.watch();
     let mut heartbeats = Heartbeats::default();
-    let mut recheck = IDLE;
+    let mut recheck = Instant::now() + IDLE;
     loop {
         let next_heartbeat = heartbeats.next().unwrap_or_else(|| Instant::now() + IDLE);
         tokio::select! {
             Some(event) = groups.next() => handle(&mut state.groups, event),
             Some(event) = nodes.next() => handle(&mut state.nodes, event),
             Ok(()) = faults.changed() => {}
-            () = tokio::time::sleep(recheck) => {}
+            () = sleep_until(recheck) => {}
             () = sleep_until(next_heartbeat) => {
                 state.send_heartbeats(heartbeats.take_due(Instant::now())).await;
                 continue;
@@ -141,7 +132,8 @@ async fn run_groups(mut state: State) {
         while let Some(Some(event)) = nodes.next().now_or_never() {
             handle(&mut state.nodes, event);
         }
-        recheck = if state.is_synced() { state.reconcile().await } else { None }.unwrap_or(IDLE);
+        let after = if state.is_synced() { state.reconcile().await } else { None };
+        recheck = Instant::now() + after.unwrap_or(IDLE);
         heartbeats.sync(state.running_nodes(), Instant::now());
     }
 }
@@ -150,15 +142,18 @@ async fn run_groups(mut state: State) {
 type Objects = Option<BTreeMap<String, Value>>;
 
 fn handle(objects: &mut Objects, event: WatchEvent) {
-    let named = |it: Value| (kogge_model::object::name(&it).to_owned(), it);
+    let named = |it: Value| (object::name(&it).to_owned(), it);
+    // The simulator records the responses to its requests, so the watch may be behind.
+    let is_outdated = |reported: &Value| {
+        let version = |item: &Value| object::resource_version(item).parse::<u64>().unwrap_or(0);
+        let known = objects.as_ref().and_then(|all| all.get(object::name(reported)));
+        known.is_some_and(|known| version(reported) < version(known))
+    };
     match event {
         WatchEvent::Reset { items, .. } => *objects = Some(items.into_iter().map(named).collect()),
-        WatchEvent::Applied(object) => {
-            objects.get_or_insert_default().extend([named(object)]);
-        }
-        WatchEvent::Deleted(object) => {
-            objects.get_or_insert_default().remove(kogge_model::object::name(&object));
-        }
+        WatchEvent::Applied(it) | WatchEvent::Deleted(it) if is_outdated(&it) => {}
+        WatchEvent::Applied(it) => objects.get_or_insert_default().extend([named(it)]),
+        WatchEvent::Deleted(it) => drop(objects.get_or_insert_default().remove(object::name(&it))),
         WatchEvent::Broken(error) => tracing::debug!(error = %error.chain(), "a watch broke"),
     }
 }

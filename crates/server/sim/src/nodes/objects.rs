@@ -9,6 +9,7 @@ use kogge_model::well_known::{
 };
 use serde_json::{Value, json};
 
+use super::{machines::NewNode, startup};
 use crate::{
     config::GroupSpec,
     kinds::SIMULATED_LABEL,
@@ -63,8 +64,9 @@ pub(super) fn group(spec: &GroupSpec) -> Value {
     group
 }
 
-/// Returns a node of `group` (a NodeGroup), without its status.
-pub(super) fn node(name: &str, group: &Value) -> Value {
+/// Returns a node of `group` (a NodeGroup), as its kubelet registers it.
+pub(super) fn node(new: &NewNode, address: &str, group: &Value, now: Timestamp) -> Value {
+    let name = new.name.as_str();
     let group_name = kogge_model::object::name(group);
     let template = &group["spec"]["template"];
     let mut labels: BTreeMap<String, String> = [
@@ -80,10 +82,14 @@ pub(super) fn node(name: &str, group: &Value) -> Value {
     kogge_model::add_aliases(&mut labels);
     let mut node = json!({
         "apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels},
-        "spec": {"providerID": format!("simulator://{group_name}/{name}")},
+        "spec": {"providerID": new.id}, "status": node_status(name, address, group, now),
     });
-    if template["taints"].is_array() {
-        node["spec"]["taints"] = template["taints"].clone();
+    let taints = startup::taints(group, new.start.has_startup_taint);
+    if !taints.is_empty() {
+        node["spec"]["taints"] = taints.into();
+    }
+    if !new.start.has_devices {
+        startup::hide_devices(&mut node["status"], group);
     }
     node
 }
@@ -108,7 +114,7 @@ pub(super) fn node_status(name: &str, address: &str, group: &Value, now: Timesta
     })
 }
 
-/// Adds the fields that lead a real API server to the kubelets at `port` to a patch of a node.
+/// Adds the fields that lead a real API server to the kubelets at `port` to a node or its patch.
 pub(super) fn add_endpoint(patch: &mut Value, address: &str, port: u16) {
     patch["metadata"]["labels"][SIMULATED_LABEL] = "true".into();
     patch["status"]["daemonEndpoints"] = json!({"kubeletEndpoint": {"Port": port}});

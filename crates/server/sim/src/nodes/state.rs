@@ -3,23 +3,23 @@
 use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 
 use futures::{FutureExt as _, StreamExt as _, stream};
-use jiff::Timestamp;
-use kogge_api::{Condition, nodes::NodeGroupStatus, set_condition};
 use kogge_client::{DeleteOptions, Error};
+use kogge_cloud::Registered;
 use kogge_model::{
     Resource,
     object::{self, is_ready},
-    well_known::{DELETE_NODE, KUBE_NODE_LEASE, NODE_GROUP_LABEL},
+    well_known::{KUBE_NODE_LEASE, NODE_GROUP_LABEL},
 };
 use serde_json::{Value, json};
 
 use super::{
-    Objects, PROVIDER,
-    decide::{Observed, ObservedNode, decide},
+    Objects, PROVIDER, RETRY, behaviour,
     errors::{GroupError, LoggedErrors, check_template},
     first_taint::{self, Tainted},
     heartbeats::Due,
-    ignore_conflict, objects,
+    ignore_conflict,
+    machines::{Machines, NewNode, Observed, Plan},
+    objects, startup, status,
 };
 use crate::{
     config::NodesConfig,
@@ -39,7 +39,8 @@ pub(super) struct State {
     recorder: Recorder,
     /// The port of the kubelets, if they listen.
     port: Option<u16>,
-    short_since: BTreeMap<String, Timestamp>,
+    /// By the uid of their group.
+    machines: BTreeMap<String, Machines>,
     logged: LoggedErrors,
     /// `None` on a real cluster, which taints its nodes itself.
     tainted: Option<Tainted>,
@@ -54,7 +55,7 @@ impl State {
             simulated: kubelet.nodes(),
             recorder: kubelet.recorder(),
             port,
-            short_since: BTreeMap::new(),
+            machines: BTreeMap::new(),
             logged: LoggedErrors::default(),
             tainted: port.is_none().then(Tainted::default),
         }
@@ -68,8 +69,12 @@ impl State {
     pub async fn reconcile(&mut self) -> Option<Duration> {
         let groups: Vec<Value> = self.groups.iter().flat_map(BTreeMap::values).cloned().collect();
         let mut recheck: Option<Duration> = None;
+        let mut known = std::mem::take(&mut self.machines);
         for group in groups.iter().filter(|it| it["spec"]["provider"] == PROVIDER) {
-            let after = match self.reconcile_group(group).await {
+            let uid = object::uid(group).to_owned();
+            let mut machines =
+                known.remove(&uid).unwrap_or_else(|| Machines::new(group, (self.config.now)()));
+            let after = match self.reconcile_group(group, &mut machines).await {
                 Ok(after) => {
                     self.logged.clear(group);
                     after
@@ -82,7 +87,11 @@ impl State {
                     error.retry_after()
                 }
             };
-            recheck = [recheck, after].into_iter().flatten().min();
+            let change = machines.take_next_change().map(|time| {
+                Duration::try_from(time.duration_since((self.config.now)())).unwrap_or_default()
+            });
+            recheck = [recheck, after, change].into_iter().flatten().min();
+            self.machines.insert(uid, machines);
         }
         self.update_simulated();
         if let (Some(tainted), Some(nodes)) = (&mut self.tainted, &self.nodes) {
@@ -92,112 +101,161 @@ impl State {
         recheck
     }
 
-    async fn reconcile_group(&mut self, group: &Value) -> Result<Option<Duration>, GroupError> {
-        let name = object::name(group).to_owned();
-        let nodes = self.nodes_of(&name);
-        let faults = self.config.faults.state();
-        let plan = decide(&Observed {
-            now: (self.config.now)(),
-            group: &name,
-            desired: desired(group),
-            nodes: &nodes,
-            out_of_stock: faults.out_of_stock.contains(&name),
-            delay: faults.node_delay.get(&name).copied().unwrap_or_default(),
-            short_since: self.short_since.get(&name).copied(),
-        });
-        match plan.short_since {
-            Some(since) => drop(self.short_since.insert(name.clone(), since)),
-            None => drop(self.short_since.remove(&name)),
+    /// Returns the time after which to repeat the report of the status.
+    async fn reconcile_group(
+        &mut self,
+        group: &Value,
+        machines: &mut Machines,
+    ) -> Result<Option<Duration>, GroupError> {
+        if machines.needs_current_nodes(group, self.nodes.get_or_insert_default()) {
+            let selector = format!("{NODE_GROUP_LABEL}={}", object::name(group));
+            for node in self.config.client.list(&Resource::nodes(), "", &selector).await? {
+                self.record(node);
+            }
         }
+        let (behaviour, ignored) = behaviour::read(group, &self.config.faults.state());
+        let (now, nodes) = ((self.config.now)(), &*self.nodes.get_or_insert_default());
+        let plan = machines.step(&Observed { now, group, behaviour: &behaviour, nodes });
+        let applied = self.apply(&plan, group).await;
+        let nodes = machines.record(group, self.nodes.get_or_insert_default()).into_values();
+        let stays = |node: &Value| !plan.delete.iter().any(|it| it == object::name(node));
+        let ready_nodes = nodes.filter(|it| is_ready(it) && stays(it)).count();
+        let observed = status::Observed { now, group, machines, ready_nodes, ignored: &ignored };
+        let is_stored = self.report_group(&observed).await?;
+        applied.map(|()| (!is_stored).then_some(RETRY))
+    }
+
+    async fn apply(&mut self, plan: &Plan, group: &Value) -> Result<(), GroupError> {
         for name in &plan.delete {
             self.delete(name).await?;
         }
-        let grown = self.grow(&plan.create, group).await;
-        let out_of_stock = faults.out_of_stock.contains(&name);
-        self.report_group(group, out_of_stock).await?;
-        grown.map(|()| plan.recheck_after)
-    }
-
-    /// Creates nodes, and completes those of an earlier, interrupted creation.
-    async fn grow(&mut self, names: &[String], group: &Value) -> Result<(), GroupError> {
         check_template(group)?;
-        self.create(names, group).await?;
+        for (name, start) in &plan.update {
+            match self.continue_start(name, *start, group).await {
+                // The watch will report the change of the node.
+                Err(error) if error.is_conflict() || error.is_not_found() => {}
+                continued => continued?,
+            }
+        }
+        self.create(&plan.create, group).await?;
         Ok(self.complete(group).await?)
     }
 
-    fn nodes_of(&self, group: &str) -> Vec<ObservedNode> {
-        let nodes = self.nodes.iter().flat_map(BTreeMap::values);
-        nodes
-            .filter(|it| object::label(it, NODE_GROUP_LABEL) == Some(group))
-            .map(|node| ObservedNode {
-                name: object::name(node).to_owned(),
-                ready: is_ready(node),
-                deletable: object::annotation(node, DELETE_NODE) == Some("true"),
-            })
-            .collect()
+    fn node(&self, name: &str) -> Option<&Value> {
+        self.nodes.as_ref()?.get(name)
     }
 
-    async fn delete(&mut self, name: &str) -> Result<(), Error> {
-        let deleted = self
-            .config
-            .client
-            .delete(&Resource::nodes(), "", name, &DeleteOptions::default())
-            .await;
-        match deleted {
-            Err(error) if !error.is_not_found() => return Err(error),
-            _ => drop(self.nodes.get_or_insert_default().remove(name)),
+    fn record(&mut self, node: Value) {
+        self.nodes.get_or_insert_default().insert(object::name(&node).to_owned(), node);
+    }
+
+    /// Deletes a node and its pods, which must not live on in a later node of the same name. The
+    /// name stays taken until the watch reports the deletion.
+    async fn delete(&self, name: &str) -> Result<(), Error> {
+        let Some(node) = self.node(name).filter(|it| !object::is_deleting(it)) else {
+            return Ok(());
+        };
+        if !self.delete_now(&Resource::nodes(), node).await? {
+            return Ok(());
         }
         tracing::info!(node = name, "deleted a node");
+        for pod in self.config.client.pods_on(name).await? {
+            self.delete_now(&Resource::pods(), &pod).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the object still existed.
+    async fn delete_now(&self, resource: &Resource, item: &Value) -> Result<bool, Error> {
+        let uid = Some(object::uid(item).to_owned());
+        let options = DeleteOptions { uid, propagation: None, grace_period_seconds: Some(0) };
+        let (namespace, name) = (object::namespace(item), object::name(item));
+        match self.config.client.delete(resource, namespace, name, &options).await {
+            Err(error) if error.is_not_found() || error.is_conflict() => Ok(false),
+            deleted => deleted.map(|()| true),
+        }
+    }
+
+    /// Removes the startup taints of a node and reports its devices, as far as they are due.
+    async fn continue_start(
+        &mut self,
+        name: &str,
+        start: Registered,
+        group: &Value,
+    ) -> Result<(), Error> {
+        let Some(node) = self.node(name) else { return Ok(()) };
+        let patches = [
+            (None, startup::untaint(node, group).filter(|_| !start.has_startup_taint)),
+            (Some("status"), startup::report_devices(node, group).filter(|_| start.has_devices)),
+        ];
+        for (subresource, patch) in patches {
+            let Some(patch) = patch else { continue };
+            let client = &self.config.client;
+            let node = client.merge(&Resource::nodes(), "", name, subresource, &patch).await?;
+            self.record(node);
+        }
         Ok(())
     }
 
     /// Creates the nodes concurrently. Records those that succeed even if others fail.
-    async fn create(&mut self, names: &[String], group: &Value) -> Result<(), Error> {
+    async fn create(&mut self, nodes: &[NewNode], group: &Value) -> Result<(), Error> {
         let first = self.free_address();
         let addresses = (u32::from(first)..).map(Ipv4Addr::from);
-        let new: Vec<(&String, String)> =
-            names.iter().zip(addresses.map(|it| it.to_string())).collect();
-        for (name, address) in &new {
+        let new: Vec<(&NewNode, String)> =
+            nodes.iter().zip(addresses.map(|it| it.to_string())).collect();
+        for (node, address) in &new {
             // Before the node exists, so that the kubelet does not miss its first pod.
-            self.simulated.add(name, address);
+            self.simulated.add(&node.name, address);
         }
         let requests: Vec<_> = new
             .iter()
-            .map(|(name, address)| self.create_node(name, address, group).boxed())
+            .map(|(node, address)| self.create_node(node, address, group).boxed())
             .collect();
         let results: Vec<Result<Value, Error>> =
-            stream::iter(requests).buffer_unordered(CONCURRENCY).collect().await;
-        let nodes = self.nodes.get_or_insert_default();
+            stream::iter(requests).buffered(CONCURRENCY).collect().await;
         let mut outcome = Ok(());
-        for result in results {
+        for (node, result) in nodes.iter().zip(results) {
             match result {
-                Ok(node) => drop(nodes.insert(object::name(&node).to_owned(), node)),
-                Err(error) => outcome = Err(error),
+                Ok(node) => self.record(node),
+                Err(error) => {
+                    // A node outside of all groups may have the name. The retry takes another.
+                    if error.is_conflict()
+                        && let Ok(taken) =
+                            self.config.client.get(&Resource::nodes(), "", &node.name).await
+                    {
+                        self.record(taken);
+                    }
+                    outcome = Err(error);
+                }
             }
         }
         outcome
     }
 
-    async fn create_node(&self, name: &str, address: &str, group: &Value) -> Result<Value, Error> {
-        let client = &self.config.client;
-        let mut node = objects::node(name, group);
+    async fn create_node(
+        &self,
+        new: &NewNode,
+        address: &str,
+        group: &Value,
+    ) -> Result<Value, Error> {
+        let (client, now) = (&self.config.client, (self.config.now)());
+        let mut node = objects::node(new, address, group, now);
+        if let Some(port) = self.port {
+            objects::add_endpoint(&mut node, address, port);
+        }
         // The first report of a group follows the nodes that it starts with.
         if self.tainted.is_some() && !group["status"].is_null() {
             first_taint::add(&mut node);
         }
-        let node = match client.create(&Resource::nodes(), &node).await {
-            Err(error) if error.is_conflict() => client.get(&Resource::nodes(), "", name).await?,
-            created => created?,
-        };
-        let lease = objects::lease(name, object::uid(&node), (self.config.now)());
+        let node = client.create(&Resource::nodes(), &node).await?;
+        let lease = objects::lease(&new.name, object::uid(&node), now);
         ignore_conflict(client.create(&kinds::leases(), &lease).await)?;
-        let node = self.report_node(name, address, group).await?;
         self.recorder.node_ready(&node);
-        tracing::info!(node = name, "created a node");
+        tracing::info!(node = new.name, "created a node");
         Ok(node)
     }
 
-    /// Reports the status of nodes that have none, because their creation was interrupted.
+    /// Reports the status of nodes that were created without one.
     async fn complete(&mut self, group: &Value) -> Result<(), Error> {
         let nodes = self.nodes.iter().flat_map(BTreeMap::values);
         let incomplete: Vec<String> = nodes
@@ -232,39 +290,18 @@ impl State {
         self.config.client.merge(&Resource::nodes(), "", name, Some("status"), &patch).await
     }
 
-    async fn report_group(&mut self, group: &Value, out_of_stock: bool) -> Result<(), Error> {
-        let name = object::name(group);
-        let nodes = self.nodes_of(name);
-        let count = |nodes: usize| u32::try_from(nodes).unwrap_or(u32::MAX);
-        let ready = nodes.iter().filter(|it| it.ready).count();
-        let before: NodeGroupStatus =
-            serde_json::from_value(group["status"].clone()).unwrap_or_default();
-        let mut status = NodeGroupStatus {
-            ready_nodes: count(ready),
-            coming_nodes: count(desired(group).saturating_sub(ready)),
-            ..before.clone()
-        };
-        let short = out_of_stock && nodes.len() < desired(group);
-        let condition = if short {
-            let message = format!("the provider has no more nodes of group {name}");
-            Condition::new("OutOfStock", true, "NoCapacity", message)
-        } else {
-            Condition::new("OutOfStock", false, "Available", "")
-        };
-        if short || status.conditions.iter().any(|it| it.kind == "OutOfStock") {
-            set_condition(&mut status.conditions, condition, (self.config.now)());
+    /// Returns false if the API server has pruned the instances. It uses a new schema a moment
+    /// after the update of the definition.
+    async fn report_group(&mut self, observed: &status::Observed<'_>) -> Result<bool, Error> {
+        let Some(status) = status::decide(observed) else { return Ok(true) };
+        let (name, patch) = (object::name(observed.group), json!({"status": status}));
+        let client = &self.config.client;
+        let written = client.merge(&kinds::node_groups(), "", name, Some("status"), &patch).await?;
+        // The spec comes only from the watch, so that a size never seems to fall back.
+        if let Some(group) = self.groups.get_or_insert_default().get_mut(name) {
+            group["status"] = written["status"].clone();
         }
-        if status == before && !group["status"].is_null() {
-            return Ok(());
-        }
-        let patch = json!({"status": status});
-        let written = self
-            .config
-            .client
-            .merge(&kinds::node_groups(), "", name, Some("status"), &patch)
-            .await?;
-        self.groups.get_or_insert_default().insert(name.to_owned(), written);
-        Ok(())
+        Ok(written["status"]["instances"].is_array())
     }
 
     /// Renews the leases of these nodes, and reports the status of some.
@@ -350,12 +387,6 @@ impl State {
         let next = highest.map_or(base, u32::from).max(base) + 1;
         Ipv4Addr::from(next)
     }
-}
-
-fn desired(group: &Value) -> usize {
-    let number = |path: &str| object::number(group, path).and_then(|it| usize::try_from(it).ok());
-    let min = number("/spec/minSize").unwrap_or(0);
-    number("/spec/desiredSize").unwrap_or(min).min(number("/spec/maxSize").unwrap_or(usize::MAX))
 }
 
 fn address(node: &Value) -> &str {

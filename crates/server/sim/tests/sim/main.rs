@@ -4,6 +4,7 @@
 mod batch;
 mod common;
 mod deployments;
+mod groups;
 mod kubectl;
 mod member;
 mod services;

@@ -87,11 +87,9 @@ async fn a_group_follows_its_desired_size() {
     client.merge(&groups(), "", "default", None, &resize(3)).await.unwrap();
     until(&client, &nodes(), |it| it.len() == 3 && it.iter().all(ready)).await;
     until(&client, &groups(), |it| it[0]["status"]["readyNodes"] == 3).await;
-    // Without an annotated node, none is deleted.
-    client.merge(&groups(), "", "default", None, &resize(2)).await.unwrap();
-    until(&client, &groups(), |it| it[0]["status"]["readyNodes"] == 3).await;
     let deletable = json!({"metadata": {"annotations": {"kogge.dev/delete": "true"}}});
     client.merge(&nodes(), "", "default-2", None, &deletable).await.unwrap();
+    client.merge(&groups(), "", "default", None, &resize(2)).await.unwrap();
     let remaining = until(&client, &nodes(), |it| it.len() == 2).await;
     let names: Vec<&str> = remaining.iter().map(object::name).collect();
     assert_eq!(names, ["default-1", "default-3"]);

@@ -59,6 +59,7 @@ pub fn kind(kind: &str) -> Resource {
         "CronJob" => ("batch", "v1", "cronjobs", true),
         "HorizontalPodAutoscaler" => ("autoscaling", "v2", "horizontalpodautoscalers", true),
         "EndpointSlice" => ("discovery.k8s.io", "v1", "endpointslices", true),
+        "PodDisruptionBudget" => ("policy", "v1", "poddisruptionbudgets", true),
         "StorageClass" => ("storage.k8s.io", "v1", "storageclasses", false),
         "NodeGroup" => ("kogge.dev", "v1alpha1", "nodegroups", false),
         "PersistentVolume" => ("", "v1", "persistentvolumes", false),

@@ -59,8 +59,10 @@ fn nodes_follow_the_demand_of_pods() {
     fleet.wait(&["get", "deploy", "web", "-n", "shop"], "2/2");
     fleet.wait(&["get", "events"], "NodeRemoved");
 
-    // Above maxPods (50), pending pods get no nodes, and an event reports it.
+    // The pods up to maxPods (50) get nodes, and an event reports the others. All would need eight.
     fleet.ok(&["scale", "deploy", "web", "-n", "shop", "--replicas=60"]);
     fleet.wait(&["get", "events"], "MaxPodsReached");
-    assert!(nodes(&fleet).iter().all(|it| *it <= 10), "{}", process.log_tail(20));
+    let grown =
+        wait_until(SOON, "every cluster has grown again", || Some(nodes(&fleet)).filter(grown));
+    assert!(grown.iter().all(|it| *it <= 7), "{}", process.log_tail(20));
 }

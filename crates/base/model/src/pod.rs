@@ -169,18 +169,18 @@ fn owner_of(meta: &Value) -> Option<Owner> {
 }
 
 fn eviction_of(pod: &Value, started: Timestamp) -> Eviction {
-    for key in DO_NOT_DISRUPT {
-        let Some(value) = object::annotation(pod, key) else { continue };
-        let until = duration::parse_go(value).and_then(|it| started.checked_add(it).ok());
-        if value == "true" || until.is_some() {
-            return Eviction::Refused(key, until);
-        }
+    let safe = object::annotation(pod, SAFE_TO_EVICT);
+    let is_set = |key: &&str| object::annotation(pod, key) == Some("true");
+    // Besides `false` there is `on-completion`. Each value that is unknown here refuses too.
+    let refused = safe.filter(|it| *it != "true").map(|_| SAFE_TO_EVICT);
+    if let Some(key) = DO_NOT_DISRUPT.into_iter().find(is_set).or(refused) {
+        return Eviction::Refused(key, None);
     }
-    match object::annotation(pod, SAFE_TO_EVICT) {
+    let time = object::annotation(pod, DO_NOT_DISRUPT[0]).and_then(duration::parse_go);
+    match time.and_then(|it| started.checked_add(it).ok()) {
+        Some(until) => Eviction::Refused(DO_NOT_DISRUPT[0], Some(until)),
+        None if safe.is_some() => Eviction::Safe,
         None => Eviction::Unmarked,
-        Some("true") => Eviction::Safe,
-        // Also `on-completion`, and each value that is unknown here.
-        Some(_) => Eviction::Refused(SAFE_TO_EVICT, None),
     }
 }
 
@@ -229,6 +229,8 @@ mod tests {
         assert_eq!(wish(key, "true"), Eviction::Refused(key, None));
         assert_eq!(wish(key, "1m"), Eviction::Refused(key, Some(Timestamp::constant(60, 0))));
         assert_eq!(wish(key, "false"), Eviction::Unmarked);
+        let both = json!({"metadata": {"annotations": {key: "1m", SAFE_TO_EVICT: "false"}}});
+        assert_eq!(Pod::read(&both).eviction, Eviction::Refused(SAFE_TO_EVICT, None));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::json::quantity_texts;
+use kogge_model::json::{items, quantity_texts};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
@@ -31,6 +31,12 @@ fn status_or_default<'de, D: Deserializer<'de>>(input: D) -> Result<QuotaStatus,
     Ok(QuotaStatus::deserialize(Value::deserialize(input)?).unwrap_or_default())
 }
 
+/// An unreadable assignment is skipped, so that the other limits stay in force.
+fn readable_items<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<StaticAssignment>, D::Error> {
+    let all = Value::deserialize(input)?;
+    Ok(items(&all).iter().filter_map(|it| StaticAssignment::deserialize(it).ok()).collect())
+}
+
 /// The limits.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -41,6 +47,7 @@ pub struct QuotaSpec {
     #[schema(with(amounts))]
     pub overall: ResourceList,
     /// Clusters that get a ResourceQuota.
+    #[serde(deserialize_with = "readable_items")]
     pub static_assignments: Vec<StaticAssignment>,
 }
 

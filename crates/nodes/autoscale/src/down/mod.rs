@@ -44,7 +44,15 @@ pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budg
         let price = round.supplies[candidate.supply].group.price;
         let urgency = (!machine.is_draining, replaced != Some(&machine.node.name));
         let since = machine.memory.unneeded_since.unwrap_or(round.now);
-        (urgency, since, candidate.utilization, candidate.pods.len(), Reverse(price))
+        // A node that waits for a terminating pod goes later, so no other may count on its cordon.
+        (
+            urgency,
+            0 < candidate.terminating,
+            since,
+            candidate.utilization,
+            candidate.pods.len(),
+            Reverse(price),
+        )
     });
     let mut simulation = Simulation::new(round, owner, &candidates);
     let (mut unneeded, mut stuck, mut is_rolling) = (Vec::new(), Vec::new(), false);

@@ -143,7 +143,7 @@ fn birth_of(round: &Round<'_>, at: usize, declared: &Node) -> Option<Birth> {
 }
 
 /// Returns a template like the youngest node, without the changes that people have made to single
-/// nodes. Where its birth is unknown, most of the `samples` decide what a change is.
+/// nodes. If its birth is unknown, a change is a difference from most of the `samples`.
 fn like(
     youngest: &Node,
     birth: Option<&Birth>,

@@ -130,6 +130,7 @@ impl HubAdmission {
         if id.0 == AUTOSCALER.group && id.1 == AUTOSCALER.name {
             let mut causes = crossed_bounds(&request.object["spec"]);
             causes.extend(zero_provision_time(&request.object["spec"]));
+            causes.extend(invalid_startup_taints(&request.object["spec"]));
             return if causes.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, causes)) };
         }
         if id.0 == "batch" && id.1 == "Job" {
@@ -267,6 +268,19 @@ fn zero_provision_time(spec: &Value) -> Option<Cause> {
     })
 }
 
+/// A whole taint in the syntax of kubectl would never match.
+fn invalid_startup_taints(spec: &Value) -> Vec<Cause> {
+    let keys = kogge_model::json::strings(&spec["startupTaints"]).into_iter().enumerate();
+    let cause = |(index, key): (usize, String)| Cause {
+        reason: "FieldValueInvalid",
+        message: format!(
+            "Invalid value: {key:?}: must be the key of a taint, without its value and effect"
+        ),
+        field: format!("spec.startupTaints[{index}]"),
+    };
+    keys.filter(|it| kogge_model::names::qualified_name(&it.1).is_err()).map(cause).collect()
+}
+
 fn crossed(holder: &Value, path: &str, (low, high): (&str, &str)) -> Option<Cause> {
     let (least, most) = (holder[low].as_u64()?, holder[high].as_u64()?);
     (most < least).then(|| Cause {
@@ -312,6 +326,16 @@ mod tests {
     fn provision_time_must_be_positive() {
         let is_refused = |it| zero_provision_time(&json!({"maxNodeProvisionTime": it})).is_some();
         assert_eq!(["0s", "0m0s", "1s"].map(is_refused), [true, true, false]);
+    }
+
+    #[test]
+    fn startup_taints_must_be_keys() {
+        let causes =
+            invalid_startup_taints(&json!({"startupTaints": ["a.io/b", "a=b:NoSchedule"]}));
+        assert_eq!(
+            causes.iter().map(|it| &it.field).collect::<Vec<_>>(),
+            ["spec.startupTaints[1]"]
+        );
     }
 
     #[test]

@@ -6,7 +6,7 @@ use kogge_api::{nodes::NodeDecision, reason};
 
 use crate::{
     down::scale_down,
-    input::{Budgets, Group, Observed, Spec},
+    input::{Broken, Budgets, Group, Observed, Spec},
     memory::{GroupMemory, NodeMemory, Timers},
     plan::{Effect, Plan, has_unneeded_taint},
     report_mode,
@@ -102,7 +102,9 @@ fn report_limits(round: &mut Round<'_>, owner: usize) {
         round.report(owner, reason::ABOVE_MAX_AVAILABLE, message);
     }
     for (name, group) in &round.observed.objects.groups {
-        if let Err(error) = group {
+        if let Err(Broken { template, error }) = group
+            && spec.selects(template)
+        {
             round.report(
                 owner,
                 reason::FAILED_SCALE_UP,

@@ -130,6 +130,8 @@ pub(crate) struct Promise {
     pub refused: BTreeMap<u64, i64>,
     /// A hash of the limits that remained. With other limits the refused pods get a new plan.
     pub limits: u64,
+    /// The groups with coming nodes. The promise is void if one of them brings none.
+    pub groups: BTreeSet<String>,
     /// The sizes of groups that the plan has requested.
     pub sizes: BTreeMap<String, usize>,
 }

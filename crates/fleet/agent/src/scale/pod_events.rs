@@ -11,7 +11,7 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_api::reason;
-use kogge_autoscale::{Observed, Plan};
+use kogge_autoscale::{Observed, Plan, Target};
 use kogge_client::Client;
 use kogge_model::{Pod, Resource};
 use serde_json::{Value, json};
@@ -48,8 +48,10 @@ impl Wanted {
             let Some((reason, message)) = &verdict.event else { continue };
             for pod in verdict.pods.iter().map(|it| &observed.pods[*it]) {
                 let mut hasher = DefaultHasher::new();
-                // Equal pods swap their coming nodes from round to round, which is no news.
-                let news = (*reason != reason::TRIGGERED_SCALE_UP).then_some(message);
+                // Equal pods swap their coming nodes from round to round, so only another group is news.
+                let is_served = *reason == reason::TRIGGERED_SCALE_UP;
+                let names_group = matches!(verdict.target, Some(Target::New { .. }));
+                let news = (!is_served || names_group).then_some(message);
                 let period = observed.now.duration_since(pod.created).as_secs() / REPEAT_SECONDS;
                 (&pod.uid, reason, news, period).hash(&mut hasher);
                 events.push(PodEvent {

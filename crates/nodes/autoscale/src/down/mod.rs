@@ -132,6 +132,11 @@ fn wait(round: &mut Round<'_>, owner: usize, mut unneeded: Vec<Candidate>) -> Ve
     autoscaler.outcome.unneeded += unneeded.len();
     let (now, time) = (round.now, autoscaler.spec.unneeded_time);
     let verb = if autoscaler.spec.only_reports { "would go" } else { "goes" };
+    let due = if autoscaler.spec.only_reports {
+        "would be removed now"
+    } else {
+        "goes when its turn comes"
+    };
     let waiting = format!(
         "is unneeded, and {verb} if it stays so for {}",
         duration::format_go(time.unsigned_abs())
@@ -146,7 +151,7 @@ fn wait(round: &mut Round<'_>, owner: usize, mut unneeded: Vec<Candidate>) -> Ve
         if !is_replaced && now.duration_since(since) < time {
             return false;
         }
-        machine.decision.1 = format!("is unneeded, and {verb} when its turn comes");
+        machine.decision.1 = format!("is unneeded, and {due}");
         autoscaler.due.0 += 1;
         autoscaler.due.1 += round.supplies[candidate.supply].group.price.unwrap_or(0);
         true

@@ -8,7 +8,7 @@ use std::{
 
 use kogge_api::nodes::{InstanceState, NodeGroup, NodeGroupSpec, OUT_OF_QUOTA, OUT_OF_STOCK};
 use kogge_model::{
-    Node, ResourceName,
+    Node, ResourceName, labels_of, names, object,
     well_known::{ARCH_LABEL, HOSTNAME_LABEL, NODE_GROUP_LABEL, OS_LABEL},
 };
 use serde::Deserialize as _;
@@ -42,8 +42,27 @@ pub(crate) struct Group {
     pub shortage: Option<&'static str>,
 }
 
+/// A group that cannot be read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Broken {
+    /// Has only the labels of the template, by which an autoscaler selects the group.
+    pub template: Arc<Node>,
+    pub error: String,
+}
+
 impl Group {
-    pub fn read(value: &Value) -> Result<Self, String> {
+    pub fn read(value: &Value) -> Result<Self, Broken> {
+        Self::parse(value).map_err(|error| {
+            let mut spec = NodeGroupSpec::default();
+            spec.template.labels = labels_of(&value["spec"]["template"]["labels"]);
+            Broken {
+                template: template(object::name(value), &spec).unwrap_or_default().into(),
+                error,
+            }
+        })
+    }
+
+    fn parse(value: &Value) -> Result<Self, String> {
         let group = NodeGroup::deserialize(value).map_err(|error| error.to_string())?;
         let (name, spec, status) = (group.metadata.name, group.spec, group.status);
         let mut hasher = DefaultHasher::new();
@@ -54,8 +73,22 @@ impl Group {
         if LARGEST < target {
             return Err(format!("spec.desiredSize: may not be more than {LARGEST}"));
         }
+        let template = template(&name, &spec)?;
+        if let Some((resource, _)) = template.allocatable.iter().find(|it| it.1 < 0) {
+            return Err(format!(
+                "spec.template.capacity.{}: may not be negative",
+                resource.as_str()
+            ));
+        }
+        for (key, value) in &spec.template.labels {
+            let checked = names::qualified_name(key).and_then(|()| names::label_value(value));
+            checked.map_err(|error| format!("spec.template.labels[{key}]: {error}"))?;
+        }
+        if spec.max_size < spec.min_size {
+            return Err("spec.minSize: may not be more than spec.maxSize".to_owned());
+        }
         Ok(Self {
-            template: Arc::new(template(&name, &spec)?),
+            template: Arc::new(template),
             revision: hasher.finish(),
             min: spec.min_size as usize,
             max: LARGEST.min(spec.max_size as usize),

@@ -15,7 +15,7 @@ use serde_json::Value;
 pub use self::spec::Spec;
 pub(crate) use self::{
     budget::{Budget, Budgets},
-    group::Group,
+    group::{Broken, Group},
     spec::PROVISION_TIME,
 };
 use crate::memory::Memory;
@@ -41,8 +41,7 @@ pub struct Objects {
     pub(crate) surroundings: Surroundings,
     /// By `namespace/name`.
     pub(crate) budgets: BTreeMap<String, Budget>,
-    /// A group that cannot be read has the message of its error.
-    pub(crate) groups: BTreeMap<String, Result<Group, String>>,
+    pub(crate) groups: BTreeMap<String, Result<Group, Broken>>,
 }
 
 impl Objects {

@@ -87,7 +87,7 @@ fn missing(group: &Group, registered: &BTreeSet<&str>, present: usize) -> Vec<Mi
         .take(group.target.saturating_sub(present))
         .collect();
     // The place in the group stands for the id, so the oldest request ends with the next node.
-    let unlisted = present + missing.len()..group.target;
+    let unlisted = present + missing.len()..group.target.min(group.max);
     missing.extend(unlisted.map(|place| Missing { id: format!("#{place}"), state: None }));
     missing
 }

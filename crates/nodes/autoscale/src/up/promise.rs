@@ -1,11 +1,19 @@
 //! Records a plan for waiting pods, and finds its pods again in a later round.
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::{
+    collections::BTreeSet,
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+};
 
 use kogge_scheduling::ClassId;
 
 use super::queue::{Queue, signed};
-use crate::{memory::Promise, pack::Demand, round::Round};
+use crate::{
+    memory::Promise,
+    pack::Demand,
+    round::{Round, Stage},
+    survey::is_fresh,
+};
 
 fn fingerprint(round: &Round<'_>, class: ClassId) -> u64 {
     let (pod, mut hasher) = (round.snapshot.pod(class), DefaultHasher::new());
@@ -49,6 +57,8 @@ pub(super) fn complete(
     }
     let grown = round.supplies_of(owner).filter(|(_, it)| it.group.target < it.target);
     promise.sizes = grown.map(|(_, it)| (it.group.name.clone(), it.target)).collect();
+    let growing = round.supplies_of(owner).filter(|it| 0 < it.1.coming);
+    promise.groups = growing.map(|it| it.1.group.name.clone()).collect();
     promise.limits = limits(round, owner);
 }
 
@@ -73,6 +83,20 @@ pub(super) fn split(
         (Demand { pods: served, ..*demand }, refused)
     };
     demand.iter().zip(queues).map(parts).unzip()
+}
+
+/// Whether each group of the plan still has a node on its way. A group may be deleted, or made
+/// smaller by hand.
+pub(super) fn is_supplied(round: &Round<'_>, promise: &Promise) -> bool {
+    let new = round
+        .machines
+        .iter()
+        .filter(|it| it.stage == Stage::Starting || is_fresh(it.node, round.now));
+    let arrived: BTreeSet<usize> = new.filter_map(|it| it.supply).collect();
+    let bringing =
+        round.supplies.iter().enumerate().filter(|(at, it)| 0 < it.coming || arrived.contains(at));
+    let bringing: BTreeSet<&String> = bringing.map(|it| &it.1.group.name).collect();
+    promise.groups.iter().all(|name| bringing.contains(name))
 }
 
 /// Requests the nodes of a plan that a restart or a failed write has cut short, if all its pods

@@ -129,7 +129,7 @@ fn keep_promise(
     demand: &mut [Demand],
 ) {
     let (served, refused) = promise::split(round, &mut last, queues, demand);
-    if !promise::finish_requests(round, owner, &last) {
+    if !promise::finish_requests(round, owner, &last) || !promise::is_supplied(round, &last) {
         return;
     }
     let open = open_nodes(round);

@@ -301,5 +301,5 @@ fn report_judges_the_nodes_of_another_autoscaler() {
     }
     world.run(11);
     assert_eq!((world.outcome().status.down, world.log.len()), (1, 0));
-    assert_eq!(world.why("g-2"), "is unneeded, and would go when its turn comes");
+    assert_eq!(world.why("g-2"), "is unneeded, and would be removed now");
 }

@@ -216,6 +216,24 @@ fn invalid_spec_or_group_is_reported_with_its_field() {
 }
 
 #[test]
+fn broken_group_concerns_only_its_own_autoscaler() {
+    for (fault, field) in [
+        (json!({"template": {"capacity": {"cpu": "-4"}}}), "spec.template.capacity.cpu"),
+        (json!({"template": {"labels": {"bad key!": "a"}}}), "spec.template.labels[bad key!]"),
+        (json!({"minSize": 31}), "spec.minSize"),
+    ] {
+        let mut world =
+            World::new(&json!({}), &[with(group("g", 4, "0.1", 0), &json!({"spec": fault}))]);
+        world
+            .autoscalers
+            .insert("other".to_owned(), Spec::read(&json!({"nodeSelector": {"a": "b"}})).unwrap());
+        world.tick(usize::MAX);
+        assert!(world.said("FailedToScaleUpGroup").contains(field), "{:?}", world.reasons);
+        assert_eq!(world.plan.outcomes["other"].reasons, []);
+    }
+}
+
+#[test]
 fn agent_that_does_not_know_the_mode_refuses_a_report() {
     let spec: ClusterAutoscalerSpec =
         serde_json::from_value(json!({"mode": "Report", "minAvailable": 3})).unwrap();

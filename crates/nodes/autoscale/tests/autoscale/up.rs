@@ -295,6 +295,18 @@ fn machine_whose_node_has_another_id_is_not_cancelled() {
 }
 
 #[test]
+fn pods_of_a_deleted_group_get_other_nodes_while_a_further_one_is_coming() {
+    let mut world = World::new(&json!({}), &[zones(), vec![group("spare", 4, "0.9", 0)]].concat());
+    world.deploy(&pod("web", 3000, &json!({"nodeSelector": {ZONE: "a"}})), 2);
+    world.deploy(&pod("api", 3000, &json!({"nodeSelector": {ZONE: "b"}})), 1);
+    world.tick(usize::MAX);
+    world.tick(usize::MAX);
+    world.groups.remove("a");
+    world.tick(usize::MAX);
+    assert_eq!(world.sizes(), "b=1 c=0 spare=2");
+}
+
+#[test]
 fn two_autoscalers_do_not_add_nodes_for_the_same_pods() {
     let mut world = World::new(&json!({"nodeSelector": {ZONE: "a"}, "maxAvailable": 2}), &zones());
     world

@@ -151,9 +151,13 @@ fn live(scenario: &Scenario<'_>) {
     assert_eq!(Vec::from_iter(scenario.denied()), [AUTHORITY_PATH]);
 
     scenario.leave(scenario.narrow_role(agent));
-    // The narrow role lacks these kinds of the fleet, and the node autoscaler.
-    let removed = "carts customresourcedefinitions nodegroups rolebindings roles secrets services";
-    let expected: Vec<&str> = [AUTHORITY_PATH].into_iter().chain(removed.split(' ')).collect();
+    // The narrow role lacks these kinds of the fleet, and those of the node autoscaler.
+    let of_fleet = "carts customresourcedefinitions rolebindings roles secrets services";
+    let of_nodes = "configmaps csinodes daemonsets nodegroups persistentvolumeclaims \
+                    persistentvolumes poddisruptionbudgets storageclasses";
+    let removed = of_fleet.split(' ').chain(of_nodes.split(' '));
+    let mut expected: Vec<&str> = removed.chain([AUTHORITY_PATH]).collect();
+    expected.sort_unstable();
     assert_eq!(Vec::from_iter(scenario.denied()), expected);
     assert_eq!(scenario.workload(), workload, "nothing has touched the workload");
 

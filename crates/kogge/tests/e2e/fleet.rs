@@ -64,7 +64,7 @@ spec:
 fn objects(stopped: &str) -> String {
     let one = policy("one").on(&[stopped]).single().failover("{purgeMode: Gracefully}");
     let deployments = deployment("web", 1) + &deployment("one", 1);
-    format!("{NAMESPACE}{}{one}{AUTOSCALER}{deployments}", policy("web"))
+    format!("{NAMESPACE}{}{one}{deployments}", policy("web"))
 }
 
 /// The members with a fault. All others only observe.
@@ -148,6 +148,10 @@ fn fleet_survives_faults_of_links_processes_and_the_hub() {
         member.kubectl.wait(&WEB, "1/1");
     }
     fleet.member(&cast.stopped).kubectl.wait(&ONE, "1/1");
+    // Twenty agents open their autoscaler's watches at once. On two cores that would starve a hub
+    // that is still placing the objects.
+    fleet.hub.apply("autoscaler.yaml", AUTOSCALER);
+    fleet.hub.kubectl.wait(&["get", "clusterautoscaler", "nodes"], "True");
     links_and_processes(&mut fleet, &cast);
     without_hub(&mut fleet, &cast);
 }

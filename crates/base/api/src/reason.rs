@@ -48,6 +48,12 @@ pub const SCALE_DOWN_CANCELLED: &str = "ScaleDownCancelled";
 pub const ABOVE_MAX_AVAILABLE: &str = "AboveMaxAvailable";
 pub const MIN_AVAILABLE_NOT_REACHED: &str = "MinAvailableNotReached";
 
+// Decisions on nodes that go. A member of a Federation drains too.
+pub const UNNEEDED: &str = "Unneeded";
+pub const REPLACEABLE: &str = "Replaceable";
+pub const DRAINING: &str = "Draining";
+pub const LEAVING: &str = "Leaving";
+
 // Flux's kinds.
 pub const ACCESS_DENIED: &str = "AccessDenied";
 pub const ARTIFACT_FAILED: &str = "ArtifactFailed";

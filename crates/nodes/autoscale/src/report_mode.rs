@@ -91,7 +91,7 @@ pub(crate) fn summarise(
         hourly: money(due.1),
         total: money(memory.sums.1 / 3600),
         node_hours: u32::try_from(memory.sums.0 / 3600).unwrap_or(u32::MAX),
-        since: memory.since.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
+        since: format!("{:.0}", memory.since),
     });
 }
 

@@ -108,16 +108,18 @@ impl NodeScaler {
     async fn follow_hub(&mut self) {
         loop {
             let covered = self.autoscalers.borrow_and_update().as_ref().map(|it| !it.is_empty());
-            let has_marks =
-                || self.view.cluster().map(|(nodes, _)| nodes.iter().any(|it| is_marked(it)));
-            match covered.map(|covered| if covered { Some(true) } else { has_marks() }) {
-                Some(Some(true)) => self.scale().await,
-                // The nodes are not listed yet.
-                Some(None) => {
+            if covered == Some(true) {
+                self.scale().await;
+            } else if covered == Some(false) {
+                let nodes = self.view.cluster().map(|it| it.0);
+                let Some(nodes) = nodes else {
                     tokio::time::sleep(BUSY_INTERVAL).await;
                     continue;
+                };
+                // The rounds take the marks of a deleted autoscaler back.
+                if nodes.into_iter().any(|it| is_marked(&it)) {
+                    self.scale().await;
                 }
-                _ => {}
             }
             if self.autoscalers.changed().await.is_err() {
                 // The agent is stopping and drops this future.
@@ -128,7 +130,6 @@ impl NodeScaler {
 
     /// Runs rounds until no autoscaler remains, or the hub has to send them again.
     async fn scale(&mut self) {
-        self.watched = Watched::default();
         let (mut events, mut changes) = (watched::watch_all(&self.client), self.view.changes());
         let (mut earliest, mut latest) = (Instant::now(), Instant::now());
         loop {

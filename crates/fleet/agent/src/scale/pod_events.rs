@@ -106,7 +106,7 @@ impl PodEvent {
     fn to_value(&self, now: Timestamp) -> Value {
         let Pod { name, namespace, uid, .. } = &*self.pod;
         let short = name.get(..LONGEST_NAME).unwrap_or(name).trim_end_matches(['.', '-']);
-        let time = now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
+        let time = format!("{now:.0}");
         json!({
             "apiVersion": "v1", "kind": "Event",
             "metadata": {"name": format!("{short}.{:016x}", self.id), "namespace": namespace},

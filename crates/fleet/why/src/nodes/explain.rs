@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, fmt};
 
 use jiff::Timestamp;
-use kogge_api::nodes::{NodeChange, NodeDecision};
+use kogge_api::{
+    nodes::{NodeChange, NodeDecision},
+    reason,
+};
 use kogge_model::{
     object,
     text::ago,
@@ -111,7 +114,8 @@ impl<'a> Record<'a> {
         let removed = changes.next_if(|it| !it.added);
         let added = changes.next_if(|it| it.added);
         // A provider may give the name of a removed node to a new one.
-        let is_new = removed.is_some() && decision.map_or(exists, |it| it.reason != "Leaving");
+        let is_new =
+            removed.is_some() && decision.map_or(exists, |it| it.reason != reason::LEAVING);
         let (added, removed) = if is_new { (None, None) } else { (added, removed) };
         let is_known = decision.is_some() || added.or(removed).is_some();
         is_known.then_some(Self { source, decision, added, removed })
@@ -170,8 +174,8 @@ pub fn explain_node(
 
 fn state(decision: &NodeDecision) -> NodeState {
     match decision.reason.as_str() {
-        "Unneeded" | "Replaceable" => NodeState::Unneeded,
-        "Draining" | "Leaving" => NodeState::Leaving,
+        reason::UNNEEDED | reason::REPLACEABLE => NodeState::Unneeded,
+        reason::DRAINING | reason::LEAVING => NodeState::Leaving,
         _ => NodeState::Stays,
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn cordon<'a>(round: &mut Round<'a>, at: usize) -> &'a str {
     let node = machine.node;
     if let Some(owner) = machine.owner.filter(|it| !round.autoscalers[*it].spec.only_reports) {
         machine.is_draining = true;
-        machine.decision = ("Draining", "goes: it is unneeded, and is cordoned".to_owned());
+        machine.decision = (reason::DRAINING, "goes: it is unneeded, and is cordoned".to_owned());
         round.autoscalers[owner].outcome.status.down += 1;
     }
     round
@@ -67,7 +67,7 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
     let autoscaler = &mut round.autoscalers[owner];
     autoscaler.outcome.unneeded += 1;
     round.machines[at].decision =
-        ("Draining", "goes: it is unneeded, and is being drained".to_owned());
+        (reason::DRAINING, "goes: it is unneeded, and is being drained".to_owned());
     if 0 < autoscaler.outcome.status.up {
         return moves_pods;
     }
@@ -168,11 +168,11 @@ pub(super) fn remove(round: &mut Round<'_>, at: usize, supply: usize, cause: &st
     let ids = group.instances.iter().map(|_| node.provider_id.clone()).collect();
     round.effects.push(round.supplies[supply].shrink(1, ids, Some(node.name.clone())));
     if round.autoscalers[owner].spec.only_reports {
-        round.machines[at].decision = ("Unneeded", format!("would go: {cause}"));
+        round.machines[at].decision = (reason::UNNEEDED, format!("would go: {cause}"));
         return;
     }
     remember(round, at);
-    round.machines[at].decision = ("Leaving", format!("goes: {cause}"));
+    round.machines[at].decision = (reason::LEAVING, format!("goes: {cause}"));
     round.machines[at].stage = Stage::Leaving;
     round.autoscalers[owner].memory.record(NodeChange {
         node: node.name.clone(),

@@ -91,7 +91,7 @@ fn find_candidates<'a>(
     for at in round.machines_of(owner).map(|it| it.0).collect::<Vec<_>>() {
         let machine = &mut round.machines[at];
         if machine.stage == Stage::Leaving {
-            machine.decision = ("Leaving", "goes: its provider is removing it".to_owned());
+            machine.decision = (reason::LEAVING, "goes: its provider is removing it".to_owned());
             continue;
         }
         match holds::examine(round, at, budgets, is_rolling) {
@@ -147,7 +147,7 @@ fn wait(round: &mut Round<'_>, owner: usize, mut unneeded: Vec<Candidate>) -> Ve
         let is_replaced =
             autoscaler.memory.replacement.as_ref().is_some_and(|it| it.node == machine.node.name);
         machine.memory.drain = None;
-        machine.decision = ("Unneeded", waiting.clone());
+        machine.decision = (reason::UNNEEDED, waiting.clone());
         if !is_replaced && now.duration_since(since) < time {
             return false;
         }

@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 
+use kogge_api::reason;
 use kogge_model::duration;
 
 use super::{holds::Candidate, simulate::Simulation};
@@ -55,7 +56,7 @@ pub(super) fn replace(
             "{verb} replaced by a cheaper node of node group {} if it stays half empty for {time}",
             group.name
         );
-        machine.decision = ("Replaceable", message);
+        machine.decision = (reason::REPLACEABLE, message);
         if now.duration_since(since) < spec.unneeded_time {
             continue;
         }

@@ -163,17 +163,19 @@ fn of_leaving(name: &str, step: RemovalStep<'_>) -> MemberStatus {
     let (reason, message) = match step {
         RemovalStep::HandOver(other) => ("HandedOver", format!("Federation {other} lists it")),
         RemovalStep::Held => (condition::REMOVAL_HELD, "its removal waits for approval".to_owned()),
-        RemovalStep::Begins => ("Draining", "its workloads move to other clusters".to_owned()),
+        RemovalStep::Begins => {
+            (reason::DRAINING, "its workloads move to other clusters".to_owned())
+        }
         RemovalStep::Drains(Remaining::Nothing) => {
             ("Drained", "it has no managed objects left".to_owned())
         }
         RemovalStep::Drains(Remaining::Objects(count)) => {
-            ("Draining", format!("{count} objects are being deleted there"))
+            (reason::DRAINING, format!("{count} objects are being deleted there"))
         }
         RemovalStep::Drains(Remaining::Placed(templates)) => {
             let some = list(templates.iter().map(String::as_str), MAX_NAMED);
             (
-                "Draining",
+                reason::DRAINING,
                 format!(
                     "still placed there: {some}; workloads that no other cluster can run stay; \
                      {unjoin}"

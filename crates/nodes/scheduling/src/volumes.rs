@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use kogge_model::{
     Node, NodeSelectorTerm, Operator, Pod, Requirement, ResourceName, Resources, json, object,
-    well_known::{BIND_COMPLETED, SELECTED_NODE, ZONE_LABEL},
+    well_known::{BIND_COMPLETED, DEFAULT_STORAGE_CLASS, SELECTED_NODE, ZONE_LABEL},
 };
 use serde_json::Value;
 
@@ -144,7 +144,7 @@ impl StorageClass {
             "kubernetes.io/no-provisioner" => "",
             name => MIGRATED.iter().find(|it| it.1 == name).map_or(name, |it| it.2),
         };
-        let default = object::annotation(class, "storageclass.kubernetes.io/is-default-class");
+        let default = object::annotation(class, DEFAULT_STORAGE_CLASS);
         Self {
             is_default: default == Some("true"),
             binds_late: class["volumeBindingMode"] == "WaitForFirstConsumer",

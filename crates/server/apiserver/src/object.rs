@@ -141,7 +141,7 @@ pub(crate) fn is_terminating(object: &Value) -> bool {
 
 /// Formats a time like `metav1.Time`: RFC 3339 in whole seconds.
 pub(crate) fn time(at: Timestamp) -> String {
-    at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+    format!("{at:.0}")
 }
 
 #[cfg(test)]

@@ -4,15 +4,16 @@
 use std::collections::BTreeSet;
 
 use kogge_client::{Client, Error};
-use kogge_model::{json, object, well_known::ZONE_LABEL};
+use kogge_model::{
+    json, object,
+    well_known::{DEFAULT_STORAGE_CLASS, ZONE_LABEL},
+};
 use serde_json::{Value, json};
 
 use crate::kinds::{self, SIMULATED_LABEL};
 
 /// The provisioner of simulated volumes, which store nothing.
 pub(crate) const PROVISIONER: &str = "kogge.dev/simulated";
-/// Annotation of the storage class that claims without a class get.
-pub(crate) const DEFAULT: &str = "storageclass.kubernetes.io/is-default-class";
 /// Annotation of a volume: the provisioner that has created it.
 pub(crate) const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 const CLASS: &str = "standard";
@@ -21,7 +22,7 @@ const CLASS: &str = "standard";
 /// name. Returns whether the class is new.
 pub async fn ensure_default_class(client: &Client) -> Result<bool, Error> {
     let classes = client.list(&kinds::storage_classes(), "", "").await?;
-    let is_default = |it: &Value| object::annotation(it, DEFAULT) == Some("true");
+    let is_default = |it: &Value| object::annotation(it, DEFAULT_STORAGE_CLASS) == Some("true");
     if classes.iter().any(|it| is_default(it) || object::name(it) == CLASS) {
         return Ok(false);
     }
@@ -44,7 +45,7 @@ pub(crate) async fn prepare(client: &Client) -> Result<(), Error> {
 fn default_class() -> Value {
     json!({
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
-        "metadata": {"name": CLASS, "annotations": {DEFAULT: "true"}},
+        "metadata": {"name": CLASS, "annotations": {DEFAULT_STORAGE_CLASS: "true"}},
         "provisioner": PROVISIONER, "reclaimPolicy": "Delete",
         "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
     })

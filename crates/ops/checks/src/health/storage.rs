@@ -1,7 +1,10 @@
 //! Volume claims without a volume.
 
 use jiff::Timestamp;
-use kogge_model::{json::text, well_known::SELECTED_NODE};
+use kogge_model::{
+    json::text,
+    well_known::{DEFAULT_STORAGE_CLASS, SELECTED_NODE},
+};
 use kogge_sync::fault::references::required;
 
 use super::events::Warnings;
@@ -50,9 +53,9 @@ fn list_classes() -> Command {
 }
 
 fn without_class(cluster: &Cluster, claim: &Object) -> Finding {
-    const DEFAULT: &str = "storageclass.kubernetes.io/is-default-class=true";
+    let default = format!("{DEFAULT_STORAGE_CLASS}=true");
     let fix = match cluster.all(STORAGE_CLASS) {
-        [only] => Fix::Run(Command::on("annotate", &only.key(), &[DEFAULT, "--overwrite"])),
+        [only] => Fix::Run(Command::on("annotate", &only.key(), &[&default, "--overwrite"])),
         _ => Fix::Advice,
     };
     Finding::new(claim, "It has no StorageClass, and no volume matches it.")

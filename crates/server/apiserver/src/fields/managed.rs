@@ -68,7 +68,7 @@ impl Write<'_> {
     }
 
     pub fn time(&self) -> String {
-        self.now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+        format!("{:.0}", self.now)
     }
 
     /// The fields that a write through this subresource cannot change.
@@ -259,7 +259,7 @@ fn read_entry(entry: &Value) -> Option<(Owner, Owned)> {
         none if none.is_empty() => None,
         some => {
             let time: Timestamp = some.parse().ok()?;
-            Some(time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
+            Some(format!("{time:.0}"))
         }
     };
     let set = match entry.get("fieldsV1") {

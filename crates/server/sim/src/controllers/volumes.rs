@@ -6,7 +6,7 @@
 
 use kogge_model::{
     NodeSelectorTerm, Quantity, labels_of, object,
-    well_known::{BIND_COMPLETED, SELECTED_NODE},
+    well_known::{BIND_COMPLETED, DEFAULT_STORAGE_CLASS, SELECTED_NODE},
 };
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ use super::{
     pods::is_active,
 };
 use crate::storage::{
-    DEFAULT, PROVISIONER, any_zone, claim_reference, needs_selection, new_volume, zone_of,
+    PROVISIONER, any_zone, claim_reference, needs_selection, new_volume, zone_of,
 };
 
 pub(super) fn claim(cache: &Cache, key: &Key) -> Vec<Effect> {
@@ -116,7 +116,7 @@ fn class_name(holder: &Value) -> &str {
 
 fn default_class(cache: &Cache) -> Option<&Value> {
     let mut classes = cache.all(Kind::StorageClass);
-    classes.find(|it| object::annotation(it, DEFAULT) == Some("true"))
+    classes.find(|it| object::annotation(it, DEFAULT_STORAGE_CLASS) == Some("true"))
 }
 
 /// Returns the active pods that mount the claim.
@@ -202,7 +202,7 @@ mod tests {
     }
 
     fn class(mode: &str) -> Value {
-        json!({"metadata": {"annotations": {DEFAULT: "true"}}, "provisioner": PROVISIONER,
+        json!({"metadata": {"annotations": {DEFAULT_STORAGE_CLASS: "true"}}, "provisioner": PROVISIONER,
             "volumeBindingMode": mode, "reclaimPolicy": "Delete"})
     }
 

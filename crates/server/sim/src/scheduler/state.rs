@@ -7,12 +7,12 @@ use std::{
 
 use kogge_model::{
     Node, Phase, Pod, json, object,
-    well_known::{SELECTED_NODE, ZONE_LABEL},
+    well_known::{DEFAULT_STORAGE_CLASS, SELECTED_NODE, ZONE_LABEL},
 };
 use kogge_scheduling::{ClassId, Snapshot, Surroundings, put};
 use serde_json::Value;
 
-use crate::storage::{DEFAULT, PROVISIONER, needs_selection};
+use crate::storage::{PROVISIONER, needs_selection};
 
 /// The only scheduler of a simulated cluster.
 pub(super) const NAME: &str = "default-scheduler";
@@ -88,7 +88,7 @@ impl State {
             }
             "StorageClass" => {
                 let class = Class {
-                    is_default: object::annotation(&item, DEFAULT) == Some("true"),
+                    is_default: object::annotation(&item, DEFAULT_STORAGE_CLASS) == Some("true"),
                     is_simulated: item["provisioner"] == PROVISIONER,
                     binds_late: item["volumeBindingMode"] == "WaitForFirstConsumer",
                 };

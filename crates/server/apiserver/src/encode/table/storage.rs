@@ -1,6 +1,9 @@
 //! The storage group.
 
-use kogge_model::object::{items, text};
+use kogge_model::{
+    object::{items, text},
+    well_known::DEFAULT_STORAGE_CLASS,
+};
 use serde_json::Value;
 
 use super::{
@@ -32,12 +35,10 @@ static CLASS: Printer = Printer {
     ],
     cells: |object, now| {
         let marks = &object["metadata"]["annotations"];
-        let is_default = [
-            "storageclass.kubernetes.io/is-default-class",
-            "storageclass.beta.kubernetes.io/is-default-class",
-        ]
-        .iter()
-        .any(|it| marks[*it] == "true");
+        let is_default =
+            [DEFAULT_STORAGE_CLASS, "storageclass.beta.kubernetes.io/is-default-class"]
+                .iter()
+                .any(|it| marks[*it] == "true");
         let suffix = if is_default { " (default)" } else { "" };
         vec![
             format!("{}{suffix}", text(&object["metadata"], "name")).into(),

@@ -190,6 +190,10 @@ impl Pause {
         pause.filter(|it| now < it.until).map(|it| it.cause.as_str())
     }
 
+    pub fn end(&self) -> Timestamp {
+        self.until
+    }
+
     /// Drops a pause that ended long ago.
     pub fn forget(pause: &mut Option<Self>, now: Timestamp) {
         pause.take_if(|it| FORGET_TIME < now.duration_since(it.until));

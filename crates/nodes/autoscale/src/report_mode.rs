@@ -81,8 +81,11 @@ pub(crate) fn summarise(
     }
     let (add, remove) =
         (text::count(outcome.status.up, "node"), text::count(outcome.status.down, "node"));
-    let saving =
-        if due.1 == 0 { String::new() } else { format!(", and save {} an hour", money(due.1)) };
+    let saving = match (autoscaler.spending, due.1) {
+        (0, 0) => String::new(),
+        (0, saved) => format!(", and save {} an hour", money(saved)),
+        (spent, _) => format!(", and spend {} more an hour", money(spent)),
+    };
     outcome.reasons.retain(|it| !["ScaleDown", "NodeLost"].contains(&it.0));
     outcome
         .reasons

@@ -48,6 +48,8 @@ pub(crate) struct Autoscaler<'a> {
     pub served: Vec<usize>,
     /// The number and the price of the nodes that have been unneeded for long enough.
     pub due: (u64, u64),
+    /// The price of the nodes that this round requests.
+    pub spending: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,6 +151,7 @@ impl<'a> Round<'a> {
         supply.coming += by;
         supply.memory.purpose = Some((self.now, purpose.to_owned()));
         self.autoscalers[owner].outcome.status.up += by;
+        self.autoscalers[owner].spending += supply.group.price.unwrap_or(0) * by as u64;
         let verb = if self.autoscalers[owner].spec.only_reports { "would grow" } else { "grows" };
         let message = format!("node group {group} {verb} by {by} {purpose}");
         self.report(owner, reason::TRIGGERED_SCALE_UP, message);

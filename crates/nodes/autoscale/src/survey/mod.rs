@@ -41,6 +41,7 @@ pub(crate) fn survey<'a>(
         halt: None,
         served: Vec::new(),
         due: (0, 0),
+        spending: 0,
     };
     let mut round = Round {
         observed,

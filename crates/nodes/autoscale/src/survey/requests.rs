@@ -71,9 +71,10 @@ pub(super) fn follow(round: &mut Round<'_>, at: usize, members: &[usize]) {
             cancel(round, at, failed, has_strangers);
         }
     }
-    if let Some(cause) = Pause::cause(round.supplies[at].memory.pause.as_ref(), now) {
+    let pause = round.supplies[at].memory.pause.as_ref();
+    if let Some((cause, end)) = Pause::cause(pause, now).zip(pause.map(Pause::end)) {
         let message =
-            format!("node group {} {cause}, and gets no requests for a while", group.name);
+            format!("node group {} {cause}, and gets no requests until {end:.0}", group.name);
         round.report(owner, reason::FAILED_SCALE_UP, message);
     }
 }

@@ -289,6 +289,10 @@ fn report_changes_nothing_and_sums_the_savings() {
         world.said("TriggeredScaleUp"),
         "node group large would grow by 1 for 1 pod of ReplicaSet shop/more"
     );
+    assert_eq!(
+        world.said("ReportOnly"),
+        "kogge would add 1 node, remove 0 nodes, and spend 0.80 more an hour"
+    );
     assert!(world.log.is_empty() && world.plan.verdicts.is_empty());
 }
 

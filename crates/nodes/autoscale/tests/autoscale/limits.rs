@@ -194,7 +194,11 @@ fn provider_without_a_list_of_instances_loses_its_request_by_size() {
     world.now += jiff::SignedDuration::from_mins(15);
     world.round(usize::MAX);
     assert_eq!(world.sizes(), "g=0");
-    assert!(world.said("FailedToScaleUpGroup").contains("did not deliver a node in 15m0s"));
+    let end = world.now + jiff::SignedDuration::from_mins(5);
+    assert_eq!(
+        world.said("FailedToScaleUpGroup"),
+        format!("node group g did not deliver a node in 15m0s, and gets no requests until {end}")
+    );
 }
 
 #[test]

@@ -39,8 +39,8 @@ pub(super) struct State {
     recorder: Recorder,
     /// The port of the kubelets, if they listen.
     port: Option<u16>,
-    /// By the uid of their group.
-    machines: BTreeMap<String, Machines>,
+    /// By the name and the uid of their group.
+    machines: BTreeMap<(String, String), Machines>,
     logged: LoggedErrors,
     /// `None` on a real cluster, which taints its nodes itself.
     tainted: Option<Tainted>,
@@ -71,9 +71,9 @@ impl State {
         let mut recheck: Option<Duration> = None;
         let mut known = std::mem::take(&mut self.machines);
         for group in groups.iter().filter(|it| it["spec"]["provider"] == PROVIDER) {
-            let uid = object::uid(group).to_owned();
+            let key = (object::name(group).to_owned(), object::uid(group).to_owned());
             let mut machines =
-                known.remove(&uid).unwrap_or_else(|| Machines::new(group, (self.config.now)()));
+                known.remove(&key).unwrap_or_else(|| Machines::new(group, (self.config.now)()));
             let after = match self.reconcile_group(group, &mut machines).await {
                 Ok(after) => {
                     self.logged.clear(group);
@@ -91,7 +91,14 @@ impl State {
                 Duration::try_from(time.duration_since((self.config.now)())).unwrap_or_default()
             });
             recheck = [recheck, after, change].into_iter().flatten().min();
-            self.machines.insert(uid, machines);
+            self.machines.insert(key, machines);
+        }
+        for (key, machines) in known {
+            let is_deleted = groups.iter().all(|group| object::name(group) != key.0);
+            if is_deleted && self.delete_nodes_of(&key.0).await.is_err() {
+                self.machines.insert(key, machines);
+                recheck = [recheck, Some(RETRY)].into_iter().flatten().min();
+            }
         }
         self.update_simulated();
         if let (Some(tainted), Some(nodes)) = (&mut self.tainted, &self.nodes) {
@@ -147,6 +154,15 @@ impl State {
 
     fn record(&mut self, node: Value) {
         self.nodes.get_or_insert_default().insert(object::name(&node).to_owned(), node);
+    }
+
+    /// A cloud ends the machines of a deleted group.
+    async fn delete_nodes_of(&self, group: &str) -> Result<(), Error> {
+        let nodes = self.nodes.iter().flat_map(BTreeMap::values);
+        for node in nodes.filter(|it| object::label(it, NODE_GROUP_LABEL) == Some(group)) {
+            self.delete(object::name(node)).await?;
+        }
+        Ok(())
     }
 
     /// Deletes a node and its pods, which must not live on in a later node of the same name. The

@@ -86,6 +86,13 @@ async fn deleted_node_is_replaced_by_another_instance() {
 }
 
 #[tokio::test]
+async fn nodes_end_with_their_group() {
+    let member = started(2).await;
+    member.delete("NodeGroup", "default").await;
+    member.until("Node", <[Value]>::is_empty).await;
+}
+
+#[tokio::test]
 async fn restart_adopts_the_nodes_and_updates_an_old_definition() {
     let store = Arc::new(Embedded::in_memory());
     let run = async || {

@@ -11,6 +11,7 @@ mod address;
 mod client;
 pub mod command_error;
 mod connect;
+mod definitions;
 mod dial;
 mod discovery;
 mod error;

@@ -65,6 +65,11 @@ impl Resource {
         Self::new("", "v1", "ServiceAccount", "serviceaccounts", true)
     }
 
+    pub fn definitions() -> Self {
+        let group = crate::well_known::DEFINITION_GROUP;
+        Self::new(group, "v1", "CustomResourceDefinition", "customresourcedefinitions", false)
+    }
+
     /// `v1` or `apps/v1`.
     pub fn api_version(&self) -> String {
         if self.group.is_empty() {

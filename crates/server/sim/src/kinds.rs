@@ -1,6 +1,6 @@
 //! The resources, labels and annotations that the simulator reads and writes.
 
-use kogge_model::{Resource, well_known::DEFINITION_GROUP};
+use kogge_model::Resource;
 
 pub(crate) fn claims() -> Resource {
     Resource::new("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims", true)
@@ -16,11 +16,6 @@ pub(crate) fn storage_classes() -> Resource {
 
 pub(crate) fn leases() -> Resource {
     Resource::new("coordination.k8s.io", "v1", "Lease", "leases", true)
-}
-
-pub(crate) fn definitions() -> Resource {
-    let group = DEFINITION_GROUP;
-    Resource::new(group, "v1", "CustomResourceDefinition", "customresourcedefinitions", false)
 }
 
 pub(crate) fn node_groups() -> Resource {

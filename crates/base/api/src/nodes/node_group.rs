@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::{
     Condition,
@@ -121,4 +122,35 @@ pub(super) fn row() -> Row {
         ],
         ..Row::new(kind::NODE_GROUP, about, NodeGroupSpec::schema(), NodeGroupStatus::schema())
     }
+}
+
+/// Returns the CustomResourceDefinition that a cluster needs for NodeGroups.
+pub fn definition() -> Value {
+    let row = row();
+    let columns: Vec<Value> = row
+        .columns
+        .iter()
+        .map(|column| {
+            json!({"name": column.name, "type": column.kind.as_str(), "jsonPath": column.path,
+                "priority": column.priority})
+        })
+        .collect();
+    let mut version = json!({
+        "name": row.version, "served": true, "storage": true,
+        "schema": {"openAPIV3Schema": row.schema}, "additionalPrinterColumns": columns,
+    });
+    if row.has_status {
+        version["subresources"] = json!({"status": {}});
+    }
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": format!("{}.{}", row.plural, row.group)},
+        "spec": {
+            "group": row.group, "scope": if row.namespaced { "Namespaced" } else { "Cluster" },
+            "names": {"kind": row.kind, "listKind": format!("{}List", row.kind),
+                "plural": row.plural, "singular": row.singular,
+                "shortNames": row.short_names, "categories": row.categories},
+            "versions": [version],
+        },
+    })
 }

@@ -5,10 +5,9 @@
 //!
 //! Reading order: `behaviour` (the annotations), `machines` (instances and their nodes), `startup`,
 //! `status`, `heartbeats` (leases and status reports), `objects` (the objects that are written),
-//! `state` (observe and apply), `first_taint`, `errors`, `definition`, this file (the loop).
+//! `state` (observe and apply), `first_taint`, `errors`, this file (the loop).
 
 mod behaviour;
-mod definition;
 mod errors;
 mod first_taint;
 mod heartbeats;
@@ -83,7 +82,9 @@ pub struct PreparedGroup {
 /// Defines or updates the kind NodeGroup, and creates the missing groups.
 pub async fn prepare(client: &Client, groups: &[GroupSpec]) -> Result<Vec<PreparedGroup>, Error> {
     let kind = kinds::node_groups();
-    definition::ensure(client).await?;
+    if let Err(error) = client.define(&kind, &kogge_api::nodes::definition()).await? {
+        tracing::warn!(error = error.chain(), "could not update the definition of node groups");
+    }
     let mut prepared = Vec::new();
     for spec in groups {
         prepared.push(match client.create(&kind, &objects::group(spec)).await {

@@ -1,9 +1,8 @@
-//! The objects that the simulator writes: definitions, groups, nodes, leases.
+//! The objects that the simulator writes: groups, nodes, leases.
 
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use kogge_api::Row;
 use kogge_model::well_known::{
     ARCH_LABEL, HOSTNAME_LABEL, INSTANCE_TYPE_LABEL, KUBE_NODE_LEASE, NODE_GROUP_LABEL, OS_LABEL,
 };
@@ -18,36 +17,6 @@ use crate::{
 
 /// The version that simulated kubelets report.
 const KUBELET_VERSION: &str = "v1.37.0+kogge-sim";
-
-/// Returns the CustomResourceDefinition of a kind.
-pub(super) fn definition(row: &Row) -> Value {
-    let columns: Vec<Value> = row
-        .columns
-        .iter()
-        .map(|column| {
-            json!({"name": column.name, "type": column.kind.as_str(), "jsonPath": column.path,
-                "priority": column.priority})
-        })
-        .collect();
-    let mut version = json!({
-        "name": row.version, "served": true, "storage": true,
-        "schema": {"openAPIV3Schema": row.schema}, "additionalPrinterColumns": columns,
-    });
-    if row.has_status {
-        version["subresources"] = json!({"status": {}});
-    }
-    json!({
-        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-        "metadata": {"name": format!("{}.{}", row.plural, row.group)},
-        "spec": {
-            "group": row.group, "scope": if row.namespaced { "Namespaced" } else { "Cluster" },
-            "names": {"kind": row.kind, "listKind": format!("{}List", row.kind),
-                "plural": row.plural, "singular": row.singular,
-                "shortNames": row.short_names, "categories": row.categories},
-            "versions": [version],
-        },
-    })
-}
 
 pub(super) fn group(spec: &GroupSpec) -> Value {
     let mut group = json!({

@@ -101,16 +101,14 @@ fn report_limits(round: &mut Round<'_>, owner: usize) {
         let message = format!("the node count {current} exceeds maxAvailable {most}: {until}");
         round.report(owner, reason::ABOVE_MAX_AVAILABLE, message);
     }
-    for (name, group) in &round.observed.objects.groups {
-        if let Err(Broken { template, error }) = group
-            && spec.selects(template)
-        {
-            round.report(
-                owner,
-                reason::FAILED_SCALE_UP,
-                format!("node group {name} is not used: {error}"),
-            );
-        }
+    let broken = round.observed.objects.groups.iter().filter_map(|(name, group)| {
+        let Broken { template, error } = group.as_ref().err()?;
+        spec.selects(template).then_some((name, error.as_str()))
+    });
+    let faulty = round.supplies_of(owner).filter_map(|(_, it)| Some((&it.group.name, it.fault?)));
+    for (name, cause) in broken.chain(faulty).collect::<Vec<_>>() {
+        let message = format!("node group {name} is not used: {cause}");
+        round.report(owner, reason::FAILED_SCALE_UP, message);
     }
     let may_grow = !spec.only_reports && round.autoscalers[owner].halt.is_none();
     let mut allowance = if may_grow { round.allowance(owner) } else { 0 };

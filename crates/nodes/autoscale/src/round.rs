@@ -101,6 +101,8 @@ pub(crate) struct Supply<'a> {
     pub deleting: usize,
     /// The provider lists no instances, and removes a marked node only while the group is too large.
     pub must_stay_small: bool,
+    /// The fault of the group. An autoscaler that only reports plans as if it had none.
+    pub fault: Option<&'a str>,
     pub memory: GroupMemory,
 }
 
@@ -162,6 +164,9 @@ impl<'a> Round<'a> {
 impl Supply<'_> {
     /// Returns why the group takes no request now. The text follows the name of the group.
     pub fn obstacle(&self, now: Timestamp) -> Option<String> {
+        if let Some(fault) = self.fault {
+            return Some(format!("is not used: {fault}"));
+        }
         if let Some(cause) = Pause::cause(self.memory.pause.as_ref(), now) {
             return Some(format!("cannot add nodes at the moment, because it {cause}"));
         }
@@ -174,7 +179,7 @@ impl Supply<'_> {
     /// Returns the number of nodes that the group can add now.
     pub fn available(&self, now: Timestamp) -> usize {
         let is_paused = Pause::cause(self.memory.pause.as_ref(), now).is_some();
-        if is_paused || self.must_stay_small {
+        if is_paused || self.must_stay_small || self.fault.is_some() {
             0
         } else {
             self.group.max.saturating_sub(self.target)

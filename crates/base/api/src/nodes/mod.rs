@@ -11,7 +11,7 @@ pub use cluster_autoscaler::{
 pub use decisions::{Decisions, NodeChange, NodeDecision, PodDecision};
 pub use node_group::{
     Instance, InstanceState, NodeGroup, NodeGroupSpec, NodeGroupStatus, NodeTemplate, OUT_OF_QUOTA,
-    OUT_OF_STOCK, definition,
+    OUT_OF_STOCK, UPDATING, definition,
 };
 
 use crate::Row;

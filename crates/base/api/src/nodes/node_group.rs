@@ -9,7 +9,7 @@ use crate::{
     Condition,
     fleet::Taint,
     kind,
-    meta::Object,
+    meta::{Object, is_zero},
     row::{Column, Row},
     schema::{HasSchema, quantities},
 };
@@ -20,12 +20,15 @@ pub type NodeGroup = Object<NodeGroupSpec, NodeGroupStatus>;
 pub const OUT_OF_STOCK: &str = "OutOfStock";
 pub const OUT_OF_QUOTA: &str = "OutOfQuota";
 
+/// The type of the condition that is True while the provider replaces the nodes of the group.
+pub const UPDATING: &str = "Updating";
+
 /// Size and nodes of the group.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[schema(required(&["provider", "maxSize", "template"]))]
 pub struct NodeGroupSpec {
-    /// Provider of the nodes, such as simulator.
+    /// Provider of the nodes: simulator, program, cluster-api, aws or grpc.
     pub provider: String,
     /// Smallest number of nodes.
     #[schema(default(0))]
@@ -74,6 +77,9 @@ pub struct NodeTemplate {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeGroupStatus {
+    /// Last generation whose size the provider has reached.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub observed_generation: i64,
     /// Number of ready nodes.
     pub ready_nodes: u32,
     /// Number of requested nodes that are not ready yet.
@@ -118,6 +124,7 @@ pub(super) fn row() -> Row {
             Column::integer("Desired", ".spec.desiredSize"),
             Column::integer("Ready", ".status.readyNodes"),
             Column::age(),
+            Column::status(),
             Column::text("Price", ".spec.price").wide(),
         ],
         ..Row::new(kind::NODE_GROUP, about, NodeGroupSpec::schema(), NodeGroupStatus::schema())

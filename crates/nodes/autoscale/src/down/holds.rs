@@ -128,6 +128,15 @@ fn examine_node<'a>(round: &Round<'a>, at: usize) -> Result<(&'a Spec, usize), K
     if let Some(key) = NODE_ANNOTATIONS.into_iter().find(is_set) {
         return Err(("ScaleDownDisabled", format!("it has the annotation {key}")));
     }
+    if let Some(fault) = round.supplies[supply].fault {
+        return Err((
+            "NodeGroupNotReady",
+            format!("node group {} is not used: {fault}", group.name),
+        ));
+    }
+    require(!group.is_updating, "NodeGroupUpdating", || {
+        format!("node group {} is replacing its nodes", group.name)
+    })?;
     let is_listed = group.state_of(&machine.node.provider_id) == Some(InstanceState::Running);
     require(is_listed || group.instances.is_none(), "NotListed", || {
         format!("node group {} does not list its instance", group.name)

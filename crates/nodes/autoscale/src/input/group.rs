@@ -6,7 +6,11 @@ use std::{
     sync::Arc,
 };
 
-use kogge_api::nodes::{InstanceState, NodeGroup, NodeGroupSpec, OUT_OF_QUOTA, OUT_OF_STOCK};
+use kogge_api::{
+    condition::READY,
+    find_condition,
+    nodes::{InstanceState, NodeGroup, NodeGroupSpec, OUT_OF_QUOTA, OUT_OF_STOCK, UPDATING},
+};
 use kogge_model::{
     Node, ResourceName, labels_of, names, object,
     well_known::{ARCH_LABEL, HOSTNAME_LABEL, NODE_GROUP_LABEL, OS_LABEL},
@@ -40,6 +44,10 @@ pub(crate) struct Group {
     pub removing: Vec<String>,
     /// The cause while the provider cannot start a requested instance.
     pub shortage: Option<&'static str>,
+    /// The cause while the provider changes nothing in the group.
+    pub fault: Option<String>,
+    /// The provider replaces the nodes of the group, and chooses their order itself.
+    pub is_updating: bool,
 }
 
 /// A group that cannot be read.
@@ -96,6 +104,10 @@ impl Group {
             price: spec.price.as_deref().map(millionths),
             priority: spec.priority.unwrap_or(0),
             shortage: shortages.into_iter().find(|it| holds(it.0)).map(|it| it.1),
+            fault: find_condition(&status.conditions, READY)
+                .filter(|it| !it.is_true())
+                .map(|it| it.message.clone()),
+            is_updating: holds(UPDATING),
             instances: status
                 .instances
                 .map(|all| all.into_iter().map(|it| (it.id, it.state)).collect()),

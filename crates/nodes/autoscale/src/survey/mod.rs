@@ -99,6 +99,7 @@ fn supply<'a>(observed: &Observed, group: &'a Group, timers: &mut Timers) -> Sup
         stalled: 0,
         deleting: 0,
         must_stay_small: false,
+        fault: None,
         memory,
     }
 }

@@ -67,7 +67,7 @@ pub(super) fn follow(round: &mut Round<'_>, at: usize, members: &[usize]) {
         let cause =
             group.shortage.filter(|_| failed.iter().any(is_short)).map_or(late, str::to_owned);
         Pause::begin(&mut supply.memory.pause, now, cause);
-        if round.autoscalers[owner].halt.is_none() {
+        if round.autoscalers[owner].halt.is_none() && group.fault.is_none() {
             cancel(round, at, failed, has_strangers);
         }
     }

@@ -23,7 +23,10 @@ pub(super) fn assign(round: &mut Round<'_>, members: &[Vec<usize>]) {
         find_leaving(round, at, members);
         find_incomplete(round, at, members);
         template::correct(round, at, members);
-        round.supplies[at].owner = owner(round, &round.supplies[at].template);
+        let owner = owner(round, &round.supplies[at].template);
+        let scales = owner.is_some_and(|it| !round.autoscalers[it].spec.only_reports);
+        let supply = &mut round.supplies[at];
+        (supply.owner, supply.fault) = (owner, supply.group.fault.as_deref().filter(|_| scales));
     }
     for at in 0..round.machines.len() {
         let machine = &round.machines[at];

@@ -237,6 +237,43 @@ fn broken_group_concerns_only_its_own_autoscaler() {
     }
 }
 
+/// Runs rounds for twenty minutes, in which the group `g` has this condition.
+fn run_with_condition(world: &mut World, condition: &serde_json::Value) {
+    world.tick(0);
+    world.group("g").object["status"]["conditions"] = json!([condition]);
+    for _ in 0..4 {
+        world.round(usize::MAX);
+        world.now += jiff::SignedDuration::from_mins(6);
+    }
+}
+
+#[test]
+fn group_that_is_not_ready_neither_grows_nor_shrinks() {
+    let refused = json!({"type": "Ready", "status": "False", "message": "another one scales it"});
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 1)]);
+    world.deploy(&plain("web", 3000), 0);
+    run_with_condition(&mut world, &refused);
+    assert_eq!(world.why("g-1"), "stays: node group g is not used: another one scales it");
+    assert!(world.log.is_empty());
+
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.1", 0), group("dear", 4, "0.2", 0)]);
+    world.deploy(&plain("web", 3000), 1);
+    run_with_condition(&mut world, &refused);
+    let is_on_g = |it: &kogge_autoscale::Effect| format!("{it:?}").contains(r#"group: "g""#);
+    assert!(!world.log.is_empty() && !world.log.iter().any(is_on_g), "{:?}", world.log);
+
+    let mut world = World::new(&json!({"mode": "Report"}), &[group("g", 4, "0.2", 1)]);
+    run_with_condition(&mut world, &refused);
+    assert_eq!(world.why("g-1"), "is unneeded, and would be removed now");
+}
+
+#[test]
+fn nodes_stay_while_their_provider_replaces_them() {
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 1)]);
+    run_with_condition(&mut world, &json!({"type": "Updating", "status": "True"}));
+    assert_eq!(world.why("g-1"), "stays: node group g is replacing its nodes");
+}
+
 #[test]
 fn agent_that_does_not_know_the_mode_refuses_a_report() {
     let spec: ClusterAutoscalerSpec =

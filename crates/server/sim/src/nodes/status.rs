@@ -36,6 +36,7 @@ pub(super) fn decide(observed: &Observed<'_>) -> Option<NodeGroupStatus> {
         coming_nodes: count(desired_size(group).saturating_sub(ready_nodes)),
         conditions: before.conditions.clone(),
         instances: Some(instances),
+        observed_generation: 0,
     };
     let name = object::name(group);
     let stock = (shortage == Some(Shortage::Stock))

@@ -66,7 +66,7 @@ impl Resource {
     }
 
     pub fn definitions() -> Self {
-        let group = crate::well_known::DEFINITION_GROUP;
+        let group = DEFINITION_GROUP;
         Self::new(group, "v1", "CustomResourceDefinition", "customresourcedefinitions", false)
     }
 

@@ -34,6 +34,19 @@ pub fn first_lines(lines: impl IntoIterator<Item = String>, most: usize) -> Vec<
     first
 }
 
+/// Returns the first `most` characters, and `mark` in place of any others.
+pub fn cut(text: &str, most: usize, mark: &str) -> String {
+    match text.char_indices().nth(most) {
+        Some((end, _)) => format!("{}{mark}", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Returns the characters within the first `most` bytes, and three dots in place of any others.
+pub fn cut_bytes(text: &str, most: usize) -> String {
+    cut(text, text[..text.floor_char_boundary(most)].chars().count(), "...")
+}
+
 /// Returns a length of time in its largest unit, for a sentence: `5 min`.
 pub fn span(seconds: i64) -> String {
     in_largest_unit(seconds, [" s", " min", " h", " days"])
@@ -150,6 +163,12 @@ pub fn table(rows: &[impl AsRef<[String]>]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn text_is_cut_between_characters() {
+        assert_eq!((cut("äöü", 2, "…"), cut("äöü", 3, "…")), ("äö…".into(), "äöü".into()));
+        assert_eq!((cut_bytes("äöü", 5), cut_bytes("äöü", 6)), ("äö...".into(), "äöü".into()));
+    }
 
     #[test]
     fn long_lists_end_with_the_number_of_the_others() {

@@ -1,6 +1,7 @@
 //! The fields of an Event that the archive keeps, and their bytes in a file.
 
 use jiff::Timestamp;
+use kogge_model::text::cut_bytes;
 use ring::digest::{Context, SHA256};
 use serde_json::Value;
 
@@ -45,7 +46,7 @@ impl Event {
             texts.find(|it| !it.is_empty()).unwrap_or_default()
         };
         let time = |pointers: &[&str]| any(pointers).parse().ok().map(Timestamp::as_second);
-        let text = |pointer: &str| cut(any(&[pointer]), MAX_TEXT);
+        let text = |pointer: &str| cut_bytes(any(&[pointer]), MAX_TEXT);
         let name = Some(any(&["/metadata/name"])).filter(|it| !it.is_empty())?;
         let created = time(&["/firstTimestamp", "/eventTime", "/metadata/creationTimestamp"])?;
         let last = time(&["/series/lastObservedTime", "/lastTimestamp"]).unwrap_or(created);
@@ -56,7 +57,7 @@ impl Event {
             host => format!("{component}, {host}"),
         };
         let (namespace, reason) = (text("/metadata/namespace"), text("/reason"));
-        let message = cut(any(&["/message"]), MAX_MESSAGE);
+        let message = cut_bytes(any(&["/message"]), MAX_MESSAGE);
         Some(Self {
             id: digest(&[any(&["/metadata/uid"]), &namespace, name, &reason, &message]),
             version: any(&["/metadata/resourceVersion"]).parse().unwrap_or(0),
@@ -69,7 +70,7 @@ impl Event {
             name: text("/involvedObject/name"),
             severity: text("/type"),
             reason,
-            source: cut(&source, MAX_TEXT),
+            source: cut_bytes(&source, MAX_TEXT),
             message,
         })
     }
@@ -136,13 +137,6 @@ pub(crate) fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
 fn take_text<'a>(bytes: &mut &'a [u8]) -> Option<&'a str> {
     let length = usize::from(u16::from_le_bytes(take(bytes)?));
     std::str::from_utf8(bytes.split_off(..length)?).ok()
-}
-
-fn cut(text: &str, limit: usize) -> String {
-    if text.len() <= limit {
-        return text.to_owned();
-    }
-    format!("{}...", &text[..text.floor_char_boundary(limit)])
 }
 
 /// The hash is cryptographic, so that no user can replace the Event of another namespace.

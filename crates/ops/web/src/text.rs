@@ -1,14 +1,11 @@
 //! Small conversions of text: patterns, hashes, and commands for a shell.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use kogge_model::{command, glob, shell::Command};
+use kogge_model::{command, glob, shell::Command, text::cut};
 use ring::digest::{SHA256, digest};
 
 pub fn shorten(text: &str, most: usize) -> String {
-    match text.char_indices().nth(most) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
+    cut(text, most, "…")
 }
 
 /// A sort key that puts `member2` before `member10`.

@@ -103,7 +103,7 @@ impl ReleaseController {
                 let job = prepare(&hub, job, origin).await?;
                 helm::run(&program, &job, || drop(rendering)).await
             };
-            run.await.map_err(|error| helm::shortened(secrets.hide(&error)))
+            run.await.map_err(|error| helm::shortened(&secrets.hide(&error)))
         });
     }
 

@@ -1,6 +1,7 @@
 //! Messages for chats. Events repeat the text of manifests, so all text is escaped: it can neither
 //! mention people nor hide the target of a link.
 
+use kogge_model::text::cut;
 use serde_json::{Value, json};
 
 use super::{Destination, Request, web_address};
@@ -124,10 +125,7 @@ fn facts(event: &Event, escape: fn(&str) -> String) -> impl Iterator<Item = (Str
 }
 
 fn shortened(message: &str) -> String {
-    match message.char_indices().nth(LONGEST_MESSAGE) {
-        Some((end, _)) => format!("{}...", &message[..end]),
-        None => message.to_owned(),
-    }
+    cut(message, LONGEST_MESSAGE, "...")
 }
 
 fn escape_html(text: &str) -> String {

@@ -17,7 +17,7 @@ use std::{ffi::OsString, fs, io, os::unix::fs::PermissionsExt as _, path::Path, 
 use kogge_api::flux::HelmRelease;
 use kogge_client::Client;
 use kogge_git::{Access, Confined};
-use kogge_model::duration;
+use kogge_model::{duration, text};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -187,12 +187,8 @@ fn readable(errors: &str, place: &Path) -> String {
 }
 
 /// Cuts an error to the length of a condition. Secrets must be hidden before.
-pub fn shortened(mut error: String) -> String {
-    if LONGEST_ERROR < error.len() {
-        error.truncate(error.floor_char_boundary(LONGEST_ERROR));
-        error.push_str("...");
-    }
-    error
+pub fn shortened(error: &str) -> String {
+    text::cut_bytes(error, LONGEST_ERROR)
 }
 
 #[cfg(test)]

@@ -126,8 +126,7 @@ impl Event {
     }
 
     pub fn set_user_agent(&mut self, text: &str) {
-        let end = text.char_indices().nth(MAX_USER_AGENT).map_or(text.len(), |it| it.0);
-        text[..end].clone_into(&mut self.user_agent);
+        self.user_agent = kogge_model::text::cut(text, MAX_USER_AGENT, "");
     }
 
     /// The event as one line, including the line feed.

@@ -8,7 +8,7 @@ use kogge_api::{
     work::{AggregatedStatusItem, BindingStatus},
 };
 use kogge_health::{UNJUDGED, is_custom};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, text};
 use kogge_sync::{
     health::{self, Health, State},
     status::{compact, is_aggregated, listed},
@@ -178,10 +178,7 @@ fn unless_outdated(
 }
 
 fn truncated(message: &str) -> String {
-    match message.char_indices().nth(MAX_MESSAGE_CHARS) {
-        Some((end, _)) => format!("{}{CUT}", &message[..end]),
-        None => message.to_owned(),
-    }
+    text::cut(message, MAX_MESSAGE_CHARS, CUT)
 }
 
 /// Removes long conditions, which the template's own conditions repeat. The end of a Job stays,

@@ -226,16 +226,7 @@ fn largest_fit(capacity: &[FreeCapacity]) -> [u16; 8] {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    struct NoHub;
-
-    impl HubLink for NoHub {
-        fn desired(&self) -> BoxStream<'static, Desired> {
-            Box::pin(futures::stream::pending())
-        }
-
-        fn report(&self, _: Report) {}
-    }
+    use crate::link::NoHub;
 
     fn state() -> ClusterState {
         let quantities = |cpu: &str, gpus: &str| {

@@ -351,3 +351,16 @@ pub trait HubLink: Send + Sync + 'static {
     /// Queues a report without blocking. A newer report on the same key replaces an older one.
     fn report(&self, report: Report);
 }
+
+/// A hub that sends nothing, and ignores all reports.
+#[cfg(test)]
+pub(crate) struct NoHub;
+
+#[cfg(test)]
+impl HubLink for NoHub {
+    fn desired(&self) -> BoxStream<'static, Desired> {
+        Box::pin(futures::stream::pending())
+    }
+
+    fn report(&self, _: Report) {}
+}

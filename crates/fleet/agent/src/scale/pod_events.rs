@@ -118,3 +118,23 @@ impl PodEvent {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use kogge_autoscale::Verdict;
+
+    use super::*;
+
+    #[test]
+    fn fallback_to_another_group_is_a_new_event() {
+        let observed = Observed { pods: vec![Arc::default()], ..Observed::default() };
+        let id = |group: &str, number: usize| {
+            let target = Some(Target::New { group: group.into(), number });
+            let event = Some((reason::TRIGGERED_SCALE_UP, group.into()));
+            let verdicts = vec![Verdict { pods: vec![0], target, event }];
+            Wanted::of(&observed, &Plan { verdicts, ..Plan::default() }).0[0].id
+        };
+        assert_eq!(id("cheap", 1), id("cheap", 2));
+        assert_ne!(id("cheap", 1), id("dear", 1));
+    }
+}

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use kogge_api::kind::NODE_GROUP;
-use kogge_autoscale::{Objects, Outcome};
+use kogge_autoscale::{Effect, Objects, Outcome};
 use kogge_client::{Error, Fault, watch::WatchEvent};
 use serde_json::{Value, json};
 
@@ -10,7 +10,10 @@ use super::{
     report::{self, LastReport},
     watched::Watched,
 };
-use crate::link::Report;
+use crate::{
+    link::{NoHub, Report},
+    meter::Meter,
+};
 
 fn broken(fault: Fault) -> WatchEvent {
     WatchEvent::Broken(Error { verb: "list", target: "objects".into(), fault })
@@ -41,6 +44,34 @@ async fn node_with_a_pod_that_the_watch_has_missed_stays() {
         let remaining = effects::mark_if_empty(&client, "g-2").await;
         assert_eq!(remaining.unwrap().is_none(), is_removed, "{owner}");
     }
+}
+
+/// Applies the effects to groups of size 1, on a cluster that refuses every write. Returns the
+/// groups that have refused to grow.
+async fn refused_groups(effects: Vec<Effect>) -> Vec<String> {
+    let client = kogge_client::from_service(tower::service_fn(|_| {
+        let status = json!({"kind": "Status", "code": 403, "message": "no"}).to_string();
+        let body = http_body_util::Full::new(bytes::Bytes::from(status));
+        std::future::ready(http::Response::builder().status(403).body(body))
+    }));
+    let mut watched = listed();
+    for name in ["cheap", "dear"] {
+        watched.put(json!({"kind": "NodeGroup", "metadata": {"name": name},
+            "spec": {"desiredSize": 1}}));
+    }
+    let effects: Vec<_> = effects.into_iter().map(|effect| (None, effect)).collect();
+    let applied =
+        effects::apply(&client, &mut watched, &effects, &Meter::new(Arc::new(NoHub)).0).await;
+    applied.refused.into_iter().map(|(group, _)| group).collect()
+}
+
+#[tokio::test]
+async fn refused_request_is_reported_and_none_follows_a_failed_cancellation() {
+    let grow = Effect::Grow { group: "dear".into(), from: 1, to: 2 };
+    assert_eq!(refused_groups(vec![grow.clone()]).await, ["dear"]);
+    let instances = vec!["request".to_owned()];
+    let cancel = Effect::Shrink { group: "cheap".into(), from: 1, to: 0, instances, node: None };
+    assert!(refused_groups(vec![cancel, grow]).await.is_empty());
 }
 
 #[test]

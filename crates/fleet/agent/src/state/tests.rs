@@ -17,20 +17,10 @@ use super::{State, Step};
 use crate::{
     effects::{ApplyResult, EffectResult, FailureKind},
     inventory::Inventory,
-    link::{Desired, Handling, HubLink, Mode, Outcome, Report, Work},
+    link::{Desired, Handling, HubLink, Mode, NoHub, Outcome, Report, Work},
     tracked_object::{Meta, Removal},
     watches::{GroupKind, Watches},
 };
-
-struct NoHub;
-
-impl HubLink for NoHub {
-    fn desired(&self) -> BoxStream<'static, Desired> {
-        futures::stream::pending().boxed()
-    }
-
-    fn report(&self, _: Report) {}
-}
 
 fn state(client: Client, awaited: BTreeSet<GroupKind>) -> State {
     let inventory = Arc::new(Inventory::new(client.clone()));

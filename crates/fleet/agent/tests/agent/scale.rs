@@ -275,7 +275,14 @@ async fn restarted_agent_keeps_the_unneeded_timer_and_the_back_off() {
     wait(&client, &NODE_GROUP.resource(), "the request is cancelled", is_cancelled).await;
     drop(agent);
     behave(&client, "large", &[("stock", "5")]).await;
-    let agent = scaling(&client, json!({}));
+    // The timers also outlast a time in which the autoscaler cannot run.
+    let agent = scaling(&client, json!({"scaleDownUnneededTime": "soon"}));
+    let is_invalid = |report: &Report| match report {
+        Report::Autoscaler { status, .. } => (status["reason"] == "InvalidSpec").then_some(()),
+        _ => None,
+    };
+    agent.hub.wait_for("the invalid spec", is_invalid).await;
+    agent.hub.send(autoscalers(&[("all", json!({}))]));
     wait_decision(&agent, "Unneeded").await;
     assert_eq!(timers().await, Some(before));
     assert_eq!(get_group(&client, "large").await["spec"]["desiredSize"], 0);

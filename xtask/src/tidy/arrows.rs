@@ -23,6 +23,10 @@ const WITH_IO: &[(&str, &str)] = &[
     ("archive", "files"),
     ("net", "files"),
     ("agent", "client files metrics net"),
+    ("provider", "client"),
+    ("aws", "bucket fetch provider"),
+    ("cluster-api", "client provider"),
+    ("grpc", "client fetch provider"),
     ("git", "fetch"),
     ("charts", "fetch git"),
     ("release", "client fetch git"),
@@ -41,6 +45,7 @@ const WITH_IO: &[(&str, &str)] = &[
     ("web", "client survey"),
     ("testkit", ""),
     ("testbed", "testkit"),
+    ("provider-suite", "provider"),
     ("fuzz", "apiserver bucket git"),
 ];
 

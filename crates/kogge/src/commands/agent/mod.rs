@@ -5,7 +5,7 @@
 //! certificates with a `request` each, `identity_secret` keeps a copy of them, `cluster`,
 //! `hub_client` and `hub_proxy` connect to both ends. `upkeep` has the loops beside the agent.
 //! `status` serves health checks and `metrics`. `standby` waits while another agent serves the
-//! cluster.
+//! cluster. `nodes` chooses the provider of nodes.
 
 pub mod cluster;
 mod enroll;
@@ -14,6 +14,7 @@ mod hub_client;
 mod hub_proxy;
 mod identity_secret;
 mod metrics;
+mod nodes;
 mod request;
 mod standby;
 mod startup;
@@ -36,6 +37,7 @@ use kogge_agent::{
     summary::SummaryLink,
 };
 use kogge_client::Client;
+use kogge_provider::Provider;
 use tokio::sync::watch;
 
 use self::{
@@ -92,6 +94,8 @@ pub struct Args {
     facts: join::Facts,
     #[command(flatten)]
     gossip: gossip::GossipArgs,
+    #[command(flatten)]
+    nodes: nodes::NodeArgs,
 }
 
 /// A secret text, which `Debug` leaves out.
@@ -135,6 +139,7 @@ struct Running<'a> {
     cluster: &'a Cluster,
     /// `None` without an election.
     leadership: Option<&'a Leadership>,
+    provider: Option<Arc<dyn Provider>>,
 }
 
 /// Waits for the Lease, if there is one, and releases it however the agent ends.
@@ -146,6 +151,7 @@ async fn lead_and_serve(
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
     let mut cluster = Cluster::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
+    let provider = args.nodes.provider(&cluster).await?;
     let leadership = tokio::select! {
         () = stop.requested() => return Ok(()),
         leadership = Box::pin(args.standby.lead(dir, (&cluster, args.hub.as_deref()), status)) => leadership?,
@@ -153,7 +159,8 @@ async fn lead_and_serve(
     if let Some(leadership) = &leadership {
         cluster.client = leadership.client();
     }
-    let running = Running { dir, args, status, cluster: &cluster, leadership: leadership.as_ref() };
+    let running =
+        Running { dir, args, status, cluster: &cluster, leadership: leadership.as_ref(), provider };
     let ended = tokio::select! {
         () = running.lost_lease() => Err(anyhow!(REPLACED)),
         ended = Box::pin(running.join_and_serve(stop, out)) => ended,
@@ -232,7 +239,9 @@ impl Running<'_> {
             () = renew_for_ever(dir, identity, &remote, &proxy, &metrics) => {}
             () = gossip::run(&args.gossip, dir, &agent, &proxy, announcements) => {}
             () = report_route(&proxy, &remote, &tap) => {}
-            () = self.serve_tunnel(&remote) => {}
+            // A leader that may have been replaced would displace the tunnel of the new one.
+            () = self.while_safe(|| remote.serve_tunnel(&cluster.client)) => {}
+            () = Box::pin(self.while_safe(|| self.drive_provider())) => {}
             () = self.replaced(&remote) => return Err(anyhow!(REPLACED)),
             () = remember(dir, &remote) => {}
             dismissal = remote.dismissed() => {
@@ -243,13 +252,18 @@ impl Running<'_> {
         Ok(())
     }
 
-    /// A leader that may have been replaced closes its tunnel, which would displace the new one.
-    async fn serve_tunnel(&self, remote: &RemoteLink) {
-        let serve = || remote.serve_tunnel(&self.cluster.client);
+    /// Runs a task that only one agent of the cluster may run at a time.
+    async fn while_safe<Task: Future<Output = ()>>(&self, start: impl Fn() -> Task) {
         match self.leadership {
-            Some(leadership) => leadership.while_safe(serve).await,
-            None => serve().await,
+            Some(leadership) => leadership.while_safe(start).await,
+            None => start().await,
         }
+    }
+
+    async fn drive_provider(&self) {
+        let Some(provider) = self.provider.clone() else { return std::future::pending().await };
+        let (client, settings) = (self.cluster.client.clone(), self.args.nodes.settings());
+        kogge_provider::run(client, provider, settings, clock::now).await;
     }
 
     /// Returns after a signal, when the hub keeps its requests for the next agent.

@@ -1,0 +1,83 @@
+//! Refuses a listed group that a NodeGroup cannot hold. Pure.
+
+use kogge_api::nodes::NodeTemplate;
+use kogge_model::{Resources, Taint, names};
+use serde_json::json;
+
+use crate::{Error, ErrorKind, Group, Listing};
+
+/// The size of the largest cluster that Kubernetes supports.
+pub const MAX_INSTANCES: u32 = 5000;
+
+const MAX_GROUPS: usize = 1000;
+
+/// etcd stores objects of up to 1.5 MiB.
+const MAX_BYTES: usize = 1 << 20;
+
+pub(crate) fn check(listing: Listing) -> Result<Listing, Error> {
+    if MAX_GROUPS < listing.len() {
+        let message = format!(
+            "the provider lists {} groups, and kogge takes {MAX_GROUPS}; select fewer",
+            listing.len()
+        );
+        return Err(Error::new(ErrorKind::Invalid, message));
+    }
+    if listing.keys().any(|id| id.is_empty() || 1000 < id.len()) {
+        let message = "the provider lists a group whose name is empty, or longer than 1000 bytes";
+        return Err(Error::new(ErrorKind::Invalid, message));
+    }
+    let checked = |group| check_group(group).map_err(|why| Error::new(ErrorKind::Invalid, why));
+    Ok(listing.into_iter().map(|(id, group)| (id, group.and_then(checked))).collect())
+}
+
+fn check_group(mut group: Group) -> Result<Group, String> {
+    let largest = group.instances.len().max(group.size as usize).max(group.min as usize);
+    if (MAX_INSTANCES as usize) < largest {
+        return Err(format!(
+            "the group has {largest} instances, and kogge takes {MAX_INSTANCES}; split the group"
+        ));
+    }
+    let bytes = group.instances.keys().map(|id| id.len() + 30).sum::<usize>();
+    if MAX_BYTES < bytes + json!(group.template).to_string().len() {
+        return Err("the instances and the template take more than 1 MiB; split the group".into());
+    }
+    if group.instances.contains_key("") {
+        return Err("an instance has no id; it must be the spec.providerID of its Node".into());
+    }
+    if group.max < group.min {
+        return Err(format!("the minimum size {} is above the maximum {}", group.min, group.max));
+    }
+    if let Some(price) = group.price.as_ref().filter(|it| !is_decimal(it)) {
+        return Err(format!("the price {price:?} is not a decimal number such as 0.25"));
+    }
+    check_template(&group.template).map_err(|why| format!("the template of a node: {why}"))?;
+    if ["cpu", "memory"].iter().any(|name| !group.template.capacity.contains_key(*name)) {
+        let warning =
+            "the template has no cpu or no memory, so pods get nodes only after a first one";
+        group.warnings.push(warning.to_owned());
+    }
+    group.max = group.max.min(MAX_INSTANCES);
+    Ok(group)
+}
+
+fn check_template(template: &NodeTemplate) -> Result<(), String> {
+    Resources::from_value(&json!(template.capacity))
+        .map_err(|error| error.within("capacity").to_string())?;
+    for (key, value) in &template.labels {
+        let checked = names::qualified_name(key).and_then(|()| names::label_value(value));
+        checked.map_err(|error| format!("labels[{key}]: {error}"))?;
+    }
+    for taint in &template.taints {
+        let within = |error| format!("taints[{}]: {error}", taint.key);
+        names::qualified_name(&taint.key).map_err(within)?;
+        Taint::from_value(&json!(taint)).map_err(|error| within(error.to_string()))?;
+    }
+    Ok(())
+}
+
+fn is_decimal(text: &str) -> bool {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
+    [whole, fraction]
+        .iter()
+        .all(|part| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit()))
+}

@@ -1,0 +1,25 @@
+//! Connects NodeGroups with a provider of real machines.
+//!
+//! The autoscaler writes the size of a NodeGroup and the instances to remove. The [`Driver`] turns
+//! both into calls of a [`Provider`], and describes the provider's groups in return.
+//! docs/internals/node-providers.md has the invariants.
+//!
+//! Reading order: `contract` (the trait), `checks` (of a listed group), `tracker` (the next call),
+//! `describe` with `names` (the NodeGroup), `others` (other autoscalers), `driver` (one round),
+//! `cluster` (the loop on a cluster). [`program`] is the simplest provider.
+
+mod checks;
+mod cluster;
+mod contract;
+mod describe;
+mod driver;
+mod names;
+mod others;
+pub mod program;
+mod tracker;
+
+pub use checks::MAX_INSTANCES;
+pub use cluster::run;
+pub use contract::{Error, ErrorKind, Group, Listing, Provider};
+pub use describe::{Node, Update};
+pub use driver::{Clock, Driver, Listed, Observed, Round, Settings};

@@ -1,0 +1,169 @@
+//! Decides the next call for one group, from a list that may be behind the earlier calls. Pure.
+//!
+//! A tracker is not stored. A new one waits until lists show all calls of its predecessor.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use jiff::Timestamp;
+use kogge_api::nodes::InstanceState;
+use kogge_model::backoff::Backoff;
+
+use crate::{Error, Group};
+
+/// A passing failure counts as lasting when it occurs this often in a row.
+pub(crate) const TRIES: u32 = 3;
+
+const RETRIES: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_mins(5));
+
+/// The times for which a group takes no requests after a lasting failure.
+const PAUSES: Backoff = Backoff::new(Duration::from_mins(5), Duration::from_mins(30));
+
+/// A removal is repeated if the instance is listed as running after this time. Some providers list a
+/// machine so until it has stopped.
+const STOP_TIME: Duration = Duration::from_mins(10);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Call {
+    SetSize(u32),
+    Remove { instance: String, size: u32 },
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    Call(Call),
+    Wait,
+    /// The provider's size is final. The NodeGroup takes it over, and drops its open removals.
+    Settle,
+}
+
+/// The changes that a NodeGroup asks for.
+#[derive(Debug, Default)]
+pub(crate) struct Wish {
+    /// `None` if the size has not been written since it was settled.
+    pub size: Option<u32>,
+    pub remove: Vec<String>,
+}
+
+pub(crate) struct Tracker {
+    lag: Duration,
+    /// Earlier lists may lack the effect of a call whose outcome is unknown.
+    certain_from: Timestamp,
+    /// The size of the last call, and the time from which lists show it.
+    written: Option<(u32, Timestamp)>,
+    /// The removed instances, each with the time until which it counts as being deleted.
+    removed: BTreeMap<String, Timestamp>,
+    /// The error of the last call, and the time of the next one.
+    failure: Option<(Error, Timestamp)>,
+    failures: u32,
+    /// A lasting failure, and the end of its pause.
+    fault: Option<(Error, Timestamp)>,
+    pauses: Backoff,
+}
+
+impl Tracker {
+    pub fn new(start: Timestamp, lag: Duration) -> Self {
+        Self {
+            lag,
+            certain_from: start + lag,
+            written: None,
+            removed: BTreeMap::new(),
+            failure: None,
+            failures: 0,
+            fault: None,
+            pauses: PAUSES,
+        }
+    }
+
+    /// Corrects a group that was listed at `time` by the calls that the list may lack.
+    pub fn correct(&mut self, time: Timestamp, group: &mut Group) {
+        self.written.take_if(|(_, shown)| *shown <= time);
+        self.fault.take_if(|(_, end)| *end <= time);
+        self.removed.retain(|_, until| time < *until);
+        if let Some((size, _)) = self.written.filter(|(size, _)| *size != group.size) {
+            // The shortage is about the requests before that call.
+            (group.size, group.shortage) = (size, None);
+        }
+        for (_, state) in group.instances.iter_mut().filter(|it| self.removed.contains_key(it.0)) {
+            *state = InstanceState::Deleting;
+        }
+        if let Some((error, _)) = self.failure.as_ref().filter(|it| it.0.is_shortage()) {
+            group.shortage = Some(error.clone());
+        }
+        if let Some((error, _)) = &self.fault {
+            group.obstacle.get_or_insert_with(|| error.clone());
+        }
+    }
+
+    pub fn is_certain(&self, time: Timestamp) -> bool {
+        self.certain_from <= time
+    }
+
+    /// `group` was listed at `time`, and is corrected. `is_fresh` if no call has followed the list.
+    pub fn decide(&self, time: Timestamp, group: &Group, wish: &Wish, is_fresh: bool) -> Step {
+        if !self.is_certain(time) {
+            return Step::Wait;
+        }
+        if group.obstacle.is_some() {
+            return Step::Settle;
+        }
+        let (size, staying) = (group.size, group.staying());
+        let target = wish.size.map_or(size, |wished| bounded(group, wished));
+        let stays = |id: &&String| {
+            group.instances.get(*id).is_some_and(|state| *state != InstanceState::Deleting)
+        };
+        let call = if let Some(instance) = wish.remove.iter().find(stays) {
+            // The size of a group with an instance in excess is lowered already.
+            let lowers = target < size && staying <= size;
+            Call::Remove { instance: instance.clone(), size: size - u32::from(lowers) }
+        } else if size < target {
+            Call::SetSize(target)
+        } else if size <= target.max(staying) {
+            return Step::Settle;
+        } else if is_fresh && self.written.is_none() && !group.is_updating {
+            Call::SetSize(target.max(staying))
+        } else {
+            // The list may lack a new instance, and a lower size would then end any machine.
+            return Step::Wait;
+        };
+        let is_due = self.failure.as_ref().is_none_or(|(_, retry)| *retry <= time);
+        if is_due { Step::Call(call) } else { Step::Wait }
+    }
+
+    /// Records the end of a call.
+    pub fn record(&mut self, now: Timestamp, call: Call, result: Result<(), Error>) {
+        let Err(error) = result else {
+            let (Call::SetSize(size) | Call::Remove { size, .. }) = call;
+            self.written = Some((size, now + self.lag));
+            if let Call::Remove { instance, .. } = call {
+                self.removed.insert(instance, now + self.lag.max(STOP_TIME));
+            }
+            self.pauses.reset();
+            return self.settle();
+        };
+        self.certain_from = now + self.lag;
+        self.failures += 1;
+        let is_short = error.is_shortage() && matches!(call, Call::SetSize(_));
+        if is_short || (error.is_passing() && self.failures < TRIES) {
+            self.failure = Some((error, now + RETRIES.after(self.failures - 1)));
+        } else {
+            self.fault = Some((error, now + self.lag.max(self.pauses.next_wait())));
+            self.settle();
+        }
+    }
+
+    /// Forgets the failures of the last request.
+    pub fn settle(&mut self) {
+        (self.failure, self.failures) = (None, 0);
+    }
+
+    /// Returns the next time after `time` at which a wait ends.
+    pub fn next_change(&self, time: Timestamp) -> Option<Timestamp> {
+        let retry = self.failure.as_ref().map_or(self.certain_from, |it| it.1);
+        Some(retry.max(self.certain_from)).filter(|next| time < *next)
+    }
+}
+
+/// Limits a size to the bounds of the group. A group outside of them may stay there.
+pub(crate) fn bounded(group: &Group, size: u32) -> u32 {
+    size.clamp(group.min.min(group.size), group.max.max(group.size))
+}

@@ -111,13 +111,18 @@ impl Bucket<'_> {
     }
 }
 
-/// The URL of a bucket. Its name is part of the host if it can be, as in AWS's SDK.
-fn url(name: &str, server: &str, in_path: bool) -> Option<String> {
-    let mut url = Url::parse(server).ok().filter(|parsed| {
+/// Accepts an http or https URL without a user or a query.
+pub(super) fn server_url(text: &str) -> Option<Url> {
+    Url::parse(text).ok().filter(|parsed| {
         matches!(parsed.scheme(), "http" | "https")
             && !parsed.authority().contains('@')
             && parsed.query().or(parsed.fragment()).is_none()
-    })?;
+    })
+}
+
+/// The URL of a bucket. Its name is part of the host if it can be, as in AWS's SDK.
+fn url(name: &str, server: &str, in_path: bool) -> Option<String> {
+    let mut url = server_url(server)?;
     let is_label = !name.contains(|it: char| it.is_ascii_uppercase() || "._".contains(it));
     match url.domain().filter(|_| is_label && !in_path).map(|it| format!("{name}.{it}")) {
         Some(host) => url.set_host(Some(&host)).ok()?,

@@ -3,6 +3,7 @@
 mod aws;
 mod config;
 mod credentials;
+mod session;
 #[cfg(test)]
 mod tests;
 
@@ -18,6 +19,7 @@ use kogge_sops::age::Recipients;
 use object_store::{path::Path as Prefix, signer::Url};
 use serde_json::Value;
 
+pub use self::session::AwsSession;
 use self::{
     aws::Bucket,
     config::{Config, Variables},

@@ -9,7 +9,7 @@ use crate::{Error, ErrorKind, Group, Listing};
 /// The size of the largest cluster that Kubernetes supports.
 pub const MAX_INSTANCES: u32 = 5000;
 
-const MAX_GROUPS: usize = 1000;
+pub const MAX_GROUPS: usize = 1000;
 
 /// etcd stores objects of up to 1.5 MiB.
 const MAX_BYTES: usize = 1 << 20;

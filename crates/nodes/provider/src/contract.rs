@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
-use kogge_api::nodes::{InstanceState, NodeTemplate};
+use kogge_api::{
+    ObjectMeta,
+    nodes::{InstanceState, NodeTemplate},
+};
 use kogge_model::{terminal::printable, text};
 use serde::Deserialize;
 
@@ -56,6 +59,9 @@ pub struct Group {
     pub is_updating: bool,
     /// Settings that work, but badly.
     pub warnings: Vec<String>,
+    /// The Nodes of the instances to remove, by instance. The driver sets them, for providers that
+    /// find a machine by the name or the labels of its Node.
+    pub leaving: BTreeMap<String, ObjectMeta>,
 }
 
 impl Group {

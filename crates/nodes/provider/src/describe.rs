@@ -1,10 +1,10 @@
 //! Describes a provider's group as a NodeGroup. Pure.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition,
+    Condition, ObjectMeta,
     condition::READY,
     find_condition,
     nodes::{
@@ -13,7 +13,7 @@ use kogge_api::{
     },
     set_condition,
 };
-use kogge_model::{object, text, well_known::DELETE_NODE};
+use kogge_model::{Labels, labels_of, object, text, well_known::DELETE_NODE};
 use serde_json::Value;
 
 use crate::{
@@ -42,18 +42,25 @@ pub struct Node {
     /// The node is cordoned, or the autoscaler has marked it for its removal.
     pub is_released: bool,
     pub is_of_karpenter: bool,
+    /// Labels and annotations are kept only for a released node.
+    pub labels: Labels,
+    pub annotations: Labels,
 }
 
 impl Node {
     pub(crate) fn read(node: &Value) -> Self {
+        let is_released = node["spec"]["unschedulable"] == true
+            || object::annotation(node, DELETE_NODE) == Some("true");
+        let metadata = if is_released { &node["metadata"] } else { &Value::Null };
         Self {
             name: object::name(node).to_owned(),
             uid: object::uid(node).to_owned(),
             provider_id: object::text(node, "/spec/providerID").to_owned(),
             is_ready: object::is_ready(node),
-            is_released: node["spec"]["unschedulable"] == true
-                || object::annotation(node, DELETE_NODE) == Some("true"),
+            is_released,
             is_of_karpenter: object::label(node, "karpenter.sh/nodepool").is_some(),
+            labels: labels_of(&metadata["labels"]),
+            annotations: labels_of(&metadata["annotations"]),
         }
     }
 }
@@ -72,6 +79,15 @@ impl<'a> Nodes<'a> {
 
     pub fn of(&self, instance: &str) -> impl Iterator<Item = &'a Node> + use<'a, '_> {
         self.0.get(&instance.to_lowercase()).into_iter().flatten().copied()
+    }
+
+    /// Returns the name, the labels and the annotations of the Node of each instance that has one.
+    pub fn metadata(&self, instances: &[String]) -> BTreeMap<String, ObjectMeta> {
+        let entry = |id: &String| {
+            let Node { name, labels, annotations, .. } = self.of(id).next()?.clone();
+            Some((id.clone(), ObjectMeta { name, labels, annotations, ..ObjectMeta::default() }))
+        };
+        instances.iter().filter_map(entry).collect()
     }
 
     /// An instance may have registered after the autoscaler has given it up.

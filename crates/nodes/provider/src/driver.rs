@@ -113,6 +113,7 @@ impl Driver {
                 Ok(mut group) => {
                     group.obstacle = refusal(&before, &group, observed, &nodes).or(group.obstacle);
                     let wish = describe::wish(&before, &nodes);
+                    group.leaving = nodes.metadata(&wish.remove);
                     let progress = self.drive(listed.time, &mut group, &wish).await;
                     let now = (self.now)();
                     round.updates.push(Update::listed(before, group, &progress, &nodes, now));

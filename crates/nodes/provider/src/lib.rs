@@ -18,7 +18,7 @@ mod others;
 pub mod program;
 mod tracker;
 
-pub use checks::MAX_INSTANCES;
+pub use checks::{MAX_GROUPS, MAX_INSTANCES};
 pub use cluster::run;
 pub use contract::{Error, ErrorKind, Group, Listing, Provider};
 pub use describe::{Node, Update};

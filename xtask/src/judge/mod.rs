@@ -1,5 +1,7 @@
 //! `cargo xtask judge`: scenarios on the real thing that take too long for each change.
 
+mod grpc;
+
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -33,6 +35,8 @@ enum Judge {
     Operators,
     /// The real Gitea and MinIO: sources, webhooks, commit statuses and backups. Needs micromamba
     Services,
+    /// A server on Google's gRPC library: the node provider grpc, in both wire formats. Needs Go
+    Grpc,
     /// The real kube-scheduler: the autoscaler's filters and plans on random clusters. Needs Go
     Scheduler {
         /// The number of clusters
@@ -48,6 +52,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let mut tests = run::cargo(&["test", "--workspace", "--features", "kogge-testbed/judge"]);
     let filter = match &args.judge {
         Judge::Services => return services(),
+        Judge::Grpc => return grpc::run(),
         Judge::Scheduler { clusters, first_seed } => return scheduler(*clusters, *first_seed),
         Judge::Real { filter } => {
             cluster::prepare(OLDEST)?;

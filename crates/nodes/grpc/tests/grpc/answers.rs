@@ -96,7 +96,7 @@ async fn only_a_failed_instance_counts_as_a_request() {
     let all =
         [message().with(1, "0"), instance("1", 1), instance("2", 2), instance("3", 3), failed];
     let group = group(NODES, Answer(list(all))).await.unwrap();
-    let states = Vec::from_iter(group.instances.into_values());
+    let states: Vec<_> = group.instances.into_values().collect();
     assert_eq!(states, [Running, Running, Running, Deleting, Requested]);
 }
 

@@ -60,7 +60,7 @@ async fn group_grows_and_shrinks_in_both_formats() {
         let node = ObjectMeta { name: "node-1".to_owned(), ..ObjectMeta::default() };
         group.leaving.insert("go://1".to_owned(), node);
         provider.remove(&group, "go://1", 2).await.unwrap();
-        assert_eq!(Vec::from_iter(list().await.instances.into_keys()), ["go://2", "go://5"]);
+        assert_eq!(list().await.instances.into_keys().collect::<Vec<_>>(), ["go://2", "go://5"]);
 
         // The client trusts the server, but has a certificate of another authority.
         Authority::new().write(near.path());

@@ -46,7 +46,7 @@ impl Message {
         while !rest.is_empty() {
             let key = decode_varint(&mut rest).unwrap();
             let number = if key & 7 == 1 { 8 } else { decode_varint(&mut rest).unwrap() };
-            let length = if key % 8 == 0 { 0 } else { number.try_into().unwrap() };
+            let length = if key.is_multiple_of(8) { 0 } else { number.try_into().unwrap() };
             let bytes = rest.split_off(..length).unwrap();
             if key >> 3 == field {
                 return (number, bytes);

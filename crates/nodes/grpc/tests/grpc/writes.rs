@@ -47,7 +47,8 @@ async fn removal_stays_within_the_bounds_and_buys_only_a_replacement() {
         (group(0, 1, 5), 1, &[DELETE]),
     ] {
         server.provider("").remove(&group, "x", size).await.unwrap();
-        assert_eq!(Vec::from_iter(calls.lock().unwrap().drain(..).map(|it| it.0)), expected);
+        let methods: Vec<_> = calls.lock().unwrap().drain(..).map(|it| it.0).collect();
+        assert_eq!(methods, expected);
     }
     check(server.provider("").remove(&group(2, 2, 2), "x", 2).await, Refused, "raise the maximum");
     assert_eq!(*calls.lock().unwrap(), []);

@@ -93,7 +93,7 @@ impl Api {
         let (head, body) = sent.map_err(|it| failure::unanswered(call, &it))?.into_parts();
         let body = Limited::new(body, MAX_BYTES).collect().await.map_err(|error| {
             if error.is::<LengthLimitError>() {
-                failure::too_large(call)
+                failure::too_large(call, MAX_BYTES)
             } else {
                 failure::unanswered(call, &*error)
             }

@@ -8,11 +8,8 @@ use http::StatusCode;
 use kogge_model::text;
 use kogge_provider::{Error, ErrorKind};
 
-use crate::api::MAX_BYTES;
-
 const THROTTLED: [&str; 4] =
     ["Throttling", "ThrottlingException", "RequestLimitExceeded", "TooManyRequestsException"];
-const DENIED: [&str; 3] = ["AccessDenied", "AccessDeniedException", "UnauthorizedOperation"];
 const BAD_CREDENTIALS: [&str; 6] = [
     "AuthFailure",
     "ExpiredToken",
@@ -32,7 +29,7 @@ pub(crate) fn refusal(call: &str, status: StatusCode, summary: &str) -> Error {
             ErrorKind::Throttled,
             "the account's rate limit is spent; if that lasts, ask AWS to raise it".to_owned(),
         ),
-        _ if DENIED.contains(&code) => {
+        _ if code.contains("Denied") || code == "UnauthorizedOperation" => {
             (ErrorKind::RightsMissing, format!("allow {call} in the IAM policy of kogge's role"))
         }
         number if matches!(number, 401 | 403) || BAD_CREDENTIALS.contains(&code) => (
@@ -81,8 +78,8 @@ pub(crate) fn nonsense(call: &str, error: &dyn Display) -> Error {
     Error::new(ErrorKind::Invalid, message)
 }
 
-pub(crate) fn too_large(call: &str) -> Error {
-    let limit = MAX_BYTES >> 20;
+pub(crate) fn too_large(call: &str, max_bytes: usize) -> Error {
+    let limit = max_bytes >> 20;
     let message = format!("the answer to {call} has more than {limit} MiB; select fewer groups");
     Error::new(ErrorKind::Invalid, message)
 }

@@ -36,17 +36,18 @@ pub(crate) async fn find(
             ("", None) => return Err(invalid("its launch template has no instance type; add one")),
             (name, _) => match catalog.instance_type(name).await {
                 Ok(found) => machines.push(Machine::of_type(&found)),
-                Err(error) if error.kind == ErrorKind::Invalid => unknown.push((launch, error)),
+                Err(error) if is_wrong_setting(&error) => unknown.push((launch, error)),
                 Err(error) => return Err(error),
             },
         }
     }
     let Some(smallest) = machines.iter().cloned().reduce(Machine::smaller) else {
-        return Err(unknown.pop().map_or_else(|| invalid("it has no instance type"), |it| it.1));
+        let causes = text::list(unknown.iter().map(|it| &it.1), 1);
+        return Err(invalid(&format!("{causes}; correct the group's instance types")));
     };
     if !unknown.is_empty() {
         let names = text::list(unknown.iter().map(|it| &it.0.instance_type), 5);
-        warnings.push(format!("the region lacks the instance types {names}; remove them"));
+        warnings.push(format!("AWS does not describe the instance types {names}; remove them"));
     }
     if machines.iter().any(|it| !smallest.is_like(it)) {
         let warning = "the instance types differ in size or architecture, and kogge plans the \
@@ -57,9 +58,9 @@ pub(crate) async fn find(
 }
 
 async fn launches(catalog: &mut Catalog<'_>, listed: &ScalingGroup) -> Result<Vec<Launch>, Error> {
-    let overrides = listed.overrides().iter().map(|it| Launch {
-        instance_type: it.instance_type.clone(),
-        instance_requirements: it.instance_requirements.clone(),
+    let overrides = listed.overrides().iter().map(|entry| Launch {
+        instance_type: entry.instance_type.clone(),
+        instance_requirements: entry.instance_requirements.clone(),
     });
     let overrides =
         overrides.filter(|it| !it.instance_type.is_empty() || it.instance_requirements.is_some());
@@ -77,13 +78,17 @@ async fn launches(catalog: &mut Catalog<'_>, listed: &ScalingGroup) -> Result<Ve
         (None, "") => return Err(invalid("it has no launch template; give it one")),
         (None, name) => catalog.configuration(name).await,
     };
-    // The kind NotFound would mean that the group itself is gone.
-    launch.map(|it| vec![it]).map_err(|error| match error.kind {
-        ErrorKind::NotFound | ErrorKind::Invalid => {
-            invalid(&format!("{error}; correct the group's launch template"))
+    match launch {
+        Err(error) if is_wrong_setting(&error) => {
+            Err(invalid(&format!("{error}; correct the group's launch template")))
         }
-        _ => error,
-    })
+        launch => Ok(vec![launch?]),
+    }
+}
+
+/// Such an error becomes Invalid, since NotFound would mean that the group itself is gone.
+fn is_wrong_setting(error: &Error) -> bool {
+    matches!(error.kind, ErrorKind::NotFound | ErrorKind::Invalid)
 }
 
 fn invalid(why: &str) -> Error {

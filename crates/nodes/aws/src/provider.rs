@@ -83,7 +83,7 @@ impl Aws {
             groups.extend(result.auto_scaling_groups.items);
             (token, bytes) = (result.next_token, bytes + answer.bytes);
             if MAX_BYTES < bytes {
-                return Err(failure::too_large(&call));
+                return Err(failure::too_large(&call, MAX_BYTES));
             } else if token.is_empty() {
                 return Ok((groups, answer.date));
             }

@@ -29,7 +29,10 @@ fn play(step: &Step, dir: &Path, hub: &Kubectl, member: &Kubectl) {
     let run = |kubectl: &Kubectl, namespace: &str| {
         let mut args = step.args.clone();
         args.extend(["-n", namespace, "-f", path(&file)]);
-        kubectl.run(&args)
+        // `kubectl replace` reads the version first, and a controller may write before it does.
+        let is_race = |error: &String| step.args == ["replace"] && error.contains("(Conflict)");
+        let mut tries = (0..5).map(|_| kubectl.run(&args));
+        tries.find(|result| !result.as_ref().is_err_and(is_race)).expect("no lasting conflict")
     };
     let (ours, real) = (run(hub, FLEET), run(member, REFERENCE));
     assert_eq!(

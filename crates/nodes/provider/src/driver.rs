@@ -185,6 +185,7 @@ impl Driver {
     async fn drive(&mut self, time: Timestamp, group: &mut Group, wish: &Wish) -> Progress {
         let known = self.trackers.remove(&group.id);
         let mut tracker = known.unwrap_or_else(|| Tracker::new(self.start, self.settings.lag));
+        tracker.observe(time, group);
         let is_settled = loop {
             tracker.correct(time, group);
             let call = match tracker.decide(time, group, wish, self.is_fresh) {

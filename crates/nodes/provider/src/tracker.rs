@@ -44,14 +44,25 @@ pub(crate) struct Wish {
     pub remove: Vec<String>,
 }
 
+/// A successful call that removes an instance.
+struct Removal {
+    /// Lists show the call from this time.
+    shown: Timestamp,
+    /// The instance counts as being deleted until this time.
+    until: Timestamp,
+    /// A list has lacked the instance. A later machine may get its id, as on bare metal.
+    has_ended: bool,
+    /// A list has shown the call, or would have.
+    is_listed: bool,
+}
+
 pub(crate) struct Tracker {
     lag: Duration,
     /// Earlier lists may lack the effect of a call whose outcome is unknown.
     certain_from: Timestamp,
     /// The size of the last call, and the time from which lists show it.
     written: Option<(u32, Timestamp)>,
-    /// The removed instances, each with the time until which it counts as being deleted.
-    removed: BTreeMap<String, Timestamp>,
+    removed: BTreeMap<String, Removal>,
     /// The error of the last call, and the time of the next one.
     failure: Option<(Error, Timestamp)>,
     failures: u32,
@@ -74,11 +85,20 @@ impl Tracker {
         }
     }
 
+    /// Notes the progress of the removals in a new list, before it is corrected.
+    pub fn observe(&mut self, time: Timestamp, group: &Group) {
+        self.removed.retain(|id, removal| {
+            let (state, is_shown) = (group.instances.get(id), removal.shown <= time);
+            removal.has_ended |= state.is_none();
+            removal.is_listed |= is_shown || state.is_none_or(|it| *it == InstanceState::Deleting);
+            time < removal.until && !(removal.has_ended && is_shown)
+        });
+    }
+
     /// Corrects a group that was listed at `time` by the calls that the list may lack.
     pub fn correct(&mut self, time: Timestamp, group: &mut Group) {
         self.written.take_if(|(_, shown)| *shown <= time);
         self.fault.take_if(|(_, end)| *end <= time);
-        self.removed.retain(|_, until| time < *until);
         if let Some((size, _)) = self.written.filter(|(size, _)| *size != group.size) {
             // The shortage is about the requests before that call.
             (group.size, group.shortage) = (size, None);
@@ -116,6 +136,10 @@ impl Tracker {
             let lowers = target < size && staying <= size;
             Call::Remove { instance: instance.clone(), size: size - u32::from(lowers) }
         } else if size < target {
+            // A new machine with the id of a removed one would look like a removal that hangs.
+            if self.removed.values().any(|removal| !removal.is_listed) {
+                return Step::Wait;
+            }
             Call::SetSize(target)
         } else if size <= target.max(staying) {
             return Step::Settle;
@@ -135,7 +159,9 @@ impl Tracker {
             let (Call::SetSize(size) | Call::Remove { size, .. }) = call;
             self.written = Some((size, now + self.lag));
             if let Call::Remove { instance, .. } = call {
-                self.removed.insert(instance, now + self.lag.max(STOP_TIME));
+                let (shown, until) = (now + self.lag, now + self.lag.max(STOP_TIME));
+                let removal = Removal { shown, until, has_ended: false, is_listed: false };
+                self.removed.insert(instance, removal);
             }
             self.pauses.reset();
             return self.settle();
@@ -166,4 +192,29 @@ impl Tracker {
 /// Limits a size to the bounds of the group. A group outside of them may stay there.
 pub(crate) fn bounded(group: &Group, size: u32) -> u32 {
     size.clamp(group.min.min(group.size), group.max.max(group.size))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn removed_machine_may_return_under_its_id() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let mut tracker = Tracker::new(at(0), Duration::from_secs(30));
+        tracker.record(at(100), Call::Remove { instance: "a".into(), size: 0 }, Ok(()));
+        let mut round = |second, ids: &[&str]| {
+            let instances = ids.iter().map(|id| ((*id).to_owned(), InstanceState::Running));
+            let size = ids.len().try_into().unwrap();
+            let mut group =
+                Group { max: 1, size, instances: instances.collect(), ..Group::default() };
+            tracker.observe(at(second), &group);
+            tracker.correct(at(second), &mut group);
+            let wish = Wish { size: Some(1), remove: Vec::new() };
+            (tracker.decide(at(second), &group, &wish, true), group.staying())
+        };
+        assert_eq!(round(101, &["a"]), (Step::Wait, 0));
+        assert_eq!(round(110, &[]), (Step::Call(Call::SetSize(1)), 0));
+        assert_eq!(round(140, &["a"]), (Step::Settle, 1));
+    }
 }

@@ -36,7 +36,12 @@ rbac:
   # Impersonation serves logs, exec and the cluster's API through the hub. It equals cluster-admin.
   impersonate: auto
   # The node autoscaler cordons nodes, evicts pods, resizes NodeGroups, and reads volumes and budgets.
+  # Here auto is also true with a `nodeProvider`.
   nodeAutoscaler: auto
+
+# program, cluster-api, aws or grpc: the provider with which the node autoscaler adds and removes
+# machines. docs/guide/nodes.md has the further values of each.
+nodeProvider: ""
 
 # The identity is in the Secret NAME-identity. A volume also keeps the last desired state, so that a
 # new pod repairs the cluster while the hub is down. `helm uninstall` keeps both. Two pods cannot
@@ -110,6 +115,8 @@ securityContext:
 fullnameOverride: ""
 podLabels: {}
 podAnnotations: {}
+# Such as eks.amazonaws.com/role-arn.
+serviceAccountAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
 # The chart adds 10 s for the taints not-ready and unreachable, unless the list covers them or the

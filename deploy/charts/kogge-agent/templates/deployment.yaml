@@ -83,6 +83,9 @@ spec:
             {{- with .Values.rbac.namespaces }}
             - --namespaces={{ join "," . }}
             {{- end }}
+            {{- with .Values.nodeProvider }}
+            - --node-provider={{ . }}
+            {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

@@ -7,6 +7,10 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kogge-agent.labels" $ | nindent 4 }}
+  {{- with .Values.serviceAccountAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 automountServiceAccountToken: false
 {{- if $rbac.create }}
 ---
@@ -75,7 +79,7 @@ rules:
     resources: [groups, serviceaccounts, users]
     verbs: [impersonate]
   {{- end }}
-  {{- if include "kogge-agent.grants" (list $rbac "nodeAutoscaler") }}
+  {{- if or (include "kogge-agent.grants" (list $rbac "nodeAutoscaler")) (and .Values.nodeProvider (eq (toString $rbac.nodeAutoscaler) "auto")) }}
   # The node autoscaler.
   - apiGroups: [""]
     resources: [nodes]
@@ -102,6 +106,24 @@ rules:
   - apiGroups: [kogge.dev]
     resources: [nodegroups]
     verbs: [list, watch, patch]
+  {{- end }}
+  {{- if .Values.nodeProvider }}
+  # The provider of nodes describes its groups, and deletes the Nodes of removed machines.
+  - apiGroups: [kogge.dev]
+    resources: [nodegroups, nodegroups/status]
+    verbs: [list, watch, create, patch, delete]
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames: [nodegroups.kogge.dev]
+    verbs: [get, create, patch]
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [delete]
+  # It leaves the groups of cluster-autoscaler alone.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [cluster-autoscaler-status]
+    verbs: [get]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -57,7 +57,7 @@ fn run_cloud(api: Api, keys: &Keys) -> anyhow::Result<Sender<()>> {
 }
 
 /// Calls `round` on a thread after each `pause`, until the returned sender is dropped.
-fn repeat(pause: Duration, mut round: impl FnMut() + Send + 'static) -> Sender<()> {
+pub(super) fn repeat(pause: Duration, mut round: impl FnMut() + Send + 'static) -> Sender<()> {
     let (sender, dropped) = mpsc::channel();
     thread::spawn(move || {
         while dropped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {

@@ -1,6 +1,6 @@
 //! One cluster of a site: its nodes, and its addons.
 //!
-//! Reading order: `addresses`, `keys`, `node`, then `addons` with `cloud` and `metrics`.
+//! Reading order: `addresses`, `keys`, `node`, then `addons` with `cloud` and `metrics`, and `pool`.
 
 mod addons;
 mod addresses;
@@ -9,6 +9,7 @@ mod cloud;
 mod keys;
 mod metrics;
 mod node;
+mod pool;
 
 use std::fs;
 use std::path::PathBuf;
@@ -21,7 +22,7 @@ use self::addons::Addons;
 use self::addresses::Addresses;
 use self::api::{Api, has_condition};
 use self::keys::Keys;
-pub use self::node::Node;
+pub use self::{node::Node, pool::Pool};
 use crate::run::{self, PATIENCE};
 use crate::site::Site;
 use crate::tools;
@@ -47,7 +48,7 @@ pub struct Cluster {
     /// The first node runs the control plane, and also pods.
     pub nodes: Vec<Node>,
     shape: Shape,
-    keys: Keys,
+    keys: Arc<Keys>,
     api: Api,
     addons: Addons,
     site: Arc<Site>,
@@ -57,7 +58,7 @@ impl Cluster {
     /// Boots the nodes of a new cluster, and does not wait for Kubernetes.
     pub(crate) fn boot(site: Arc<Site>, number: u8, shape: &Shape) -> anyhow::Result<Self> {
         ensure!(number <= 9, "a site has at most 9 clusters");
-        let keys = Keys::create(site.dir(), &shape.name, Addresses(number))?;
+        let keys = Arc::new(Keys::create(site.dir(), &shape.name, Addresses(number))?);
         let api = Api::new(site.network.clone(), &keys)?;
         let addons = Addons::start(&site.network, &api, &keys)?;
         let mut cluster = Self { nodes: Vec::new(), shape: shape.clone(), keys, api, addons, site };
@@ -99,6 +100,12 @@ impl Cluster {
         node.start()?;
         self.nodes.push(node);
         Ok(())
+    }
+
+    /// Starts a group of further nodes, from `node-6` on, which a provider of nodes can scale.
+    pub fn start_pool(&self) -> anyhow::Result<Pool> {
+        ensure!(self.nodes.len() <= 5, "a cluster with a pool has at most 5 other nodes");
+        Pool::start(self.site.clone(), self.keys.clone(), &self.shape.version)
     }
 
     /// Boots the nodes that do not run, and waits until the cluster is ready.

@@ -53,6 +53,10 @@ impl Node {
         format!("node-{}", self.number)
     }
 
+    pub(super) fn provider_id(&self) -> String {
+        format!("testbed://{}", self.link())
+    }
+
     /// The folder with one log for each of the node's programs.
     pub fn logs(&self) -> PathBuf {
         self.dir.join("log")
@@ -163,7 +167,7 @@ impl Node {
             "authentication": {"x509": {"clientCAFile": self.dir.join("../ca.crt")}},
             "clusterDNS": [self.addresses.dns()], "clusterDomain": "cluster.local",
             "cgroupDriver": "cgroupfs", "failCgroupV1": false, "failSwapOn": false,
-            "volumePluginDir": "/var/lib/flex",
+            "volumePluginDir": "/var/lib/flex", "providerID": self.provider_id(),
             // The kubelet only compares the machine's settings, and needs no higher limits.
             "protectKernelDefaults": true, "oomScoreAdj": 0,
             "maxOpenFiles": getrlimit(Resource::Nofile).maximum,

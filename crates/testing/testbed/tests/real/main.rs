@@ -13,3 +13,4 @@ mod machine;
 mod main_job;
 #[cfg(feature = "judge")]
 mod operators;
+mod pool;

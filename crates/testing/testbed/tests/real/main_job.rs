@@ -1,4 +1,5 @@
-//! kogge's main job from end to end: install, join, deploy from Git, repair, back up, fail over.
+//! kogge's main job from end to end: install, join, deploy from Git, repair, back up, scale the
+//! nodes, fail over.
 //!
 //! `eu-1` runs the hub and joins by the agent's chart. `us-1` joins by `kogge join`.
 
@@ -6,6 +7,7 @@ use anyhow::{Result, ensure};
 use kogge_testbed::Shape;
 
 use crate::fleet::{self, Fleet, TAG, apply, contains, wait, wait_for};
+use crate::pool;
 
 const CLUSTERS: [&str; 2] = ["eu-1", "us-1"];
 
@@ -16,8 +18,9 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
     let Some(mut fleet) = Fleet::start(&shapes) else { return };
     fleet.step("the image is built from deploy/Containerfile", |it| it.use_binary(&binary, &[TAG]));
     fleet.step("the hub runs on eu-1, from its chart", |it| it.install_hub("eu-1"));
+    let _pool = fleet.step("eu-1 has a pool of nodes", pool::install);
     fleet.step("eu-1 has joined by the agent's chart", |it| {
-        it.join_by_chart("eu-1", "")?;
+        it.join_by_chart("eu-1", pool::VALUES)?;
         it.hub("kubectl annotate cluster eu-1 kogge.dev/reserved-namespaces=kogge")
     });
     fleet.step("us-1 has joined by kogge join", |it| it.join_by_command("us-1"));
@@ -27,6 +30,8 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
     fleet.step("logs and exec work through the hub on both clusters", |it| logs_and_exec(it));
     fleet.step("a namespace of eu-1 is backed up, and deleted", |it| back_up(it));
     fleet.step("its restored Deployment and StatefulSet start", |it| restore(it));
+    fleet.step("waiting pods get a real node, and serve from it", |it| pool::grow(it));
+    fleet.step("that node is drained and removed, and no request fails", |it| pool::shrink(it));
     fleet.step("a workload serves from us-1 only", |it| deploy_cart(it));
     fleet.step("us-1 is killed, and that workload serves from eu-1", |it| {
         it.cluster("us-1").kill()?;

@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf, sync::Arc, time:
 
 use kogge_provider::{Driver, ErrorKind, Group, Observed, Provider, Settings, program::Program};
 use kogge_provider_suite::{Account, LAG, Simulated, StandIn, run};
-use kogge_testkit::{TempDir, wait_until};
+use kogge_testkit::{TempDir, skip, wait_until};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -158,4 +158,31 @@ async fn call_ends_with_the_program_and_leaves_its_machine_running() {
     let body = r#"(while [ -e "$0" ]; do sleep 0.2; done) & echo $! > "${0%/*}/pid""#;
     Program::new(script(&dir, body)).set_size(&Group::default(), 1).await.unwrap();
     assert!(!cfg!(target_os = "linux") || is_running(&dir));
+}
+
+/// A running machine is a file in the folder `on`.
+const VIRSH: &str = r#"cd "${0%/*}/on"
+    case $1 in list) ls;; start) touch "$2";; destroy) rm "$2";; esac"#;
+
+#[tokio::test]
+async fn example_of_the_guide_starts_and_stops_its_machines() {
+    let python = std::process::Command::new("python3").arg("-V").output().ok();
+    let Some(_) = skip::unless(python, "python3 is not installed") else { return };
+    let guide = include_str!("../../../../../docs/guide/nodes.md");
+    let example = guide.split("```python\n").nth(1).unwrap().split("```").next().unwrap();
+    let dir = TempDir::new().unwrap();
+    fs::create_dir(dir.path().join("on")).unwrap();
+    fs::write(dir.path().join("example.py"), example).unwrap();
+    fs::rename(script(&dir, VIRSH), dir.path().join("virsh")).unwrap();
+    let program =
+        Program::new(script(&dir, r#"cd "${0%/*}"; PATH=$PWD:$PATH python3 example.py "$1""#));
+    let list = async || program.list().await.unwrap().remove("workers").unwrap().unwrap();
+
+    program.set_size(&list().await, 2).await.unwrap();
+    for _ in 0..2 {
+        program.remove(&list().await, "libvirt://worker-1", 1).await.unwrap();
+    }
+    let group = list().await;
+    assert_eq!((group.size, group.max), (1, 8));
+    assert_eq!(Vec::from_iter(group.instances.keys()), ["libvirt://worker-2"]);
 }

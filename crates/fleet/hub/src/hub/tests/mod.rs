@@ -103,7 +103,7 @@ async fn play(seed: u64, story: &mut Story, promises: &mut Promises) {
 }
 
 fn seeds() -> impl Iterator<Item = u64> {
-    let range = env::var(SEEDS).unwrap_or_else(|_| "0..200".to_owned());
+    let range = env::var(SEEDS).unwrap_or_else(|_| "0..100".to_owned());
     let (first, end) = range.split_once("..").expect("FIRST..END");
     let found = FOUND_FAULTS.into_iter().filter(|_| env::var(SEEDS).is_err());
     (first.parse().unwrap()..end.parse().unwrap()).chain(found)

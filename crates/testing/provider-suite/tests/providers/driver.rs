@@ -221,7 +221,7 @@ async fn bad_group_gets_a_condition_and_the_other_goes_on() {
         (
             |all| {
                 Ok(with_workers(all, |it| {
-                    _ = it.template.capacity.insert("cpu".into(), "a".into())
+                    _ = it.template.capacity.insert("cpu".into(), "a".into());
                 }))
             },
             "capacity.cpu",

@@ -184,5 +184,5 @@ async fn example_of_the_guide_starts_and_stops_its_machines() {
     }
     let group = list().await;
     assert_eq!((group.size, group.max), (1, 8));
-    assert_eq!(Vec::from_iter(group.instances.keys()), ["libvirt://worker-2"]);
+    assert_eq!(group.instances.keys().collect::<Vec<_>>(), ["libvirt://worker-2"]);
 }

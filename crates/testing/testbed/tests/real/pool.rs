@@ -26,7 +26,7 @@ spec:
   clusterAffinity: {clusterNames: [eu-1]}";
 
 /// `shelf` runs only on workers. Without its budget, a drain would end both pods at once.
-const SHELF: &str = r#"
+const SHELF: &str = "
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: shelf, namespace: default, labels: {app: shelf}}
@@ -52,7 +52,7 @@ spec: {minAvailable: 1, selector: {matchLabels: {app: shelf}}}
 apiVersion: v1
 kind: Service
 metadata: {name: shelf, namespace: default}
-spec: {type: LoadBalancer, selector: {app: shelf}, ports: [{port: 80}]}"#;
+spec: {type: LoadBalancer, selector: {app: shelf}, ports: [{port: 80}]}";
 
 const NODES_OF_SHELF: &str =
     "kubectl get pods -l app=shelf -o 'jsonpath={.items[*].spec.nodeName}'";

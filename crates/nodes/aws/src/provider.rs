@@ -103,7 +103,7 @@ impl Aws {
         let (region, zones) = (self.api.region(), &listed.availability_zones.items);
         let sources = Sources { region, zones, machine, tags, managed: managed.as_ref() };
         group.template = template::build(&sources, &mut group.warnings)?;
-        group.is_updating = managed.is_some_and(|it| it.status.as_deref() == Some("UPDATING"));
+        group.is_updating = managed.is_some_and(|it| it.is_updating());
         if group.staying() < group.size {
             match catalog.activities(&group.id).await {
                 Ok(activities) => {

@@ -269,12 +269,18 @@ pub(crate) struct ManagedAnswer {
 #[derive(Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ManagedGroup {
-    pub status: Option<String>,
+    status: Option<String>,
     pub capacity_type: Option<String>,
     pub ami_type: Option<String>,
     pub labels: Option<Labels>,
     pub taints: Option<Vec<ManagedTaint>>,
     pub tags: Option<Labels>,
+}
+
+impl ManagedGroup {
+    pub fn is_updating(&self) -> bool {
+        self.status.as_deref() == Some("UPDATING")
+    }
 }
 
 #[derive(Clone, Deserialize)]

@@ -26,11 +26,12 @@ pub const VARIABLES: &[[&str; 2]] = &[
          AWS_ROLE_SESSION_NAME AWS_ENDPOINT_URL_STS AWS_CONTAINER_CREDENTIALS_FULL_URI \
          AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
         "The [credentials for backups in S3](internals/backup-storage.md#providers), if the \
-         location has none",
+         location has none, and for the [provider `aws`](reference/node-aws.md)",
     ],
     [
         "AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3 AWS_CA_BUNDLE",
-        "The region, the server and the CA for backups in S3, if the location has none",
+        "The region, the server and the CA for backups in S3, if the location has none, and for \
+         the provider `aws`",
     ],
     ["SSL_CERT_FILE SSL_CERT_DIR", "The trusted CAs, instead of those of the system"],
     ["RUST_LOG", "The levels of the log, such as `info,kogge_hub=debug`. It overrides `-v`"],

@@ -76,7 +76,7 @@ pub(crate) fn describe(
         Ok(_) => {}
         // The annotations or a live node can stand in for the template.
         Err(error) if error.kind == ErrorKind::RightsMissing => {
-            group.warnings.push(error.to_string())
+            group.warnings.push(error.to_string());
         }
         Err(error) if matches!(error.kind, ErrorKind::NotFound | ErrorKind::Invalid) => {
             group

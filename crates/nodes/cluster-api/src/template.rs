@@ -1,7 +1,10 @@
 //! Describes the next node of a group, from its annotations and its infrastructure template. Pure.
 
 use kogge_api::{fleet::Taint, nodes::NodeTemplate};
-use kogge_model::{Labels, Quantity, labels_of, object};
+use kogge_model::{
+    Labels, Quantity, labels_of, object,
+    well_known::{ARCH_LABEL, OS_LABEL},
+};
 use serde_json::Value;
 
 const PREFIX: &str = "capacity.cluster-autoscaler.kubernetes.io/";
@@ -17,10 +20,8 @@ const RESOURCES: [(&str, &str); 4] = [
 const OTHER_ANNOTATIONS: [&str; 4] = ["gpu-type", "gpu-count", "labels", "taints"];
 
 /// The labels that `status.nodeInfo` of a template sets, with cluster-autoscaler's defaults.
-const PLATFORM: [(&str, &str, &str); 2] = [
-    ("kubernetes.io/arch", "architecture", "amd64"),
-    ("kubernetes.io/os", "operatingSystem", "linux"),
-];
+const PLATFORM: [(&str, &str, &str); 2] =
+    [(ARCH_LABEL, "architecture", "amd64"), (OS_LABEL, "operatingSystem", "linux")];
 
 /// The kubelet's default.
 const PODS: &str = "110";
@@ -44,18 +45,24 @@ pub(crate) fn warnings(group: &Value) -> Vec<String> {
     let keys = labels_of(object::at(group, "/metadata/annotations")).into_keys();
     let warn = |key| format!("the annotation {key} is unsupported, and has no effect");
     let mut warnings: Vec<String> = keys.filter(is_unsupported).map(warn).collect();
-    if annotation(group, "gpu-type").is_some() != annotation(group, "gpu-count").is_some() {
+    if capacity_setting(group, "gpu-type").is_some()
+        != capacity_setting(group, "gpu-count").is_some()
+    {
         warnings.push(format!("the annotations {PREFIX}gpu-type and gpu-count work only together"));
     }
     warnings
 }
 
-fn annotation<'a>(group: &'a Value, name: &str) -> Option<&'a str> {
+fn capacity_setting<'a>(group: &'a Value, name: &str) -> Option<&'a str> {
     object::annotation(group, &format!("{PREFIX}{name}")).filter(|value| !value.is_empty())
 }
 
 fn entries<'a>(group: &'a Value, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-    annotation(group, name).unwrap_or("").split(',').map(str::trim).filter(|it| !it.is_empty())
+    capacity_setting(group, name)
+        .unwrap_or("")
+        .split(',')
+        .map(str::trim)
+        .filter(|it| !it.is_empty())
 }
 
 fn wrong(name: &str, value: &str, form: &str) -> String {
@@ -67,9 +74,9 @@ fn capacity(group: &Value, infrastructure: &Value) -> Result<Labels, String> {
     for (name, amount) in infrastructure["capacity"].as_object().into_iter().flatten() {
         capacity.insert(name.clone(), amount.as_str().map_or(amount.to_string(), str::to_owned));
     }
-    let gpus = annotation(group, "gpu-type").map(|resource| ("gpu-count", resource));
+    let gpus = capacity_setting(group, "gpu-type").map(|resource| ("gpu-count", resource));
     for (name, resource) in RESOURCES.into_iter().chain(gpus) {
-        let Some(text) = annotation(group, name) else { continue };
+        let Some(text) = capacity_setting(group, name) else { continue };
         let amount = text.parse::<Quantity>().ok().filter(|it| Quantity::default() <= *it);
         // For cluster-autoscaler, zero is the same as no annotation.
         if amount.ok_or_else(|| wrong(name, text, "a quantity"))? != Quantity::default() {

@@ -1,11 +1,14 @@
 //! The suite of faults, with each group of the account as a MachineDeployment.
 
-use std::sync::Arc;
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex},
+};
 
 use kogge_api::nodes::InstanceState;
 use kogge_client::Client;
 use kogge_cluster_api::ClusterApi;
-use kogge_model::object;
+use kogge_model::{locks::lock, object};
 use kogge_provider::Provider;
 use kogge_provider_suite::{Account, Change, Described, LAG, Refusal, StandIn, run};
 use serde_json::{Value, json};
@@ -41,7 +44,7 @@ fn render(plural: &str, group: &Described) -> Vec<Value> {
             InstanceState::Requested => it["spec"] = json!({}),
             InstanceState::Running => {}
             InstanceState::Deleting => {
-                it["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into()
+                it["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
             }
         }
         if group.is_out_of_stock && *state == InstanceState::Requested {
@@ -66,13 +69,21 @@ fn render(plural: &str, group: &Described) -> Vec<Value> {
     }
 }
 
-fn answer(account: &Account, call: &Call) -> Result<Answer, Refusal> {
+/// The answers to reads, by the request and the groups. Most cases repeat the same few states.
+type Rendered = Mutex<HashMap<String, Answer>>;
+
+fn answer(account: &Account, rendered: &Rendered, call: &Call) -> Result<Answer, Refusal> {
     if let Some(answer) = call.discover(&["v1beta2", "v1beta1"]) {
         return Ok(answer);
     }
     if call.method == "GET" {
-        let all: Vec<_> = account.read()?.iter().flat_map(|it| render(&call.plural, it)).collect();
-        return Ok(call.read(&all, 500));
+        let groups = account.read()?;
+        let read = || {
+            let all: Vec<_> = groups.iter().flat_map(|it| render(&call.plural, it)).collect();
+            call.read(&all, 500)
+        };
+        let key = format!("{} {} {groups:?}", call.path, call.selector);
+        return Ok(lock(rendered).entry(key).or_insert_with(read).clone());
     }
     if call.is_scale {
         let size = object::count(&call.body, "/spec/replicas").try_into().unwrap();
@@ -94,7 +105,7 @@ fn answer(account: &Account, call: &Call) -> Result<Answer, Refusal> {
 #[tokio::test]
 async fn cluster_api_passes_the_suite() {
     let account = Account::default();
-    let shared = account.clone();
+    let (shared, rendered) = (account.clone(), Rendered::default());
     let code = |refusal| match refusal {
         Refusal::Throttled => 429,
         Refusal::NoAnswer => 504,
@@ -102,7 +113,8 @@ async fn cluster_api_passes_the_suite() {
         Refusal::OutOfBounds => 422,
         Refusal::Conflict => 409,
     };
-    let client =
-        server::start(move |call| answer(&shared, call).unwrap_or_else(|it| refusal(code(it))));
+    let client = server::start(move |call| {
+        answer(&shared, &rendered, call).unwrap_or_else(|it| refusal(code(it)))
+    });
     run(&account, &Management(client.await), LAG).await.unwrap_or_else(|error| panic!("{error}"));
 }

@@ -6,7 +6,7 @@ use kogge_client::{Client, DeleteOptions, Error};
 use kogge_model::{Resource, object};
 use serde_json::{Value, json};
 
-use super::manager::named;
+use super::setup::named;
 use crate::{
     objects::{GROUP, INFRASTRUCTURE, MARK, POOL_LABEL},
     server::plural,

@@ -1,7 +1,7 @@
 //! The provider before Cluster API's real core manager. `cargo xtask judge cluster-api` builds that.
 
 mod infrastructure;
-mod manager;
+mod setup;
 
 use std::{env, path::PathBuf};
 
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use self::{
     infrastructure::{POOL, TEMPLATE, resource},
-    manager::{LIMIT, Management, create},
+    setup::{LIMIT, Management, create},
 };
 use crate::{
     objects::{CLUSTER_LABEL, MARK, MAX, MIN, TRUST, reference},
@@ -156,6 +156,8 @@ async fn named_machines_go(trial: Trial<'_>, mut status: Value) {
     let (mut group, rest) = trial.settle(2).await;
     assert_eq!(rest, [all[0].as_str(), &all[2]]);
     trial.call(&mut group, Some(&all[2]), 2).await;
+    // A pool lists a provider id for a moment after its Machine has ended.
+    trial.wait("the replaced Machine is gone", |it| !it.instances.contains_key(&all[2])).await;
     let (_, rest) = trial.settle(2).await;
     assert!(rest.contains(&all[0]) && !rest.contains(&all[2]), "{rest:?}");
     let nodes = trial.management.admin.list(&Resource::nodes(), "", "").await.unwrap();

@@ -1,5 +1,6 @@
 //! `cargo xtask judge`: scenarios on the real thing that take too long for each change.
 
+mod cluster_api;
 mod grpc;
 
 use std::fs;
@@ -37,6 +38,8 @@ enum Judge {
     Services,
     /// A server on Google's gRPC library: the node provider grpc, in both wire formats. Needs Go
     Grpc,
+    /// Cluster API's real core manager: the provider of nodes adds and removes Machines. Needs Go
+    ClusterApi,
     /// The real kube-scheduler: the autoscaler's filters and plans on random clusters. Needs Go
     Scheduler {
         /// The number of clusters
@@ -53,6 +56,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let filter = match &args.judge {
         Judge::Services => return services(),
         Judge::Grpc => return grpc::run(),
+        Judge::ClusterApi => return cluster_api::run(),
         Judge::Scheduler { clusters, first_seed } => return scheduler(*clusters, *first_seed),
         Judge::Real { filter } => {
             cluster::prepare(OLDEST)?;

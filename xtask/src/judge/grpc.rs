@@ -13,6 +13,8 @@ pub fn run() -> anyhow::Result<ExitCode> {
     // With the testbed's modules and flags, Go takes the libraries from its cache.
     let mut go = run::command("go", &["build", "-C", "tests/kube", "-trimpath", "-o"]);
     run::checked(go.arg(&server).arg("../grpc/main.go").env("CGO_ENABLED", "0"))?;
+    let mut vet = run::command("go", &["vet", "-C", "tests/kube", "-trimpath", "../grpc/main.go"]);
+    run::checked(vet.env("CGO_ENABLED", "0"))?;
     let mut tests = run::cargo(&["test", "--workspace", "--test", "grpc", "judge::"]);
     test::run_tests(tests.env("KOGGE_GRPC_SERVER", &server))?;
     Ok(ExitCode::SUCCESS)

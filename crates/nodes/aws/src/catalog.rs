@@ -135,7 +135,7 @@ impl<'a> Catalog<'a> {
             return value.clone();
         }
         let value = self.limited(service, read).await;
-        if value.as_ref().is_err_and(is_passing) {
+        if value.as_ref().is_err_and(Error::is_passing) {
             return known.map_or(value, |it| it.0);
         }
         let (mut cache, now) = (lock(cache), Instant::now());
@@ -165,11 +165,6 @@ impl<'a> Catalog<'a> {
         self.spent.insert(service, spent);
         value
     }
-}
-
-/// Whether the next list may succeed without a person's help.
-pub(crate) fn is_passing(error: &Error) -> bool {
-    matches!(error.kind, ErrorKind::Throttled | ErrorKind::Unavailable)
 }
 
 fn first<T>(found: impl IntoIterator<Item = T>, kind: &str, name: &str) -> Result<T, Error> {

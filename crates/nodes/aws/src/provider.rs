@@ -10,7 +10,7 @@ use kogge_provider::{Error, ErrorKind, Group, Listing, Provider};
 
 use crate::{
     api::{Api, Form, MAX_BYTES, Service},
-    catalog::{Caches, Catalog, is_passing},
+    catalog::{Caches, Catalog},
     discovery::Discovery,
     failure, group, machine, shortage,
     template::{self, Sources},
@@ -111,7 +111,7 @@ impl Aws {
                     let written = times.written.get(&group.id).copied();
                     group.shortage = shortage::find(&activities, times.listed, written);
                 }
-                Err(error) if is_passing(&error) => {}
+                Err(error) if error.is_passing() => {}
                 Err(error) => group.warnings.push(format!("failed launches stay unseen: {error}")),
             }
         }
@@ -155,7 +155,7 @@ async fn managed_group(
         return Ok(None);
     };
     match catalog.managed_group(cluster, name).await {
-        Err(error) if !is_passing(&error) => {
+        Err(error) if !error.is_passing() => {
             warnings.push(format!("the template lacks the labels and taints of EKS: {error}"));
             Ok(None)
         }

@@ -103,7 +103,7 @@ impl Error {
     }
 
     /// Whether a retry is likely to help.
-    pub(crate) fn is_passing(&self) -> bool {
+    pub fn is_passing(&self) -> bool {
         matches!(self.kind, ErrorKind::Throttled | ErrorKind::Unavailable)
     }
 

@@ -14,6 +14,9 @@ pub const MAX_GROUPS: usize = 1000;
 /// etcd stores objects of up to 1.5 MiB.
 const MAX_BYTES: usize = 1 << 20;
 
+/// The id of the groups whose own id a NodeGroup cannot hold.
+const UNNAMED: &str = "(unnamed)";
+
 pub(crate) fn check(listing: Listing) -> Result<Listing, Error> {
     if MAX_GROUPS < listing.len() {
         let message = format!(
@@ -22,21 +25,32 @@ pub(crate) fn check(listing: Listing) -> Result<Listing, Error> {
         );
         return Err(Error::new(ErrorKind::Invalid, message));
     }
-    if listing.keys().any(|id| id.is_empty() || 1000 < id.len()) {
-        let message = "the provider lists a group whose name is empty, or longer than 1000 bytes";
-        return Err(Error::new(ErrorKind::Invalid, message));
+    Ok(listing.into_iter().map(|(id, group)| check_entry(id, group)).collect())
+}
+
+fn check_entry(id: String, listed: Result<Group, Error>) -> (String, Result<Group, Error>) {
+    if !(1..=1000).contains(&id.len()) {
+        let message = "the provider lists a group without a name; give it one of up to 1000 bytes";
+        return (UNNAMED.to_owned(), Err(Error::new(ErrorKind::Invalid, message)));
     }
-    let checked = |group| check_group(group).map_err(|why| Error::new(ErrorKind::Invalid, why));
-    Ok(listing.into_iter().map(|(id, group)| (id, group.and_then(checked))).collect())
+    let checked = listed.and_then(|group| {
+        check_count(group.instances.len().max(group.size.max(group.min) as usize))?;
+        check_group(group).map_err(|why| Error::new(ErrorKind::Invalid, why))
+    });
+    (id, checked)
+}
+
+/// Refuses a group with this many instances if it is too large.
+pub fn check_count(instances: usize) -> Result<(), Error> {
+    if instances <= MAX_INSTANCES as usize {
+        return Ok(());
+    }
+    let message =
+        format!("the group has {instances} instances, and kogge takes {MAX_INSTANCES}; split it");
+    Err(Error::new(ErrorKind::Invalid, message))
 }
 
 fn check_group(mut group: Group) -> Result<Group, String> {
-    let largest = group.instances.len().max(group.size as usize).max(group.min as usize);
-    if (MAX_INSTANCES as usize) < largest {
-        return Err(format!(
-            "the group has {largest} instances, and kogge takes {MAX_INSTANCES}; split the group"
-        ));
-    }
     let bytes = group.instances.keys().map(|id| id.len() + 30).sum::<usize>();
     if MAX_BYTES < bytes + json!(group.template).to_string().len() {
         return Err("the instances and the template take more than 1 MiB; split the group".into());
@@ -69,7 +83,7 @@ fn check_template(template: &NodeTemplate) -> Result<(), String> {
     }
     for taint in &template.taints {
         let within = |error| format!("taints[{}]: {error}", taint.key);
-        names::qualified_name(&taint.key).map_err(within)?;
+        names::qualified_name(&taint.key).and(names::label_value(&taint.value)).map_err(within)?;
         Taint::from_value(&json!(taint)).map_err(|error| within(error.to_string()))?;
     }
     Ok(())

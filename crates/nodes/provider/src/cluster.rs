@@ -6,7 +6,7 @@ use futures::StreamExt as _;
 use jiff::Timestamp;
 use kogge_api::{kind::NODE_GROUP, nodes::NodeGroup};
 use kogge_client::{
-    Client, DeleteOptions, Error,
+    Apply, Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch_as},
 };
 use kogge_model::{Resource, object, well_known::KUBE_SYSTEM};
@@ -118,7 +118,15 @@ impl Cluster {
 
     async fn define(&mut self) {
         let (kind, definition) = (NODE_GROUP.resource(), kogge_api::nodes::definition());
+        let (definitions, name) = (Resource::definitions(), object::name(&definition));
         loop {
+            // A role can limit the right to create to one name only for a server-side apply.
+            if self.client.get(&definitions, "", name).await.is_err_and(|it| it.is_not_found()) {
+                let options = Apply { manager: "kogge", force: false, dry_run: false };
+                // `define` reports a failure.
+                _ = self.client.apply(&definitions, &definition, options).await;
+                sleep(PAUSE).await;
+            }
             match self.client.define(&kind, &definition).await {
                 Ok(updated) => {
                     return self.log(updated, "could not update the definition of node groups");

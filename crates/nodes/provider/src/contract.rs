@@ -15,8 +15,8 @@ const LONGEST_MESSAGE: usize = 600;
 
 /// A source of machines.
 ///
-/// The driver makes one call at a time, limits its time, and retries it. So a provider never repeats
-/// a write itself. A write that fails may or may not have had its effect.
+/// The driver makes one call at a time, limits its time, and retries it. So a provider repeats a
+/// write itself only if that has had no effect for certain. A write that fails may have had its effect.
 #[async_trait]
 pub trait Provider: Send + Sync {
     /// The `spec.provider` of its NodeGroups.

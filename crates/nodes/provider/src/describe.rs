@@ -114,6 +114,8 @@ pub(crate) struct Progress {
     /// The list shows the effect of every failed call.
     pub is_certain: bool,
     pub is_settled: bool,
+    /// The NodeGroup asks for machines, and the group has no obstacle.
+    pub is_growing: bool,
 }
 
 pub(crate) fn wish(group: &NodeGroup, nodes: &Nodes<'_>) -> Wish {
@@ -124,11 +126,9 @@ pub(crate) fn wish(group: &NodeGroup, nodes: &Nodes<'_>) -> Wish {
     }
 }
 
-/// Whether the group belongs to this cluster. The machines of another cluster would seem not to
-/// register, and so be removed.
+/// Whether the group is known to belong to this cluster.
 pub(crate) fn is_adopted(before: &NodeGroup, group: &Group, nodes: &Nodes<'_>) -> bool {
     find_condition(&before.status.conditions, ADOPTED).is_some()
-        || group.instances.values().all(|state| *state != InstanceState::Running)
         || group.instances.keys().any(|id| nodes.of(id).next().is_some())
 }
 
@@ -186,7 +186,8 @@ impl Update {
         update.status.ready_nodes = u32::try_from(ready).unwrap_or(u32::MAX);
         update.status.coming_nodes = size.saturating_sub(update.status.ready_nodes);
         update.report(&group, now);
-        if is_adopted(&update.before, &group, nodes) {
+        // An empty group may be another cluster's. Machines that kogge requests are its own to remove.
+        if progress.is_growing || is_adopted(&update.before, &group, nodes) {
             let adopted = Condition::new(ADOPTED, true, "OfThisCluster", "");
             set_condition(&mut update.status.conditions, adopted, now);
         }

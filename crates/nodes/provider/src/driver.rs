@@ -8,7 +8,10 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_api::{kind::NODE_GROUP, nodes::NodeGroup};
+use kogge_api::{
+    kind::NODE_GROUP,
+    nodes::{InstanceState, NodeGroup},
+};
 use kogge_model::{backoff::Backoff, duration};
 
 use crate::{
@@ -185,6 +188,7 @@ impl Driver {
     async fn drive(&mut self, time: Timestamp, group: &mut Group, wish: &Wish) -> Progress {
         let known = self.trackers.remove(&group.id);
         let mut tracker = known.unwrap_or_else(|| Tracker::new(self.start, self.settings.lag));
+        let is_growing = group.obstacle.is_none() && Some(group.size) < wish.size;
         tracker.observe(time, group);
         let is_settled = loop {
             tracker.correct(time, group);
@@ -203,7 +207,7 @@ impl Driver {
         }
         let is_certain = tracker.is_certain(time);
         self.trackers.insert(group.id.clone(), tracker);
-        Progress { is_certain, is_settled }
+        Progress { is_certain, is_settled, is_growing }
     }
 
     async fn call(&self, listed: &Group, call: &Call) -> Result<(), Error> {
@@ -254,11 +258,13 @@ fn refusal(
     nodes: &Nodes<'_>,
 ) -> Option<Error> {
     let mut members = group.instances.keys().flat_map(|id| nodes.of(id));
+    let has_machines = group.instances.values().any(|state| *state == InstanceState::Running);
     let message = if observed.scaled_by_others.contains(&group.id) {
         "cluster-autoscaler scales it; stop that, or take the group from its selection"
     } else if members.any(|node| node.is_of_karpenter) {
         "Karpenter manages its nodes; take the group from kogge's selection"
-    } else if !describe::is_adopted(before, group, nodes) {
+    } else if has_machines && !describe::is_adopted(before, group, nodes) {
+        // The machines of another cluster would seem not to register, and so be removed.
         "none of its machines is a node of this cluster; take the group from kogge's selection, or \
          give its Nodes their instances as spec.providerID"
     } else {

@@ -6,19 +6,22 @@
 //!
 //! Reading order: `contract` (the trait), `checks` (of a listed group), `tracker` (the next call),
 //! `describe` with `names` (the NodeGroup), `others` (other autoscalers), `driver` (one round),
-//! `cluster` (the loop on a cluster). [`program`] is the simplest provider.
+//! `cluster` (the loop on a cluster). [`program`] is the simplest provider. The other providers share
+//! [`messages`] and [`taints`].
 
 mod checks;
 mod cluster;
 mod contract;
 mod describe;
 mod driver;
+pub mod messages;
 mod names;
 mod others;
 pub mod program;
+pub mod taints;
 mod tracker;
 
-pub use checks::{MAX_GROUPS, MAX_INSTANCES};
+pub use checks::{MAX_GROUPS, MAX_INSTANCES, check_count};
 pub use cluster::run;
 pub use contract::{Error, ErrorKind, Group, Listing, Provider};
 pub use describe::{Node, Update};

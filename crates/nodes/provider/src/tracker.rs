@@ -62,6 +62,8 @@ pub(crate) struct Tracker {
     certain_from: Timestamp,
     /// The size of the last call, and the time from which lists show it.
     written: Option<(u32, Timestamp)>,
+    /// The size in the last list, without a correction.
+    listed: u32,
     removed: BTreeMap<String, Removal>,
     /// The error of the last call, and the time of the next one.
     failure: Option<(Error, Timestamp)>,
@@ -77,6 +79,7 @@ impl Tracker {
             lag,
             certain_from: start + lag,
             written: None,
+            listed: 0,
             removed: BTreeMap::new(),
             failure: None,
             failures: 0,
@@ -85,8 +88,9 @@ impl Tracker {
         }
     }
 
-    /// Notes the progress of the removals in a new list, before it is corrected.
+    /// Notes the size and the progress of the removals in a new list, before it is corrected.
     pub fn observe(&mut self, time: Timestamp, group: &Group) {
+        self.listed = group.size;
         self.removed.retain(|id, removal| {
             let (state, is_shown) = (group.instances.get(id), removal.shown <= time);
             removal.has_ended |= state.is_none();
@@ -137,7 +141,9 @@ impl Tracker {
             Call::Remove { instance: instance.clone(), size: size - u32::from(lowers) }
         } else if size < target {
             // A new machine with the id of a removed one would look like a removal that hangs.
-            if self.removed.values().any(|removal| !removal.is_listed) {
+            let is_removing = self.removed.values().any(|removal| !removal.is_listed);
+            // Somebody may have raised the size since the last call, and this one would lower it.
+            if is_removing || target < self.listed {
                 return Step::Wait;
             }
             Call::SetSize(target)

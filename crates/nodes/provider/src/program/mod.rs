@@ -110,10 +110,8 @@ impl Provider for Program {
         let output = self.call("list", &json!({})).await?;
         let answer: ListAnswer = parse(&output).and_then(|it| read(&it)).map_err(invalid)?;
         let mut listing = Listing::new();
-        for (at, answer) in answer.groups.iter().enumerate() {
-            let Some(name) = answer["name"].as_str() else {
-                return Err(invalid(format!("groups[{at}].name: expected a string")));
-            };
+        for answer in &answer.groups {
+            let name = answer["name"].as_str().unwrap_or_default();
             let mut group = read(answer).and_then(group);
             if listing.contains_key(name) {
                 group = Err("two groups have this name".to_owned());

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use kogge_api::kind::NODE_GROUP;
+use kogge_apiserver::{ApiServer, Authorization, Config, User};
 use kogge_client::Client;
 use kogge_model::{Resource, object};
 use kogge_provider::Settings;
@@ -11,6 +12,8 @@ use kogge_provider_suite::{Account, Simulated};
 use kogge_sim::{Faults, SimMember, SimOptions, default_group};
 use kogge_testkit::wait_until_async;
 use serde_json::{Value, json};
+
+const RBAC: &str = "rbac.authorization.k8s.io";
 
 #[expect(clippy::disallowed_methods, reason = "the cluster runs in real time")]
 fn now() -> Timestamp {
@@ -46,7 +49,7 @@ async fn groups_are_discovered_resized_and_refused() {
         faults: Faults::default(),
         start_delay: Duration::ZERO,
         now,
-        authorization: kogge_apiserver::Authorization::Rbac,
+        authorization: Authorization::Rbac,
     });
     let member = member.await.unwrap();
     let (client, account) = (member.client(), Account::default());
@@ -84,4 +87,39 @@ async fn groups_are_discovered_resized_and_refused() {
     let group = wait(&client, "workers", is_settled_at(2)).await;
     assert!(!object::is_ready(&group) && group["spec"]["priority"] == 5);
     assert_eq!(account.log().len(), 1);
+}
+
+/// The chart limits the right to create definitions to this one.
+#[tokio::test]
+async fn node_groups_are_defined_with_a_right_for_their_name() {
+    let config = Config {
+        kinds: Vec::new(),
+        admission: Vec::new(),
+        authorization: Authorization::Rbac,
+        now,
+        git_version: "v1.34.0".to_owned(),
+        event_ttl: Duration::from_hours(1),
+        audit: None,
+    };
+    let server = ApiServer::start(Arc::new(kogge_store::Embedded::in_memory()), config);
+    let server = server.await.unwrap();
+    let [admin, agent] = [User::system("system:admin"), User::new("agent", [])]
+        .map(|user| kogge_client::from_service(server.local(user)));
+    let role = json!({"kind": "ClusterRole", "rules": [
+        {"apiGroups": ["", "kogge.dev"], "resources": ["*"], "verbs": ["*"]},
+        {"apiGroups": ["apiextensions.k8s.io"], "resources": ["customresourcedefinitions"],
+            "resourceNames": ["nodegroups.kogge.dev"], "verbs": ["get", "create", "patch"]}]});
+    let binding = json!({"kind": "ClusterRoleBinding", "subjects": [{"kind": "User", "name": "agent"}],
+        "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "agent"}});
+    for (plural, mut new) in [("clusterroles", role), ("clusterrolebindings", binding)] {
+        (new["apiVersion"], new["metadata"]) =
+            (format!("{RBAC}/v1").into(), json!({"name": "agent"}));
+        let resource = Resource::new(RBAC, "v1", object::text(&new, "/kind"), plural, false);
+        admin.create(&resource, &new).await.unwrap();
+    }
+    let provider = Simulated { account: Account::default(), lists_requests: false };
+    provider.account.reset();
+    let settings = Settings { lag: Duration::ZERO, timeout: Duration::from_mins(1) };
+    tokio::spawn(kogge_provider::run(agent, Arc::new(provider), settings, now));
+    wait(&admin, "workers", is_settled_at(3)).await;
 }

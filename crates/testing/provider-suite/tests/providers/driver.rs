@@ -178,6 +178,54 @@ async fn group_of_another_cluster_is_refused_but_one_that_loses_its_nodes_is_not
     assert_eq!(state(scene.group(WORKERS)), "3 Ready=True Available");
 }
 
+/// Starts with an empty group [`WORKERS`], whose machines never register.
+async fn scene_from_zero(faulty: &Faulty) -> Scene<'_> {
+    faulty.edit(|all| {
+        Ok(with_workers(all, |it| (it.min, it.size, it.instances) = (0, 0, [].into())))
+    });
+    let mut scene = faulty.scene().await;
+    scene.nodes.retain(|node| node.name.starts_with("10"));
+    assert_eq!(state(scene.group(WORKERS)), "0 Ready=True Available");
+    scene
+}
+
+#[tokio::test]
+async fn empty_group_that_another_cluster_enlarges_is_refused() {
+    let faulty = Faulty::new();
+    let mut scene = scene_from_zero(&faulty).await;
+    faulty.edit(Ok);
+    rounds(&mut scene, 1).await;
+    let unregistered = scene.listed(InstanceState::Running);
+    scene.resize(-1, unregistered[..1].to_vec());
+    rounds(&mut scene, 1).await;
+    assert_eq!(scene.account.log(), [""; 0]);
+    assert!(state(scene.group(WORKERS)).starts_with("3 Ready=False Refused none of its machines"));
+}
+
+#[tokio::test]
+async fn empty_group_that_kogge_enlarges_is_its_own() {
+    let faulty = Faulty::new();
+    let mut scene = scene_from_zero(&faulty).await;
+    scene.resize(3, Vec::new());
+    rounds(&mut scene, 1).await;
+    faulty.edit(Ok);
+    rounds(&mut scene, 5).await;
+    assert_eq!(state(scene.group(WORKERS)), "3 Ready=True Available");
+}
+
+#[tokio::test]
+async fn second_request_does_not_undo_the_larger_size_of_a_person() {
+    let faulty = Faulty::new();
+    let mut scene = faulty.scene().await;
+    scene.resize(1, Vec::new());
+    rounds(&mut scene, 1).await;
+    scene.account.change(WORKERS, Change::SetSize(8));
+    scene.resize(1, Vec::new());
+    rounds(&mut scene, 5).await;
+    assert_eq!(scene.account.log(), ["second 80: workers SetSize(4) None"]);
+    assert_eq!(state(scene.group(WORKERS)), "8 Ready=True Available");
+}
+
 #[tokio::test]
 async fn group_that_is_deleted_while_it_grows_loses_its_requests_and_later_its_node_group() {
     let faulty = Faulty::new();

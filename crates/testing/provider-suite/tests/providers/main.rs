@@ -4,4 +4,5 @@
 
 mod cluster;
 mod driver;
+mod messages;
 mod program;

@@ -109,7 +109,6 @@ async fn nonsense_is_refused_with_its_cause() {
         ("echo Welcome", ErrorKind::Invalid, "list: it is not JSON"),
         ("true", ErrorKind::Invalid, "list: it is not JSON"),
         ("echo '{}'", ErrorKind::Invalid, "missing field `groups`"),
-        (r#"echo '{"groups": [{}]}'"#, ErrorKind::Invalid, "groups[0].name"),
         ("yes", ErrorKind::Invalid, "more than 32 MiB"),
         ("seq 99999 >&2; echo no token >&2; exit 3", ErrorKind::Unavailable, "3): no token"),
         (r#"echo '{"error": {"kind": "Oops"}}'; false"#, ErrorKind::Invalid, "variant `Oops`"),
@@ -130,6 +129,28 @@ async fn misspelt_field_concerns_only_its_group() {
     let group = listing["a"].as_ref().unwrap();
     assert_eq!((group.price.as_deref(), &*group.template.capacity["cpu"]), (Some("0.25"), "2"));
     assert!(listing["b"].as_ref().unwrap_err().to_string().contains("unknown field `minsize`"));
+}
+
+#[tokio::test]
+async fn crowded_or_unnamed_group_hides_no_other() {
+    let dir = TempDir::new().unwrap();
+    let instance = |number| format!(r#"{{"id": "cloud://{number}", "state": "Running"}}"#);
+    let instances: Vec<String> = (0..100_000).map(instance).collect();
+    let crowded = GROUP.replace("[]", &format!("[{}]", instances.join(",")));
+    let groups = format!(r#"[{{"name": "a", {crowded}}}, {{"name": "b", {GROUP}}}, {{{GROUP}}}]"#);
+    fs::write(dir.path().join("list"), format!(r#"{{"groups": {groups}}}"#)).unwrap();
+    let program = Arc::new(Program::new(script(&dir, r#"cat "${0%/*}/list""#)));
+    let settings = Settings { lag: LAG, timeout: Duration::from_mins(1) };
+    let mut driver = Driver::new(program, settings, Arc::new(Default::default));
+    let listed = driver.list().await;
+    let updates = driver.reconcile(listed, &Observed::default()).await.updates;
+    let message = |name: &str| {
+        let update = updates.iter().find(|it| it.before.metadata.name == name).unwrap();
+        update.status(1).unwrap().conditions[0].message.clone()
+    };
+    assert!(message("a").starts_with("the group has 100000 instances"), "{updates:?}");
+    assert!(message("unnamed").contains("name"), "{updates:?}");
+    assert_eq!(message("b"), "");
 }
 
 fn is_running(dir: &TempDir) -> bool {

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use http::{HeaderValue, Method, header};
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use http_body_util::BodyExt as _;
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 use kogge_bucket::AwsSession;
 use kogge_provider::{Error, ErrorKind};
 use object_store::{aws::AwsAuthorizer, client::HttpRequestBody};
 use serde::de::DeserializeOwned;
 
-use crate::failure;
+use crate::{body::Body, failure};
 
 /// The size limit of an answer, and of all pages of a list together. An instance takes 600 bytes.
 pub(crate) const MAX_BYTES: usize = 16 << 20;
@@ -90,15 +90,16 @@ impl Api {
     ) -> Result<Answer<String>, Error> {
         let request = self.signed(service, path, form).await?;
         let sent = self.0.http.execute(request).await;
-        let (head, body) = sent.map_err(|it| failure::unanswered(call, &it))?.into_parts();
-        let body = Limited::new(body, MAX_BYTES).collect().await.map_err(|error| {
-            if error.is::<LengthLimitError>() {
-                failure::too_large(call, MAX_BYTES)
-            } else {
-                failure::unanswered(call, &*error)
+        let (head, mut frames) = sent.map_err(|it| failure::unanswered(call, &it))?.into_parts();
+        let mut body = Body::default();
+        while let Some(frame) = frames.frame().await {
+            let frame = frame.map_err(|it| failure::unanswered(call, &it))?;
+            body.push(&frame.into_data().unwrap_or_default());
+            if MAX_BYTES < body.bytes.len() {
+                return Err(failure::too_large(call, MAX_BYTES));
             }
-        })?;
-        let body = String::from_utf8_lossy(&body.to_bytes()).into_owned();
+        }
+        let body = String::from_utf8_lossy(&body.bytes).into_owned();
         let header = |name: &str| head.headers.get(name)?.to_str().ok();
         if !head.status.is_success() {
             // EKS has the code in a header, with a URL after a colon.

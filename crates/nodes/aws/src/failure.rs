@@ -6,7 +6,8 @@ use std::{error::Error as StdError, fmt::Display, iter};
 
 use http::StatusCode;
 use kogge_model::text;
-use kogge_provider::{Error, ErrorKind};
+use kogge_provider::{Error, ErrorKind, messages::steady};
+use quick_xml::escape::unescape;
 
 const THROTTLED: [&str; 4] =
     ["Throttling", "ThrottlingException", "RequestLimitExceeded", "TooManyRequestsException"];
@@ -21,7 +22,8 @@ const BAD_CREDENTIALS: [&str; 6] = [
 
 /// Explains a status other than 2xx. `summary` is `CODE: MESSAGE`, `CODE`, or empty.
 pub(crate) fn refusal(call: &str, status: StatusCode, summary: &str) -> Error {
-    let (code, message) = summary.split_once(": ").unwrap_or((summary, ""));
+    let summary = unescape(summary).unwrap_or(summary.into());
+    let (code, message) = summary.split_once(": ").unwrap_or((&summary, ""));
     let has = |words: &str| message.to_ascii_lowercase().contains(words);
     // The messages of the first three cases may repeat the request, with its token.
     let (kind, detail) = match status.as_u16() {
@@ -88,28 +90,8 @@ pub(crate) fn too_large(call: &str, max_bytes: usize) -> Error {
 fn cause(error: &(dyn StdError + 'static)) -> String {
     let innermost = iter::successors(Some(error), |it| (*it).source()).last().unwrap_or(error);
     let text = innermost.to_string();
+    let text = unescape(&text).unwrap_or(text.as_str().into());
     // The client's advice is about the Secret of a backup location.
     let text = text.split("; if its certificate").next().unwrap_or_default();
     steady(&text.replace("Server returned non-2xx status code:", "the server answered"))
-}
-
-/// Returns a text of AWS without the words that differ between repetitions, or may be tokens.
-pub(crate) fn steady(text: &str) -> String {
-    let text = quick_xml::escape::unescape(text).unwrap_or(text.into());
-    let end = ["Encoded authorization", "(Service:"].iter().filter_map(|it| text.find(it)).min();
-    let words = text[..end.unwrap_or(text.len())].split_whitespace();
-    let words: Vec<&str> = words.map(|word| if varies(word) { "..." } else { word }).collect();
-    words.join(" ").trim_end_matches([':', ' ']).to_owned()
-}
-
-/// Whether a word is the id of an instance or a request, a time, or a token. Paths, URLs and the ids
-/// of settings stay.
-fn varies(word: &str) -> bool {
-    let word = word.trim_matches(['\'', '"', '(', ')', '[', ']', ',', '.', ':']);
-    let is_stamp = |letter: char| letter.is_ascii_hexdigit() || "-:.TZ".contains(letter);
-    let digits = word.bytes().filter(u8::is_ascii_digit).count();
-    word.starts_with("i-")
-        || word.contains(":assumed-role/")
-        || (8 <= digits && word.chars().all(is_stamp))
-        || (80 < word.len())
 }

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use kogge_api::nodes::InstanceState;
-use kogge_provider::{Error, ErrorKind, Group};
+use kogge_provider::{Error, ErrorKind, Group, check_count};
 
 use crate::wire::ScalingGroup;
 
 /// Returns the group without its template and its shortage.
 pub(crate) fn describe(listed: &ScalingGroup) -> Result<Group, Error> {
+    check_count(listed.dropped_instances)?;
     let has_weights =
         listed.overrides().iter().any(|it| !matches!(&*it.weighted_capacity, "" | "1"));
     if has_weights || !matches!(&*listed.desired_capacity_type, "" | "units") {

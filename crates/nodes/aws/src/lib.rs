@@ -4,9 +4,10 @@
 //! docs/reference/node-aws.md describes it for users.
 //!
 //! Reading order: `provider` with `discovery`; `group`, `machine`, `template` and `shortage` (the
-//! parts of a group); `catalog` (cached lookups); `api` with `wire` and `failure` (one call).
+//! parts of a group); `catalog` (cached lookups); `api` with `body`, `wire` and `failure` (one call).
 
 mod api;
+mod body;
 mod catalog;
 mod discovery;
 mod failure;

@@ -3,25 +3,15 @@
 //! AWS accepts any size within the bounds. Only the text of an activity shows a lack of capacity.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_provider::{Error, ErrorKind};
+use kogge_provider::{
+    Error, ErrorKind,
+    messages::{classify, steady},
+};
 
-use crate::{failure::steady, wire::Activity};
+use crate::wire::Activity;
 
 /// An older failure is about requests that the autoscaler has given up.
 const RECENT: SignedDuration = SignedDuration::from_mins(15);
-
-/// Parts of AWS's messages, in lower case.
-const QUOTA: [&str; 6] =
-    ["limitexceeded", "vcpu limit", "instance limit", "countexceeded", "count exceeded", "quota"];
-const STOCK: [&str; 7] = [
-    "insufficientinstancecapacity",
-    "insufficient capacity",
-    "unfulfillablecapacity",
-    "do not have sufficient",
-    "no spot capacity",
-    "reservationcapacityexceeded",
-    "spot request price",
-];
 
 /// Both times are by AWS's clock. `written` is just before kogge's last change of the group.
 pub(crate) fn find(
@@ -40,14 +30,12 @@ pub(crate) fn find(
 }
 
 fn explain(message: &str) -> Error {
-    let lower = message.to_ascii_lowercase();
-    let has = |parts: &[&str]| parts.iter().any(|it| lower.contains(it));
-    let (kind, fix) = if has(&QUOTA) {
-        (ErrorKind::OutOfQuota, "raise the quota in Service Quotas")
-    } else if has(&STOCK) {
-        (ErrorKind::OutOfStock, "add instance types, or a group in another zone")
-    } else {
-        (ErrorKind::Refused, "correct the group's launch template or subnets")
+    let (kind, fix) = match classify(message) {
+        Some((kind @ ErrorKind::OutOfQuota, _)) => (kind, "raise the quota in Service Quotas"),
+        Some((kind @ ErrorKind::OutOfStock, _)) => {
+            (kind, "add instance types, or a group in another zone")
+        }
+        _ => (ErrorKind::Refused, "correct the group's launch template or subnets"),
     };
     // Later sentences list the zones that have capacity at the moment.
     let message = steady(message);

@@ -5,7 +5,7 @@ use kogge_model::{
     Labels, Quantity, names, text,
     well_known::{ARCH_LABEL, INSTANCE_TYPE_LABEL, OS_LABEL, ZONE_LABEL},
 };
-use kogge_provider::{Error, ErrorKind};
+use kogge_provider::{Error, ErrorKind, taints};
 
 use crate::{machine::Machine, wire::ManagedGroup};
 
@@ -91,7 +91,7 @@ fn add_tags(template: &mut NodeTemplate, tags: &Labels) -> Result<Vec<String>, E
         let Some(rest) = tag.strip_prefix(PREFIX) else { continue };
         let add = match rest.split_once('/') {
             Some(("label", key)) => add_label(template, key, value),
-            Some(("taint", key)) => taint(key, value).map(|it| add_taint(template, it)),
+            Some(("taint", key)) => add_taint(template, key, value),
             Some(("resources", key)) => add_resource(template, key, value),
             _ => {
                 unsupported.push(rest.to_owned());
@@ -118,17 +118,10 @@ fn add_resource(template: &mut NodeTemplate, key: &str, value: &str) -> Result<(
     Ok(())
 }
 
-fn taint(key: &str, text: &str) -> Result<Taint, String> {
-    let parts = text.split_once(':').filter(|(_, effect)| EFFECTS.iter().any(|it| it.0 == *effect));
-    let wrong = || format!("{text:?} is not VALUE:EFFECT, such as true:NoSchedule");
-    let (value, effect) = parts.ok_or_else(wrong)?;
-    names::qualified_name(key).and_then(|()| names::label_value(value))?;
-    Ok(Taint { key: key.into(), value: value.into(), effect: effect.into(), time_added: None })
-}
-
-fn add_taint(template: &mut NodeTemplate, taint: Taint) {
-    template.taints.retain(|it| (&it.key, &it.effect) != (&taint.key, &taint.effect));
-    template.taints.push(taint);
+fn add_taint(template: &mut NodeTemplate, key: &str, value: &str) -> Result<(), String> {
+    let wrong = || format!("{value:?} is not VALUE:EFFECT, such as true:NoSchedule");
+    taints::set(&mut template.taints, taints::parse(&format!("{key}={value}")).ok_or_else(wrong)?);
+    Ok(())
 }
 
 fn add_managed(template: &mut NodeTemplate, managed: &ManagedGroup) {
@@ -143,6 +136,9 @@ fn add_managed(template: &mut NodeTemplate, managed: &ManagedGroup) {
         let known = EFFECTS.iter().find(|it| it.1 == taint.effect);
         let effect = known.map_or(taint.effect, |it| it.0.to_owned());
         let value = taint.value.unwrap_or_default();
-        add_taint(template, Taint { key: taint.key, value, effect, time_added: None });
+        taints::set(
+            &mut template.taints,
+            Taint { key: taint.key, value, effect, time_added: None },
+        );
     }
 }

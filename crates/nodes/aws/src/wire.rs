@@ -58,6 +58,8 @@ pub(crate) struct ScalingGroup {
     pub status: String,
     pub availability_zones: List<String>,
     pub instances: List<Instance>,
+    /// Set by [`Body`](crate::body::Body), in place of `instances`.
+    pub dropped_instances: usize,
     pub tags: List<Tag>,
     pub suspended_processes: List<Process>,
     pub launch_configuration_name: String,

@@ -10,7 +10,7 @@ use kogge_provider::{
 use crate::{
     answers::{
         ACTIVITIES, LIST, NO_STOCK, NOW, SET_SIZE, TERMINATE, activities, check_error, element,
-        group, instance, instance_id, launch, members, page, serve,
+        group, instance, instance_id, launch, list, members, page, serve,
     },
     server::{Reply, Server},
 };
@@ -135,9 +135,6 @@ async fn failed_write_has_its_kind_and_is_sent_once() {
 #[tokio::test]
 async fn nonsense_is_no_empty_list() {
     let whole = page(&growing(), "").body;
-    // AWS describes an instance with about 600 bytes.
-    let one = element("member", instance(1, "InService") + &" ".repeat(450));
-    let crowded = group("a", &element("Instances", one.repeat(100_000)));
     for (reply, part) in [
         (Reply::new(200, ""), "is not valid"),
         (Reply::new(200, "{}"), "is not valid"),
@@ -146,9 +143,19 @@ async fn nonsense_is_no_empty_list() {
         (Reply::new(200, "<a>".repeat(50_000)), "is not valid"),
         (Reply::new(404, "no such page"), "check AWS_ENDPOINT_URL"),
         (page(&[], "again"), "more than 100 pages"),
-        (page(&[crowded], ""), "more than 16 MiB"),
+        (Reply::new(200, " ".repeat(17 << 20)), "more than 16 MiB"),
     ] {
         let server = Server::start(move |it| (it.action() == LIST).then(|| reply.clone()));
         check_error(server.provider().list().await, Invalid, part);
     }
+}
+
+#[tokio::test]
+async fn crowded_group_hides_no_other() {
+    // AWS describes an instance with about 600 bytes.
+    let one = element("member", instance(1, "InService") + &" ".repeat(450));
+    let crowded = group("crowded", &element("Instances", one.repeat(100_000)));
+    let listing = list([vec![crowded], growing()].concat()).await;
+    check_error(listing["crowded"].as_ref(), Invalid, "has 100000 instances");
+    assert_eq!(listing["a"].as_ref().unwrap().instances.len(), 2);
 }

@@ -2,7 +2,7 @@
 
 use kogge_api::nodes::InstanceState;
 use kogge_model::object;
-use kogge_provider::{Error, ErrorKind};
+use kogge_provider::{Error, ErrorKind, messages::classify};
 use serde_json::Value;
 
 /// A Machine with this annotation is deleted first when its group shrinks. Any value counts.
@@ -12,20 +12,6 @@ pub(crate) const DELETE_ANNOTATION: &str = "cluster.x-k8s.io/delete-machine";
 pub(crate) const OWN_MARK: &str = "kogge";
 
 const REVISION_ANNOTATION: &str = "machinedeployment.clusters.x-k8s.io/revision";
-
-/// Cluster API has no field for a shortage. Infrastructure providers pass on the errors of their cloud.
-const SHORTAGES: [(&str, ErrorKind); 10] = [
-    ("quota", ErrorKind::OutOfQuota),
-    ("VcpuLimitExceeded", ErrorKind::OutOfQuota),
-    ("InstanceLimitExceeded", ErrorKind::OutOfQuota),
-    ("resource_limit_exceeded", ErrorKind::OutOfQuota),
-    ("InsufficientInstanceCapacity", ErrorKind::OutOfStock),
-    ("InsufficientResources", ErrorKind::OutOfStock),
-    ("RESOURCE_POOL_EXHAUSTED", ErrorKind::OutOfStock),
-    ("AllocationFailed", ErrorKind::OutOfStock),
-    ("SkuNotAvailable", ErrorKind::OutOfStock),
-    ("resource_unavailable", ErrorKind::OutOfStock),
-];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mark {
@@ -144,19 +130,20 @@ fn failure(machine: &Value) -> String {
     places.into_iter().flat_map(fields).collect()
 }
 
-/// The message quotes only the known word, since a cloud's text has ids of requests.
+/// Cluster API has no field for a shortage. Infrastructure providers pass on the errors of their cloud.
+/// The message quotes only the known phrase, since a cloud's text has ids of requests.
 fn shortage(machine: &Value, mut report: String) -> Option<Error> {
     let infrastructure = condition(machine, "InfrastructureReady");
     if infrastructure["status"] == "False" {
         report.extend(["/reason", "/message"].map(|it| object::text(infrastructure, it)));
     }
     // A message may quote the Machine's name, which may contain one of the words.
-    let report = report.replace(object::name(machine), " ").to_lowercase();
-    let (word, kind) = SHORTAGES.iter().find(|(word, _)| report.contains(&word.to_lowercase()))?;
+    let (kind, phrase) = classify(&report.replace(object::name(machine), " "))?;
     let fix = match kind {
         ErrorKind::OutOfQuota => "raise the quota",
-        _ => "add a group with another type of machine, or in another zone",
+        ErrorKind::OutOfStock => "add a group with another type of machine, or in another zone",
+        _ => return None,
     };
-    let message = format!("the infrastructure reports {word:?} for a new Machine; {fix}");
-    Some(Error::new(*kind, message))
+    let message = format!("the infrastructure reports {phrase:?} for a new Machine; {fix}");
+    Some(Error::new(kind, message))
 }

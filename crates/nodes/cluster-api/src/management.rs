@@ -29,6 +29,14 @@ pub(crate) struct Management {
     resources: Mutex<Arc<Vec<Resource>>>,
 }
 
+/// The certain outcome of a write of the replicas.
+pub(crate) enum Scaled {
+    Done,
+    /// The group has another resourceVersion.
+    Conflict,
+    Refused(Error),
+}
+
 /// A request as RBAC names it. It has no name of an object, so that its errors do not change.
 struct Action<'a> {
     verb: &'a str,
@@ -120,7 +128,7 @@ impl Management {
             }
         }
         let why =
-            format!("it has more than {MAX_OBJECTS} objects or {MAX_PAGES} pages; select fewer");
+            format!("it has more than {MAX_OBJECTS} objects or {MAX_PAGES} pages; remove some");
         Err(action.error(ErrorKind::Invalid, &why))
     }
 
@@ -154,23 +162,24 @@ impl Management {
         Err(self.failed(action, &fault))
     }
 
-    /// Sets the replicas if the group is unchanged. The inner error has had no effect for certain.
+    /// Sets the replicas if the group is unchanged. The error is a write that may have had its effect.
     pub async fn scale(
         &self,
         resource: &Resource,
         group: &Value,
         size: u32,
-    ) -> Result<Result<(), Error>, Error> {
+    ) -> Result<Scaled, Error> {
         let (namespace, name) = (object::namespace(group), object::name(group));
         let action = Action { verb: "patch", resource, subresource: "/scale", namespace };
         let patch = json!({"metadata": {"resourceVersion": object::resource_version(group)},
             "spec": {"replicas": size}});
         match self.client.merge(resource, namespace, name, Some("scale"), &patch).await {
-            Ok(_) => Ok(Ok(())),
+            Ok(_) => Ok(Scaled::Done),
+            Err(error) if error.is_conflict() => Ok(Scaled::Conflict),
             Err(error) if error.is_unreachable() || matches!(error.fault, Fault::Server(_)) => {
                 Err(self.failed(&action, &error.fault))
             }
-            Err(error) => Ok(Err(self.failed(&action, &error.fault))),
+            Err(error) => Ok(Scaled::Refused(self.failed(&action, &error.fault))),
         }
     }
 

@@ -1,23 +1,30 @@
 //! Observes the groups on the management cluster, and applies the plans for them.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use async_trait::async_trait;
 use kogge_client::Client;
-use kogge_model::{Resource, labels_of, object};
+use kogge_model::{Resource, labels_of, names, object};
 use kogge_provider::{Error, ErrorKind, Group, Listing, Provider};
 use serde_json::Value;
+use tokio::time::timeout;
 
 use crate::{
     decide::{self, Plan, Request, changed},
     group::{self, DEPLOYMENT, INFRASTRUCTURE, POOL, SET},
     machines::{Machine, Members, OWN_MARK, Set},
-    management::{API_GROUP, Management},
+    management::{API_GROUP, Management, Scaled},
     selection::{self, Selection},
 };
 
 const CLUSTER_LABEL: &str = "cluster.x-k8s.io/cluster-name";
 const POOL_LABEL: &str = "cluster.x-k8s.io/pool-name";
+
+/// The number of writes of a size that may meet a write of the status, in one call.
+const SCALE_TRIES: usize = 10;
+
+/// The time limit for an infrastructure template. Its provider's conversion webhook may hang.
+const TEMPLATE_TIME: Duration = Duration::from_secs(5);
 
 /// The MachineDeployments, MachineSets and MachinePools of one cluster.
 pub struct ClusterApi {
@@ -67,6 +74,10 @@ impl ClusterApi {
         Ok(all)
     }
 
+    async fn machines(&self, namespace: &str, selector: &str) -> Result<Vec<Machine>, Error> {
+        self.read_all("Machine", (namespace, selector), Machine::read).await
+    }
+
     /// Returns the status of an infrastructure template. Only v1beta1 refers to it with a version.
     async fn infrastructure(&self, namespace: &str, reference: &Value) -> Result<Value, Error> {
         if reference.is_null() {
@@ -79,7 +90,13 @@ impl ClusterApi {
             let message = format!("the management cluster serves no {kind} of {api_group}");
             return Err(Error::new(ErrorKind::NotFound, message));
         };
-        Ok(self.management.get(&resource, namespace, name).await?["status"].take())
+        let template =
+            timeout(TEMPLATE_TIME, self.management.get(&resource, namespace, name)).await;
+        let late = |_| {
+            let message = format!("could not get the {kind} {name} in time; check its provider");
+            Error::new(ErrorKind::Unavailable, message)
+        };
+        Ok(template.map_err(late)??["status"].take())
     }
 
     async fn resize(&self, request: &Request<'_>) -> Result<(), Error> {
@@ -90,8 +107,7 @@ impl ClusterApi {
         let resource = self.management.resource(kind).await?;
         let object = self.management.get(&resource, namespace, name).await?;
         // In this order each Machine has its MachineSet.
-        let selector = machine_selector(&object);
-        let machines = self.read_all("Machine", (namespace, &selector), Machine::read).await?;
+        let machines = self.machines(namespace, &machine_selector(&object)).await?;
         let sets = match kind {
             DEPLOYMENT => self.read_all(SET, (namespace, ""), Set::read).await?,
             _ => Vec::new(),
@@ -136,18 +152,25 @@ impl ClusterApi {
         planned: &Value,
         size: u32,
     ) -> Result<Result<(), Error>, Error> {
-        let version =
-            |it| (object::uid(it), object::count(it, "/metadata/generation"), group::obstacle(it));
-        // Each write of the status changes the resourceVersion, so that of the plan may be old.
-        let (namespace, name) = (object::namespace(planned), object::name(planned));
-        let live = match self.management.get(resource, namespace, name).await {
-            Ok(live) => live,
-            Err(error) => return Ok(Err(error)),
+        let version = |read: &Value| {
+            let generation = object::count(read, "/metadata/generation");
+            (object::uid(read).to_owned(), generation, group::obstacle(read))
         };
-        if version(&live) != version(planned) {
-            return Ok(Err(changed()));
+        let (namespace, name) = (object::namespace(planned), object::name(planned));
+        // Each write of the status changes the resourceVersion, and Cluster API writes it often.
+        for _ in 0..SCALE_TRIES {
+            let live = match self.management.get(resource, namespace, name).await {
+                Ok(live) if version(&live) == version(planned) => live,
+                Ok(_) => break,
+                Err(error) => return Ok(Err(error)),
+            };
+            match self.management.scale(resource, &live, size).await? {
+                Scaled::Done => return Ok(Ok(())),
+                Scaled::Conflict => {}
+                Scaled::Refused(error) => return Ok(Err(error)),
+            }
         }
-        self.management.scale(resource, &live, size).await
+        Ok(Err(changed()))
     }
 }
 
@@ -156,7 +179,11 @@ fn machine_selector(group: &Value) -> String {
     let mut labels = labels_of(object::at(group, "/spec/selector/matchLabels"));
     labels.insert(CLUSTER_LABEL.to_owned(), selection::cluster_of(group).to_owned());
     let terms = labels.iter().map(|(key, value)| format!("{key}={value}"));
-    let pool = (group["kind"] == POOL).then(|| POOL_LABEL.to_owned());
+    // The label has a hash in place of a long name.
+    let pool = (group["kind"] == POOL).then(|| match object::name(group) {
+        name if names::label_value(name).is_ok() => format!("{POOL_LABEL}={name}"),
+        _ => POOL_LABEL.to_owned(),
+    });
     terms.chain(pool).collect::<Vec<_>>().join(",")
 }
 
@@ -172,8 +199,11 @@ impl Provider for ClusterApi {
         let Some((namespace, cluster)) = selection::only_cluster(&groups)? else {
             return Ok(listing);
         };
-        let selector = format!("{CLUSTER_LABEL}={cluster}");
-        let machines = self.read_all("Machine", (namespace, &selector), Machine::read).await?;
+        // If the cluster has too many Machines for one list, each group gets a list of its own.
+        let shared = match self.machines(namespace, &format!("{CLUSTER_LABEL}={cluster}")).await {
+            Err(error) if error.kind == ErrorKind::Invalid => None,
+            machines => Some(machines?),
+        };
         let mut templates = BTreeMap::new();
         for object in &groups {
             let reference = object::at(object, INFRASTRUCTURE);
@@ -181,8 +211,17 @@ impl Provider for ClusterApi {
             if !templates.contains_key(&key) {
                 templates.insert(key.clone(), self.infrastructure(namespace, reference).await);
             }
-            let members = Members::of(object, &sets, &machines);
-            let group = group::describe(object, &members, templates[&key].as_ref());
+            let describe = |machines: &[Machine]| {
+                let members = Members::of(object, &sets, machines);
+                group::describe(object, &members, templates[&key].as_ref())
+            };
+            let group = match &shared {
+                Some(machines) => describe(machines),
+                None => self
+                    .machines(namespace, &machine_selector(object))
+                    .await
+                    .and_then(|it| describe(&it)),
+            };
             listing.insert(group::id(object), group);
         }
         Ok(listing)

@@ -5,6 +5,7 @@ use kogge_model::{
     Labels, Quantity, labels_of, object,
     well_known::{ARCH_LABEL, OS_LABEL},
 };
+use kogge_provider::taints;
 use serde_json::Value;
 
 const PREFIX: &str = "capacity.cluster-autoscaler.kubernetes.io/";
@@ -30,7 +31,7 @@ const PODS: &str = "110";
 pub(crate) fn read(group: &Value, infrastructure: &Value) -> Result<NodeTemplate, String> {
     Ok(NodeTemplate {
         labels: labels(group, infrastructure)?,
-        taints: taints(group)?,
+        taints: read_taints(group)?,
         capacity: capacity(group, infrastructure)?,
     })
 }
@@ -112,22 +113,17 @@ fn reaches_node(key: &str) -> bool {
         || is_within("node.cluster.x-k8s.io")
 }
 
-fn taints(group: &Value) -> Result<Vec<Taint>, String> {
-    let taint = |[key, value, effect]: [&str; 3]| Taint {
-        key: key.to_owned(),
-        value: value.to_owned(),
-        effect: effect.to_owned(),
-        time_added: None,
+fn read_taints(group: &Value) -> Result<Vec<Taint>, String> {
+    let read = |of| {
+        let [key, value, effect] =
+            ["/key", "/value", "/effect"].map(|it| object::text(of, it).into());
+        Taint { key, value, effect, time_added: None }
     };
-    let read = |of| taint(["/key", "/value", "/effect"].map(|field| object::text(of, field)));
-    let mut taints: Vec<Taint> =
-        object::items(group, "/spec/template/spec/taints").iter().map(read).collect();
+    let mut all = object::items(group, "/spec/template/spec/taints").iter().map(read).collect();
     for entry in entries(group, "taints") {
-        let (pair, effect) =
-            entry.split_once(':').ok_or_else(|| wrong("taints", entry, "KEY=VALUE:EFFECT"))?;
-        let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-        taints.retain(|it| it.key != key || it.effect != effect);
-        taints.push(taint([key, value, effect]));
+        let taint =
+            taints::parse(entry).ok_or_else(|| wrong("taints", entry, "KEY=VALUE:EFFECT"))?;
+        taints::set(&mut all, taint);
     }
-    Ok(taints)
+    Ok(all)
 }

@@ -3,7 +3,10 @@
 use kogge_cluster_api::ClusterApi;
 use kogge_provider::{Error, ErrorKind, Provider as _};
 
-use crate::server::{self, Answer, refusal};
+use crate::{
+    objects::{CLUSTER_LABEL, POOL_LABEL, group, machine},
+    server::{self, Answer, refusal},
+};
 
 async fn list(versions: &'static [&str], answer: Answer) -> Error {
     let client =
@@ -42,4 +45,22 @@ async fn cluster_without_a_supported_version_is_named_as_the_fault() {
         let error = list(versions, refusal(404)).await;
         assert!(error.to_string().contains("the cluster that runs Cluster API"), "{error}");
     }
+}
+
+#[tokio::test]
+async fn crowded_group_hides_no_other() {
+    let mut objects = ["crowded", "small"].map(|name| group("MachinePool", name, 1)).to_vec();
+    objects.push(machine("MachinePool", "small", "a"));
+    let many = format!(r#"{{"items": [{}{{}}]}}"#, "{},".repeat(99_999));
+    let client = server::start(move |call| {
+        let is_small = call.selector == format!("{CLUSTER_LABEL}=eu,{POOL_LABEL}=small");
+        call.discover(&["v1beta2"]).unwrap_or_else(|| match call.plural.as_str() {
+            "machines" if !is_small => (200, many.clone()),
+            _ => call.read(&objects, 500),
+        })
+    });
+    let listing = ClusterApi::new(client.await, &[]).unwrap().list().await.unwrap();
+    let error = listing["MachinePool/default/crowded"].as_ref().unwrap_err();
+    assert!(error.to_string().contains("more than 10000 objects"), "{error}");
+    assert_eq!(listing["MachinePool/default/small"].as_ref().unwrap().instances.len(), 1);
 }

@@ -9,7 +9,7 @@ use crate::{
     objects::{
         INFRASTRUCTURE, MAX, MIN, WORKERS, annotate, group, machine, reference, set, workers,
     },
-    server::Frozen,
+    server::{Frozen, HANGS},
 };
 
 const CAPACITY: &str = "capacity.cluster-autoscaler.kubernetes.io";
@@ -185,6 +185,19 @@ async fn forbidden_template_is_a_warning_and_a_missing_one_an_obstacle() {
         let obstacle = describe(|all| add_template(all, wrong)).await.unwrap().obstacle.unwrap();
         assert!(obstacle.to_string().contains("infrastructureRef"), "{obstacle}");
     }
+}
+
+#[tokio::test]
+async fn template_that_hangs_hides_no_other_group() {
+    let mut objects = workers();
+    add_template(&mut objects, reference("StandInMachineTemplate", "small"));
+    objects.push(group("MachineDeployment", "other", 0));
+    let server = Frozen::start(objects).await;
+    server.with(|state| state.refused = vec![("GET", "/small", HANGS)]);
+    let listed = tokio::time::timeout(std::time::Duration::from_secs(30), server.provider.list());
+    let listing = listed.await.unwrap().unwrap();
+    assert_eq!(listing[WORKERS].as_ref().unwrap_err().kind, ErrorKind::Unavailable);
+    assert!(listing["MachineDeployment/default/other"].is_ok(), "{listing:?}");
 }
 
 #[tokio::test]

@@ -53,8 +53,18 @@ async fn mark_stays_only_if_the_size_may_have_fallen() {
         let (server, group) = start(workers(), |_| {}).await;
         server.with(|state| state.refused = vec![("PATCH", "/scale", code)]);
         assert_eq!(server.provider.remove(&group, "test://b", 2).await.unwrap_err().kind, kind);
-        assert_eq!(server.take_writes(), writes);
+        let mut sent = server.take_writes();
+        sent.dedup();
+        assert_eq!(sent, writes);
     }
+}
+
+#[tokio::test]
+async fn conflict_with_a_write_of_the_status_is_no_failure() {
+    let (server, mut group) = start(workers(), |_| {}).await;
+    server.with(|state| state.conflicts = 3);
+    let writes = remove(&server, &mut group, "b", 2).await;
+    assert_eq!(writes, ["mark b", "scale 2", "scale 2", "scale 2", "scale 2"]);
 }
 
 #[tokio::test]

@@ -16,6 +16,9 @@ use crate::objects::{GROUP, INFRASTRUCTURE};
 /// A status code and a body.
 pub type Answer = (u16, String);
 
+/// The status code for a request that gets no answer.
+pub const HANGS: u16 = 0;
+
 #[derive(Default)]
 pub struct Call {
     pub method: String,
@@ -137,6 +140,9 @@ async fn serve(stream: TcpStream, answer: &(impl Fn(&Call) -> Answer + Sync)) ->
         let mut body = vec![0; length.map_or(0, |it| it.parse().unwrap())];
         stream.read_exact(&mut body).await.ok()?;
         let (code, body) = answer(&Call::parse(&head, &body));
+        if code == HANGS {
+            return std::future::pending().await;
+        }
         let response = format!("HTTP/1.1 {code} -\r\ncontent-length: {}\r\n\r\n{body}", body.len());
         stream.write_all(response.as_bytes()).await.ok()?;
     }
@@ -149,6 +155,8 @@ pub struct State {
     pub objects: Vec<Value>,
     /// The method, the end of the path and the status code of requests that fail.
     pub refused: Vec<(&'static str, &'static str, u16)>,
+    /// The number of further changes of a size that come just after a write of the status.
+    pub conflicts: usize,
     /// With the refused writes.
     pub writes: Vec<String>,
 }
@@ -203,6 +211,10 @@ impl State {
         if call.method == "DELETE" {
             assert_eq!(call.body["preconditions"]["uid"], target["metadata"]["uid"]);
             target["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
+        } else if call.is_scale && 0 < self.conflicts {
+            target["metadata"]["resourceVersion"] = format!("1{}", self.conflicts).into();
+            self.conflicts -= 1;
+            return refusal(409);
         } else if call.is_scale {
             assert_eq!(object::resource_version(&call.body), object::resource_version(target));
             target["spec"]["replicas"] = call.body["spec"]["replicas"].clone();

@@ -1,19 +1,17 @@
 //! Describes the server's answers as a group, and builds the requests for its details. Pure.
 
+use jiff::Timestamp;
 use kogge_api::{
     fleet::Taint,
     nodes::{InstanceState, NodeTemplate},
 };
 use kogge_model::well_known::HOSTNAME_LABEL;
-use kogge_provider::{Error, Group, MAX_INSTANCES};
+use kogge_provider::{Error, Group, check_count};
 
 use crate::{
     errors::{nonsense, shortage},
     wire::{self, Time},
 };
-
-/// The protocol prices a period. A fixed hour keeps the price steady: the first of 2026.
-const PRICED_HOUR: [i64; 2] = [1_767_225_600, 1_767_229_200];
 
 /// The defaults that kogge offers for options. No person chooses these values, so an answer shows
 /// each option that the server sets. They are alike, since cluster-autoscaler's adapter mixes them up.
@@ -26,6 +24,7 @@ pub(crate) fn group(
     size: i32,
     instances: Vec<wire::Instance>,
 ) -> Result<Group, Error> {
+    check_count(instances.len())?;
     let count = |method: &str, field: &str, number: i32| {
         u32::try_from(number).map_err(|_| nonsense(method, &format!("{field} is negative")))
     };
@@ -41,9 +40,6 @@ pub(crate) fn group(
 }
 
 fn add_instances(group: &mut Group, instances: Vec<wire::Instance>) -> Result<(), String> {
-    if (MAX_INSTANCES as usize) < instances.len() {
-        return Err(format!("it has more than {MAX_INSTANCES} instances; split the group"));
-    }
     let mut errors = Vec::new();
     for wire::Instance { id, status } in instances {
         let wire::InstanceStatus { state, error } = *status.unwrap_or_default();
@@ -80,12 +76,13 @@ pub(crate) fn template(node: wire::Node) -> NodeTemplate {
     }
 }
 
-pub(crate) fn price_request(template: &wire::Node) -> wire::PriceRequest {
+/// The protocol prices a period. This is the hour from `now`.
+pub(crate) fn price_request(template: &wire::Node, now: Timestamp) -> wire::PriceRequest {
     let wire::Metadata { name, labels, annotations } =
         template.metadata.clone().unwrap_or_default();
     let provider_id = template.spec.as_ref().map(|it| it.provider_id.clone()).unwrap_or_default();
     let node = Some(wire::NodeReference { provider_id, name, labels, annotations });
-    let [start, end] = PRICED_HOUR.map(|count| Some(Time { count }));
+    let [start, end] = [0, 3600].map(|seconds| Some(Time { count: now.as_second() + seconds }));
     wire::PriceRequest { node, old_start: start, old_end: end, start, end }
 }
 

@@ -1,12 +1,14 @@
-//! Gives the failures of the server their kind and a lasting message. Pure.
+//! Gives the failures of the server their kind and a steady message. Pure.
 //!
 //! cluster-autoscaler's adapter for its own clouds reports every error with the code `Unknown`. So
 //! the words of a message count as well as its code.
 
 use std::error::Error as _;
 
-use kogge_model::text;
-use kogge_provider::{Error, ErrorKind};
+use kogge_provider::{
+    Error, ErrorKind,
+    messages::{classify, steady},
+};
 use tonic::{Code, Status};
 
 use crate::{
@@ -18,20 +20,6 @@ use crate::{
 pub(crate) const MAX_ANSWER_BYTES: usize = 4 << 20;
 
 pub(crate) const INCREASE: &str = "NodeGroupIncreaseSize";
-
-/// The words of some clouds, in lower case and without separators.
-const THROTTLED: [&str; 4] = ["ratelimit", "requestlimit", "throttl", "toomanyrequests"];
-const NO_QUOTA: [&str; 4] = ["quota", "resourcelimit", "instancelimit", "vcpulimit"];
-const NO_STOCK: [&str; 8] = [
-    "outofstock",
-    "stockout",
-    "insufficientcapacity",
-    "insufficientinstancecapacity",
-    "outofhostcapacity",
-    "resourcepoolexhausted",
-    "resourceunavailable",
-    "allocationfailed",
-];
 
 /// A failed call.
 pub(crate) struct Failure {
@@ -75,28 +63,27 @@ pub(crate) fn failure(config: &Config, method: &str, status: &Status) -> Failure
         _ if code == Code::Unimplemented => "check that address is an externalgrpc provider",
         _ => "read its log",
     };
-    let report = lasting(message);
+    let report = steady(message);
     Failure {
         error: Error::new(
             kind,
             format!("the gRPC server failed {method} ({code:?}): {report}; {fix}"),
         ),
         is_unimplemented: code == Code::Unimplemented
-            || (code == Code::Unknown && has_any(message, &["notimplemented"])),
+            || (code == Code::Unknown && message.to_ascii_lowercase().contains("not implemented")),
     }
 }
 
 fn kind(method: &str, code: Code, message: &str) -> ErrorKind {
-    let buys = method == INCREASE;
-    match code {
-        Code::PermissionDenied | Code::Unauthenticated => ErrorKind::RightsMissing,
-        Code::InvalidArgument | Code::Unimplemented => ErrorKind::Invalid,
-        _ if has_any(message, &THROTTLED) => ErrorKind::Throttled,
-        _ if buys && has_any(message, &NO_QUOTA) => ErrorKind::OutOfQuota,
-        _ if buys && has_any(message, &NO_STOCK) => ErrorKind::OutOfStock,
-        Code::ResourceExhausted => ErrorKind::Throttled,
+    let named = classify(message).map(|it| it.0);
+    let named = named.filter(|kind| method == INCREASE || *kind == ErrorKind::Throttled);
+    match (code, named) {
+        (Code::PermissionDenied | Code::Unauthenticated, _) => ErrorKind::RightsMissing,
+        (Code::InvalidArgument | Code::Unimplemented, _) => ErrorKind::Invalid,
+        (_, Some(kind)) => kind,
+        (Code::ResourceExhausted, _) => ErrorKind::Throttled,
         // The kind NotFound would drop the group. Only the list of groups shows that it is gone.
-        Code::NotFound | Code::FailedPrecondition | Code::OutOfRange | Code::AlreadyExists => {
+        (Code::NotFound | Code::FailedPrecondition | Code::OutOfRange | Code::AlreadyExists, _) => {
             ErrorKind::Refused
         }
         _ => ErrorKind::Unavailable,
@@ -115,24 +102,11 @@ pub(crate) fn nonsense(method: &str, why: &str) -> Error {
 
 /// Describes an instance that the server could not create.
 pub(crate) fn shortage(error: &InstanceError) -> Error {
-    let report = lasting(&format!("{}: {}", error.code, error.message));
-    let kind = match error.class {
-        OUT_OF_RESOURCES if has_any(&report, &NO_QUOTA) => ErrorKind::OutOfQuota,
-        OUT_OF_RESOURCES => ErrorKind::OutOfStock,
+    let report = steady(&format!("{}: {}", error.code, error.message));
+    let kind = match (error.class, classify(&report)) {
+        (OUT_OF_RESOURCES, Some((ErrorKind::OutOfQuota, _))) => ErrorKind::OutOfQuota,
+        (OUT_OF_RESOURCES, _) => ErrorKind::OutOfStock,
         _ => ErrorKind::Refused,
     };
     Error::new(kind, format!("the gRPC server could not create a machine: {report}"))
-}
-
-fn has_any(message: &str, words: &[&str]) -> bool {
-    let letters: String = message.chars().filter(char::is_ascii_alphanumeric).collect();
-    let letters = letters.to_ascii_lowercase();
-    words.iter().any(|word| letters.contains(word))
-}
-
-/// Returns a server's text without its ids and times, which are the words with many digits.
-fn lasting(message: &str) -> String {
-    let changes = |word: &str| 6 <= word.bytes().filter(u8::is_ascii_digit).count();
-    let words = message.split_whitespace().map(|word| if changes(word) { "..." } else { word });
-    text::cut(&words.collect::<Vec<_>>().join(" "), 400, "...")
 }

@@ -15,9 +15,10 @@ mod tls;
 mod wire;
 mod write;
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use async_trait::async_trait;
+use jiff::Timestamp;
 use kogge_provider::{Error, Group, Listing, Provider};
 
 use crate::{
@@ -32,14 +33,16 @@ pub struct Grpc {
     config: Config,
     details: DetailsCache,
     writes: Writes,
+    now: fn() -> Timestamp,
 }
 
 impl Grpc {
     /// Reads cluster-autoscaler's `--cloud-config` file, and checks its certificates. Does not connect.
-    pub fn new(config: &Path) -> Result<Self, Error> {
+    /// `lag` is that of the driver's [`Settings`](kogge_provider::Settings).
+    pub fn new(config: &Path, lag: Duration, now: fn() -> Timestamp) -> Result<Self, Error> {
         let config = Config::read(config)?;
         config.tls.as_ref().map(tls::Files::load).transpose()?;
-        Ok(Self { config, details: DetailsCache::default(), writes: Writes::default() })
+        Ok(Self { config, details: DetailsCache::default(), writes: Writes::new(lag), now })
     }
 }
 
@@ -52,7 +55,8 @@ impl Provider for Grpc {
     async fn list(&self) -> Result<Listing, Error> {
         // A write that ends during the list may be missing from it.
         let running = self.writes.running();
-        let mut listing = list::list(&Connection::open(&self.config).await?, &self.details).await?;
+        let server = Connection::open(&self.config).await?;
+        let mut listing = list::list(&server, &self.details, (self.now)()).await?;
         for (id, outcome) in running {
             if let Some(Ok(group)) = listing.get_mut(&id) {
                 outcome.apply(group);

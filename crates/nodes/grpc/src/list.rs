@@ -4,6 +4,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
+use jiff::Timestamp;
 use kogge_api::nodes::NodeTemplate;
 use kogge_model::locks::lock;
 use kogge_provider::{Error, Group, Listing, MAX_GROUPS};
@@ -19,9 +20,6 @@ use crate::{
 /// The time for which the details of a group are kept. Each costs the server a call to its cloud.
 const DETAILS_TIME: Duration = Duration::from_mins(5);
 
-/// The key in a listing for the groups whose id a NodeGroup cannot hold.
-const UNNAMED: &str = "unnamed";
-
 /// The answers to the optional calls.
 #[derive(Clone, Default)]
 struct Details {
@@ -34,7 +32,11 @@ struct Details {
 #[derive(Default)]
 pub(crate) struct DetailsCache(Mutex<BTreeMap<String, (Instant, Details)>>);
 
-pub(crate) async fn list(server: &Connection<'_>, cache: &DetailsCache) -> Result<Listing, Error> {
+pub(crate) async fn list(
+    server: &Connection<'_>,
+    cache: &DetailsCache,
+    now: Timestamp,
+) -> Result<Listing, Error> {
     optional(server.read::<()>("Refresh", &()).await)?;
     let wire::Groups { groups } = server.read("NodeGroups", &()).await?;
     let invalid = |why: &str| nonsense("NodeGroups", why);
@@ -45,14 +47,12 @@ pub(crate) async fn list(server: &Connection<'_>, cache: &DetailsCache) -> Resul
     lock(&cache.0).retain(|id, (time, _)| time.elapsed() < DETAILS_TIME && is_listed(id));
     let mut listing = Listing::new();
     for bounds in &groups {
-        let (id, group) = match bounds.id.as_str() {
-            id if !(1..=1000).contains(&id.len()) => {
-                (UNNAMED, Err(invalid("the id of a group must have 1 to 1000 bytes")))
-            }
-            id if listing.contains_key(id) => (id, Err(invalid("two groups have this id"))),
-            id => (id, group(server, bounds, cache).await),
+        let group = if listing.contains_key(&bounds.id) {
+            Err(invalid("two groups have this id"))
+        } else {
+            group(server, bounds, cache, now).await
         };
-        listing.insert(id.to_owned(), group);
+        listing.insert(bounds.id.clone(), group);
     }
     Ok(listing)
 }
@@ -61,6 +61,7 @@ async fn group(
     server: &Connection<'_>,
     bounds: &wire::Bounds,
     cache: &DetailsCache,
+    now: Timestamp,
 ) -> Result<Group, Error> {
     let request = wire::GroupRequest { id: bounds.id.clone() };
     // The instances come second, so that a machine that starts meanwhile is not taken for a request.
@@ -71,7 +72,7 @@ async fn group(
     let Details { template, price, warnings } = if let Some(known) = known {
         known
     } else {
-        let details = details(server, &request).await?;
+        let details = details(server, &request, now).await?;
         lock(&cache.0).insert(request.id, (Instant::now(), details.clone()));
         details
     };
@@ -79,11 +80,15 @@ async fn group(
 }
 
 /// A group works without a price and without options, so their failures are warnings.
-async fn details(server: &Connection<'_>, group: &wire::GroupRequest) -> Result<Details, Error> {
+async fn details(
+    server: &Connection<'_>,
+    group: &wire::GroupRequest,
+    now: Timestamp,
+) -> Result<Details, Error> {
     let mut details = Details::default();
     let answer = server.read::<wire::Template>("NodeGroupTemplateNodeInfo", group).await;
     if let Some(node) = optional(answer)?.and_then(|it| it.node.or(it.old_node)) {
-        match price(server, &node).await {
+        match price(server, &describe::price_request(&node, now)).await {
             Ok(price) => details.price = price,
             Err(error) => details.warnings.push(format!("could not read the price: {error}")),
         }
@@ -99,9 +104,11 @@ async fn details(server: &Connection<'_>, group: &wire::GroupRequest) -> Result<
     Ok(details)
 }
 
-async fn price(server: &Connection<'_>, template: &wire::Node) -> Result<Option<String>, Error> {
-    let request = describe::price_request(template);
-    let answer = optional(server.read::<wire::Price>("PricingNodePrice", &request).await)?;
+async fn price(
+    server: &Connection<'_>,
+    request: &wire::PriceRequest,
+) -> Result<Option<String>, Error> {
+    let answer = optional(server.read::<wire::Price>("PricingNodePrice", request).await)?;
     answer.map_or(Ok(None), |it| describe::price(it.price))
 }
 

@@ -5,7 +5,7 @@
 //!
 //! A server may create its machines within the call, and raise the size only then. A call that is
 //! given up before would be repeated, and buy twice. So a write goes on after the driver's time limit,
-//! and lists show its outcome until it ends.
+//! and lists show its outcome until the server's own lists do.
 
 use std::{
     collections::BTreeMap,
@@ -17,7 +17,7 @@ use kogge_api::nodes::InstanceState;
 use kogge_model::locks::lock;
 use kogge_provider::{Error, ErrorKind, Group};
 use prost::Message as _;
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::sleep};
 
 use crate::{config::Config, connection::Connection, errors::INCREASE, wire};
 
@@ -43,9 +43,11 @@ pub(crate) struct Outcome {
     removed: Option<String>,
 }
 
-/// The outcome of each group's running write.
-#[derive(Default)]
-pub(crate) struct Writes(Arc<Mutex<BTreeMap<String, Outcome>>>);
+pub(crate) struct Writes {
+    /// The outcome of each group's running write.
+    running: Arc<Mutex<BTreeMap<String, Outcome>>>,
+    lag: Duration,
+}
 
 impl Write {
     pub fn set_size(group: &Group, size: u32) -> Self {
@@ -106,21 +108,29 @@ impl Outcome {
 }
 
 impl Writes {
+    pub fn new(lag: Duration) -> Self {
+        Self { running: Arc::default(), lag }
+    }
+
     pub fn running(&self) -> BTreeMap<String, Outcome> {
-        lock(&self.0).clone()
+        lock(&self.running).clone()
     }
 
     pub async fn run(&self, config: &Config, write: Write) -> Result<(), Error> {
         let Write { group, calls, outcome } = write;
         let unavailable = |message: &str| Err(Error::new(ErrorKind::Unavailable, message));
-        if lock(&self.0).contains_key(&group) {
+        if lock(&self.running).contains_key(&group) {
             return unavailable("the gRPC server is busy with an earlier change; kogge retries");
         }
-        lock(&self.0).insert(group.clone(), outcome);
-        let (running, config, (sender, receiver)) =
-            (self.0.clone(), config.clone(), oneshot::channel());
+        lock(&self.running).insert(group.clone(), outcome);
+        let (running, lag, config) = (self.running.clone(), self.lag, config.clone());
+        let (sender, receiver) = oneshot::channel();
         tokio::spawn(async move {
             let result = send(&config, calls).await;
+            // The driver counts the lag from the time at which it has given the call up.
+            if sender.is_closed() {
+                sleep(lag).await;
+            }
             lock(&running).remove(&group);
             if let Err(Err(error)) = sender.send(result) {
                 tracing::warn!(group, %error, "could not change a node group");

@@ -10,6 +10,7 @@ use kogge_model::duration::parse_flag;
 use kogge_provider::{Provider, Settings, program::Program};
 
 use super::cluster::Cluster;
+use crate::clock;
 
 #[derive(Debug, clap::Args)]
 pub struct NodeArgs {
@@ -59,7 +60,8 @@ impl NodeArgs {
                 Arc::new(ClusterApi::new(management, discovery)?)
             }
             Kind::Grpc => {
-                Arc::new(Grpc::new(config.context("the provider grpc needs --cloud-config")?)?)
+                let config = config.context("the provider grpc needs --cloud-config")?;
+                Arc::new(Grpc::new(config, self.node_provider_lag, clock::now)?)
             }
             Kind::Program => {
                 let path = self.node_program.as_ref();
@@ -89,5 +91,36 @@ impl NodeArgs {
 
     pub fn settings(&self) -> Settings {
         Settings { lag: self.node_provider_lag, timeout: self.node_provider_timeout }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        nodes: NodeArgs,
+    }
+
+    #[test]
+    fn flag_of_another_provider_is_refused() {
+        for (flag, takers) in [
+            ("--node-program", &["program"][..]),
+            ("--node-group-auto-discovery", &["aws", "cluster-api"]),
+            ("--cloud-config", &["cluster-api", "grpc"]),
+        ] {
+            assert!(Line::try_parse_from(["agent", flag, "x"]).is_err(), "{flag}");
+            for name in ["aws", "cluster-api", "grpc", "program"] {
+                let line = ["agent", "--node-provider", name, flag, "x"];
+                let Line { nodes } = Line::try_parse_from(line).unwrap();
+                let refusal = nodes.refuse_flags_of_others(nodes.node_provider.unwrap()).err();
+                assert_eq!(refusal.is_none(), takers.contains(&name), "{line:?}");
+                assert!(refusal.is_none_or(|it| it.to_string().starts_with(flag)), "{line:?}");
+            }
+        }
     }
 }

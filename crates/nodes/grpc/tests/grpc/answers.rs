@@ -14,6 +14,7 @@ use crate::{
     check,
     protobuf::{Message, bounds, failed_instance, instance, list, message, node},
     server::{
+        NOW,
         Reply::{self, Answer, Status},
         Server, usual,
     },
@@ -63,6 +64,21 @@ async fn price_is_a_decimal_number_or_a_warning() {
         let group = group("PricingNodePrice", Answer(message().double(1, price))).await.unwrap();
         assert_eq!((group.price.as_deref(), group.warnings.len()), (expected, warnings));
     }
+}
+
+#[tokio::test]
+async fn price_is_that_of_the_present_hour() {
+    let server = Server::start(|method, request| {
+        let period = || [2, 3, 4, 5].map(|field| request.get(field).number(1) - NOW);
+        match method {
+            "PricingNodePrice" if period() == [0, 3600, 0, 3600] => {
+                Answer(message().double(1, 2.0))
+            }
+            _ => usual(method, request),
+        }
+    });
+    let listing = server.await.provider("").list().await.unwrap();
+    assert_eq!(listing["a"].as_ref().unwrap().price.as_deref(), Some("2"));
 }
 
 #[tokio::test]
@@ -116,7 +132,7 @@ async fn bad_answer_concerns_only_its_group() {
     let many = list((0..100_000).map(|number| message().with(1, number.to_string())));
     let nonsense = || Answer(Message(b"Welcome".to_vec()));
     for (method, reply, kind, cause) in [
-        (NODES, Answer(many), Invalid, "more than 5000 instances"),
+        (NODES, Answer(many), Invalid, "has 100000 instances"),
         (NODES, Answer(Message(vec![0; 5 << 20])), Invalid, "more than 4 MiB"),
         (NODES, nonsense(), Invalid, "correct the gRPC server's answer to NodeGroupNodes"),
         (NODES, Answer(list([instance("x", 1), instance("x", 1)])), Invalid, "have the id x"),
@@ -139,11 +155,10 @@ async fn bad_answer_concerns_only_its_group() {
 
 #[tokio::test]
 async fn bad_entry_in_the_list_of_groups_hides_no_other() {
-    let all = [("a", 0), ("a", 0), ("", 0), ("c", -1), ("b", 0)].map(|it| bounds(it.0, it.1, 5));
+    let all = [("a", 0), ("a", 0), ("c", -1), ("b", 0)].map(|it| bounds(it.0, it.1, 5));
     let server = Server::with("NodeGroups", Answer(list(all))).await;
     let listing = server.provider("").list().await.unwrap();
     check(listing["a"].clone(), Invalid, "two groups have this id");
-    check(listing["unnamed"].clone(), Invalid, "must have 1 to 1000 bytes");
     check(listing["c"].clone(), Invalid, "minSize is negative");
     assert!(listing["b"].is_ok());
 }

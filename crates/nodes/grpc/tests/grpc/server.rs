@@ -4,6 +4,7 @@ use std::{
     convert::Infallible,
     fs,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -16,6 +17,7 @@ use hyper::{
     service::service_fn,
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use jiff::Timestamp;
 use kogge_client::Stream;
 use kogge_grpc::Grpc;
 use kogge_provider::Error;
@@ -25,6 +27,11 @@ use tokio_rustls::TlsAcceptor;
 use tonic::{Code, body::Body};
 
 use crate::protobuf::{Message, bounds, instance, list, message, node};
+
+/// The time of each provider, in seconds.
+pub const NOW: i64 = 1_800_000_000;
+
+pub const LAG: Duration = Duration::from_secs(1);
 
 const PREFIX: &str = "/clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider/";
 
@@ -100,7 +107,7 @@ impl Server {
 pub fn configure(dir: &TempDir, content: impl AsRef<[u8]>) -> Result<Grpc, Error> {
     let path = dir.path().join("cloud-config.yaml");
     fs::write(&path, content).unwrap();
-    Grpc::new(&path)
+    Grpc::new(&path, LAG, || Timestamp::constant(NOW, 0))
 }
 
 pub async fn serve(mut stream: Box<dyn Stream>, tls: Option<TlsAcceptor>, handler: Handler) {

@@ -54,7 +54,11 @@ fn wrong_field_is_named() {
     ] {
         check(configure(&dir, text), Invalid, cause);
     }
-    check(Grpc::new(&dir.path().join("missing")), Invalid, "missing: No such file");
+    check(
+        Grpc::new(&dir.path().join("missing"), crate::server::LAG, Default::default),
+        Invalid,
+        "missing: No such file",
+    );
 }
 
 #[test]

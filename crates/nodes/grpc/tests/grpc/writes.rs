@@ -13,7 +13,7 @@ use tonic::Code;
 use crate::{
     check,
     protobuf::{Message, message},
-    server::{Reply, Server, usual},
+    server::{LAG, Reply, Server, usual},
 };
 
 const INCREASE: &str = "NodeGroupIncreaseSize";
@@ -94,7 +94,7 @@ async fn half_a_replacement_is_a_passing_failure() {
 }
 
 #[tokio::test]
-async fn slow_increase_counts_until_the_server_answers() {
+async fn slow_increase_counts_until_lists_show_it() {
     let (has_started, may_end) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
     let (started, end) = (has_started.clone(), may_end.clone());
     let server = Server::start(move |method, request| {
@@ -115,6 +115,9 @@ async fn slow_increase_counts_until_the_server_answers() {
     assert_eq!(list().await.size, 3);
     check(provider.set_size(&group, 3).await, Unavailable, "busy with an earlier change");
     may_end.notify_one();
+    // The server's lists may lag behind its answer.
+    let end = tokio::time::Instant::now();
     let has_ended = async { while list().await.size != group.size {} };
     tokio::time::timeout(std::time::Duration::from_secs(30), has_ended).await.unwrap();
+    assert!(LAG <= end.elapsed());
 }

@@ -3,9 +3,11 @@
 //! A [`StandIn`] speaks a provider's protocol in front of an [`Account`], which has the machines and
 //! injects the faults. [`run`] plays each scenario with each fault at each write, in virtual time.
 //!
-//! Reading order: `account`, `scene` (a cluster with a driver), `scenarios`, `simulated`, this file.
+//! Reading order: `account`, `scene` (a cluster with a driver), `scenarios`, `manifest`, `simulated`,
+//! this file.
 
 mod account;
+mod manifest;
 mod scenarios;
 mod scene;
 mod simulated;
@@ -48,6 +50,7 @@ pub async fn run(
     stand_in: &dyn StandIn,
     lag: Duration,
 ) -> Result<usize, String> {
+    manifest::check(Scene::start(account, stand_in, lag).await.group(WORKERS).clone())?;
     let mut cases = 0;
     for scenario in &SCENARIOS {
         for reads in [Reads::Fresh, Reads::Stale, Reads::Mixed] {

@@ -71,6 +71,14 @@ rules:
   - apiGroups: [autoscaling]
     resources: [horizontalpodautoscalers]
     verbs: [list, watch]
+  # The limits of other node autoscalers count as capacity.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [cluster-autoscaler-status]
+    verbs: [get]
+  - apiGroups: [karpenter.sh]
+    resources: [nodepools]
+    verbs: [list]
   # kubectl top and FederatedHPAs.
   - apiGroups: [metrics.k8s.io]
     resources: [nodes, pods]

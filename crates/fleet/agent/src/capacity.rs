@@ -85,7 +85,7 @@ impl Capacity {
                 }
                 probe_at = Instant::now() + if failures == 0 { PROBE } else { PROBE_FAILED };
             }
-            self.view.summarise(&mut state);
+            self.view.summarise(&mut state, (self.now)());
             state.faults = self.view.faults((self.now)());
             state.owned = *self.owned.borrow_and_update();
             if let Some(hub) = &*self.other_hub.borrow_and_update() {

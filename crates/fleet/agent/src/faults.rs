@@ -62,6 +62,10 @@ impl Faults {
         }
     }
 
+    pub fn is_owned(&self, workload: &ObjectKey) -> bool {
+        self.owned.contains(workload)
+    }
+
     /// Handles an event of the watch of all pods. Returns whether a sign may have changed.
     pub fn update_pods(&mut self, event: &WatchEvent) -> bool {
         match event {

@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures::stream::BoxStream;
-use kogge_api::reason;
+use kogge_api::{nodes::FreeCapacity, reason};
 use kogge_gossip::{
     Amount, Capacity, Health, MemberInfo, Services,
     info::{MAX_EXTENDED, MAX_RESOURCE},
@@ -19,7 +19,7 @@ use kogge_sync::canonical;
 use serde_json::json;
 use tokio::sync::watch;
 
-use crate::link::{ClusterState, Desired, FreeCapacity, HubLink, Outcome, Report, Unready};
+use crate::link::{ClusterState, Desired, HubLink, Outcome, Report, Unready};
 
 /// The smallest pod in the histogram. Each step doubles both values.
 const MIN_MILLI_CPU: i64 = 250;
@@ -243,6 +243,7 @@ mod tests {
             free_capacity: Some(vec![FreeCapacity {
                 free: Resources::new(3_250, 16 << 30),
                 nodes: 2,
+                unpaid: false,
             }]),
             ..ClusterState::default()
         }

@@ -28,6 +28,7 @@ pub mod link;
 mod meter;
 pub mod metrics;
 mod namespaces;
+mod other_autoscalers;
 pub mod remote_link;
 mod repair;
 pub mod rights;

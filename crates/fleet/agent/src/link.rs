@@ -8,8 +8,11 @@ use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use jiff::Timestamp;
-use kogge_api::{fleet::AgentSummary, nodes::Decisions};
-use kogge_model::{ObjectKey, Resources};
+use kogge_api::{
+    fleet::AgentSummary,
+    nodes::{Decisions, FreeCapacity, WorkloadPods},
+};
+use kogge_model::ObjectKey;
 use kogge_sync::fault::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -288,9 +291,16 @@ pub struct ClusterState {
     /// Canonical quantities by resource name.
     pub allocatable: BTreeMap<String, String>,
     pub allocated: BTreeMap<String, String>,
-    /// The free resources of the ready nodes. `None` until nodes and pods have been listed.
+    /// The free resources of the present, coming and possible nodes. `None` until nodes and pods
+    /// have been listed.
     #[serde(rename = "rooms")]
     pub free_capacity: Option<Vec<FreeCapacity>>,
+    /// The workloads of kogge with new or waiting pods. Older agents send none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub workloads: Vec<WorkloadPods>,
+    /// The names of the node autoscalers besides kogge's.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_autoscalers: Vec<String>,
     #[serde(default)]
     pub exported: ExportedServices,
     /// The number of objects that kogge owns on the cluster. `None` until all of them are listed.
@@ -333,14 +343,6 @@ pub struct Unready {
     /// [`CLUSTER_NOT_REACHABLE`], `CredentialsRefused`, `ClusterNotReady`, `OwnedByAnotherHub`
     pub reason: Cow<'static, str>,
     pub message: String,
-}
-
-/// A number of nodes that each have the same free resources.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct FreeCapacity {
-    #[serde(with = "text::amounts")]
-    pub free: Resources,
-    pub nodes: u32,
 }
 
 /// An agent's connection to its hub.

@@ -70,6 +70,7 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
         () = meter.run(view) => {}
         () = capacity.run() => {}
         () = view.follow(&config.client, config.now) => {}
+        () = crate::other_autoscalers::follow(&config.client, view, config.now) => {}
         () = scaler.run() => {}
         () = autoscaled::follow(&config.client, &shared.autoscaled) => {}
     }

@@ -11,19 +11,23 @@ use std::{
 
 use futures::StreamExt as _;
 use jiff::Timestamp;
+use kogge_autoscale::{
+    fleet::{Outlook, Situation},
+    others::{Others, node_pools},
+};
 use kogge_client::{
     Client,
     watch::{Scope, WatchEvent, watch},
 };
 use kogge_model::{
-    Effect, Node, Phase, Pod, PodSpec, Quantity, Resource, ResourceName, Resources, locks, object,
+    Node, Phase, Pod, PodSpec, Quantity, Resource, ResourceName, Resources, locks, object,
 };
 use serde_json::{Value, json};
 use tokio::sync::watch as channel;
 
 use crate::{
     faults::{Faults, pod_key},
-    link::{ClusterState, ExportedServices, FreeCapacity, WorkloadFault},
+    link::{ClusterState, ExportedServices, WorkloadFault},
     metrics::{ClusterSums, PodTally, sum_up},
     watches::GroupKind,
 };
@@ -48,6 +52,7 @@ pub(crate) struct View {
     changes: channel::Sender<()>,
     /// ServiceExports, where the cluster serves them.
     exports: channel::Sender<Option<Resource>>,
+    node_pools: channel::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -62,8 +67,9 @@ struct Contents {
     pods_listed: bool,
     /// `namespace/name`
     exports: BTreeSet<String>,
-    /// Nodes that the autoscaler may add.
-    growth: Vec<FreeCapacity>,
+    /// `None` until the hub has sent the autoscalers, and these have made a plan.
+    outlook: Option<Outlook>,
+    others: Arc<Others>,
 }
 
 impl Default for View {
@@ -72,6 +78,7 @@ impl Default for View {
             contents: Arc::default(),
             changes: channel::Sender::new(()),
             exports: channel::Sender::new(None),
+            node_pools: channel::Sender::new(false),
         }
     }
 }
@@ -143,10 +150,12 @@ impl View {
         }
     }
 
-    /// Looks for ServiceExports among all kinds that the cluster serves.
+    /// Looks for ServiceExports and NodePools among all kinds that the cluster serves.
     pub fn set_served(&self, all: &[Resource]) {
         let is_export = |it: &&Resource| (it.group.as_str(), it.kind.as_str()) == EXPORT;
         let found = all.iter().find(is_export).cloned();
+        let has_pools = all.contains(&node_pools());
+        self.node_pools.send_if_modified(|it| std::mem::replace(it, has_pools) != has_pools);
         self.exports.send_if_modified(|known| {
             let changed = *known != found;
             if changed && found.is_none() {
@@ -186,18 +195,41 @@ impl View {
         )
     }
 
-    /// Sets the nodes that the autoscaler may add. They count as free capacity.
-    pub fn set_growth(&self, growth: Vec<FreeCapacity>) {
+    /// Sets the nodes that kogge's autoscalers add, and the pods for which they add none.
+    pub fn set_outlook(&self, outlook: Outlook) {
         let mut contents = self.lock();
-        if contents.growth != growth {
-            contents.growth = growth;
+        if contents.outlook.as_ref() != Some(&outlook) {
+            contents.outlook = Some(outlook);
             self.changes.send_replace(());
         }
     }
 
+    pub fn others(&self) -> Arc<Others> {
+        self.lock().others.clone()
+    }
+
+    pub fn set_others(&self, others: Others) {
+        let mut contents = self.lock();
+        if *contents.others != others {
+            contents.others = others.into();
+            self.changes.send_replace(());
+        }
+    }
+
+    /// Returns whether the cluster serves Karpenter's NodePools, and the changes of that.
+    pub fn serves_node_pools(&self) -> channel::Receiver<bool> {
+        self.node_pools.subscribe()
+    }
+
+    /// `None` until the nodes have been listed.
+    pub fn nodes(&self) -> Option<Vec<Arc<Node>>> {
+        let contents = self.lock();
+        contents.nodes_listed.then(|| contents.nodes.values().cloned().collect())
+    }
+
     /// Fills in the fields that depend on nodes, pods and exports.
-    pub fn summarise(&self, state: &mut ClusterState) {
-        self.lock().summarise(state);
+    pub fn summarise(&self, state: &mut ClusterState, now: Timestamp) {
+        self.lock().summarise(state, now);
     }
 
     /// Returns the sums for the metrics. `None` until nodes and pods have been listed, and while
@@ -295,51 +327,38 @@ impl Contents {
         true
     }
 
-    fn summarise(&self, state: &mut ClusterState) {
+    fn summarise(&self, state: &mut ClusterState, now: Timestamp) {
         let services = self.exports.iter().take(MAX_EXPORTS).cloned().collect();
         state.exported = ExportedServices { total: self.exports.len(), services };
         if !self.is_listed() {
             return;
         }
-        let mut used: BTreeMap<&str, Resources> = BTreeMap::new();
         let mut allocated = Resources::default();
-        for pod in self.pods.values() {
-            if let Some(node) = &pod.node {
-                used.entry(node).or_default().add(&pod.spec.requests);
-                allocated.add(&pod.spec.requests);
-            }
+        for pod in self.pods.values().filter(|it| it.node.is_some()) {
+            allocated.add(&pod.spec.requests);
         }
         let ready = || self.nodes.values().filter(|it| it.ready);
         let mut allocatable = Resources::default();
-        let mut capacity: BTreeMap<Resources, u32> = BTreeMap::new();
         for node in ready() {
             allocatable.add(&node.allocatable);
-            if takes_any_pod(node) {
-                let mut free = node.allocatable.clone();
-                if let Some(used) = used.get(node.name.as_str()) {
-                    free.subtract(used);
-                }
-                // An overcommitted node has no free resources, not a negative amount.
-                free.raise_to(&Resources::default());
-                *capacity.entry(free).or_default() += 1;
-            }
-        }
-        for more in &self.growth {
-            *capacity.entry(more.free.clone()).or_default() += more.nodes;
         }
         state.nodes_total = u32::try_from(self.nodes.len()).unwrap_or(u32::MAX);
         state.nodes_ready = u32::try_from(ready().count()).unwrap_or(u32::MAX);
         state.allocatable = quantities(&allocatable);
         state.allocated = quantities(&allocated);
-        state.free_capacity =
-            Some(capacity.into_iter().map(|(free, nodes)| FreeCapacity { free, nodes }).collect());
+        let situation = Situation {
+            now,
+            nodes: self.nodes.values().map(Arc::as_ref).collect(),
+            pods: self.pods.values().map(Arc::as_ref).collect(),
+            outlook: self.outlook.as_ref(),
+            others: &self.others,
+        };
+        state.free_capacity = Some(situation.free_capacity());
+        // Without a watch, a pod that seems to wait may be running.
+        let is_current = self.tally.is_current();
+        state.workloads = situation.workloads(|it| is_current && self.faults.is_owned(it));
+        state.other_autoscalers = self.others.names().into_iter().map(str::to_owned).collect();
     }
-}
-
-/// Whether the node is schedulable and has no hard taints. Only such nodes count as free capacity,
-/// because the hub does not consider tolerations.
-fn takes_any_pod(node: &Node) -> bool {
-    !node.unschedulable && node.taints.iter().all(|it| it.effect == Effect::PreferNoSchedule)
 }
 
 /// Whether the export is valid, as far as the multi-cluster services controller has reported.
@@ -392,11 +411,11 @@ mod tests {
     }
 
     #[test]
-    fn free_capacity_is_the_rest_of_ready_nodes_and_nodes_that_may_be_added() {
+    fn free_capacity_is_the_rest_of_ready_nodes() {
         let mut contents = Contents::default();
         let mut state = ClusterState::default();
         contents.update_nodes(reset(vec![node("a"), node("b"), node("c")]));
-        contents.summarise(&mut state);
+        contents.summarise(&mut state, Timestamp::UNIX_EPOCH);
         assert_eq!(state.free_capacity, None);
         contents.update_pods(reset(vec![
             pod("p", "a", "Running"),
@@ -404,15 +423,14 @@ mod tests {
             pod("over", "c", "Succeeded"),
         ]));
         assert_eq!(contents.specs.len(), 1);
-        contents.growth = vec![FreeCapacity { free: Resources::new(1, 1), nodes: 4 }];
-        contents.summarise(&mut state);
+        contents.summarise(&mut state, Timestamp::UNIX_EPOCH);
         let capacity: Vec<(i64, u32)> = state
             .free_capacity
             .iter()
             .flatten()
             .map(|it| (it.free.milli_cpu(), it.nodes))
             .collect();
-        assert_eq!(capacity, [(1, 4), (1500, 2), (2000, 1)]);
+        assert_eq!(capacity, [(1500, 2), (2000, 1)]);
         assert_eq!((state.nodes_total, state.nodes_ready), (3, 3));
         assert_eq!(state.allocatable["memory"], "12Gi");
         assert_eq!(state.allocated["cpu"], "1");
@@ -432,7 +450,7 @@ mod tests {
         assert!(contents.update_exports(WatchEvent::Applied(export("api", "True"))));
         assert!(contents.update_exports(WatchEvent::Deleted(export("web", "True"))));
         let mut state = ClusterState::default();
-        contents.summarise(&mut state);
+        contents.summarise(&mut state, Timestamp::UNIX_EPOCH);
         assert_eq!(
             state.exported,
             ExportedServices { total: 1, services: vec!["shop/api".into()] }

@@ -139,6 +139,10 @@ fn unused_division(placement: &Placement) -> Vec<Finding> {
         };
         found.push(Finding::new("spec.placement.spreadConstraints", message));
     }
+    if placement.capacity.is_some() && !placement.is_divided() {
+        let message = "has no effect unless replicaSchedulingType is Divided";
+        found.push(Finding::new("spec.placement.capacity", message));
+    }
     let Some(scheduling) = &placement.replica_scheduling else { return found };
     let Some(weights) = &scheduling.weight_preference else { return found };
     let field = "spec.placement.replicaScheduling.weightPreference";

@@ -12,7 +12,7 @@ pub fn has_same_rules(placement: &Placement, other: &Placement, group: Option<&s
 }
 
 fn rules_in(placement: &Placement, group: Option<&str>) -> Placement {
-    let mut rules = placement.clone();
+    let mut rules = Placement { capacity: None, ..placement.clone() };
     if let Some(group) = group {
         rules.cluster_affinities.retain(|it| it.affinity_name == group);
     }
@@ -38,7 +38,9 @@ pub fn is_affected_by_labels(placement: &Placement, before: &Cluster, now: &Clus
 
 /// Whether a decision depends on the free capacity of clusters.
 pub fn needs_capacity(placement: &Placement) -> bool {
-    placement.is_divided_by_capacity() || !placement.spread_constraints.is_empty()
+    placement.is_divided_by_capacity()
+        || !placement.spread_constraints.is_empty()
+        || (placement.capacity.is_some() && placement.is_divided())
 }
 
 #[cfg(test)]

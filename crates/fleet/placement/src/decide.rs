@@ -6,7 +6,10 @@ mod messages;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use kogge_api::policy::{ClusterAffinity, OverflowAffinity, Placement, StaticWeight, Strategy};
+use kogge_api::{
+    policy::{AffinityTerm, ClusterAffinity, OverflowAffinity, Placement, StaticWeight, Strategy},
+    work::CapacityMove,
+};
 
 use self::messages::{summary, too_little_capacity, unmet_spread};
 use crate::cluster::Cluster;
@@ -73,6 +76,8 @@ pub struct Decision {
     pub reason: Reason,
     /// For the condition `Scheduled`.
     pub message: String,
+    /// Set by [`crate::spill::adjust`].
+    pub capacity_move: Option<CapacityMove>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,12 +118,9 @@ pub fn decide(request: &Request<'_>) -> Decision {
     let first = in_use.and_then(|name| groups.iter().position(|it| it.affinity_name == name));
     let mut failed = None;
     let (earlier, rest) = groups.split_at(first.unwrap_or(0));
-    let may_overflow =
-        request.template.replicas.is_some() && request.placement.is_divided_by_capacity();
     let loses_cluster = || request.remaining_targets().len() < request.previous.len();
     for group in rest.iter().chain(earlier.iter().filter(|_| loses_cluster())) {
-        let overflow = if may_overflow { &group.overflow_affinities[..] } else { &[] };
-        let mut decision = decide_in(request, Some(&group.affinity), overflow);
+        let mut decision = decide_in(request, Some(&group.affinity), overflow(request, group));
         decision.group = Some(group.affinity_name.clone());
         if decision.reason == Reason::Success {
             return decision;
@@ -126,6 +128,20 @@ pub fn decide(request: &Request<'_>) -> Decision {
         failed.get_or_insert(decision);
     }
     failed.expect("there is at least one group")
+}
+
+fn overflow<'a>(request: &Request<'_>, group: &'a AffinityTerm) -> &'a [OverflowAffinity] {
+    let applies = request.template.replicas.is_some() && request.placement.is_divided_by_capacity();
+    if applies { &group.overflow_affinities } else { &[] }
+}
+
+/// Returns the clusters that pass the filters for a group of `clusterAffinities`.
+pub(crate) fn candidates_in<'a>(request: &Request<'a>, group: Option<&str>) -> Vec<Candidate<'a>> {
+    let placement = request.placement;
+    match placement.cluster_affinities.iter().find(|it| Some(it.affinity_name.as_str()) == group) {
+        Some(group) => candidates(request, Some(&group.affinity), overflow(request, group)).0,
+        None => candidates(request, placement.cluster_affinity.as_ref(), &[]).0,
+    }
 }
 
 fn decide_in(
@@ -250,7 +266,7 @@ fn tier_of<'a>(
     }
 }
 
-fn divide(
+pub(crate) fn divide(
     request: &Request<'_>,
     strategy: Strategy<'_>,
     chosen: &[Candidate<'_>],
@@ -305,7 +321,10 @@ fn same_for_each(
 }
 
 /// Returns the weight of each cluster: the largest of all rules that match it.
-fn weights_of<'a>(rules: &[StaticWeight], chosen: &[Candidate<'a>]) -> Vec<(&'a str, u64)> {
+pub(crate) fn weights_of<'a>(
+    rules: &[StaticWeight],
+    chosen: &[Candidate<'a>],
+) -> Vec<(&'a str, u64)> {
     if rules.is_empty() {
         return chosen.iter().map(|it| (it.name, 1)).collect();
     }
@@ -316,7 +335,7 @@ fn weights_of<'a>(rules: &[StaticWeight], chosen: &[Candidate<'a>]) -> Vec<(&'a 
     chosen.iter().map(|it| (it.name, weight(it.cluster).unwrap_or(0))).collect()
 }
 
-fn succeeded(
+pub(crate) fn succeeded(
     request: &Request<'_>,
     targets: Vec<Target>,
     omitted: BTreeMap<String, Omitted>,
@@ -329,7 +348,14 @@ fn succeeded(
             let _ = write!(message, " {replicas}");
         }
     }
-    Decision { targets, group: None, omitted, reason: Reason::Success, message }
+    Decision {
+        targets,
+        group: None,
+        omitted,
+        reason: Reason::Success,
+        message,
+        capacity_move: None,
+    }
 }
 
 /// Returns a failed decision. Running replicas stay on all clusters that remain in the fleet, even
@@ -347,7 +373,7 @@ fn failed(
         let names: Vec<&str> = targets.iter().map(|it| it.name.as_str()).collect();
         let _ = write!(message, "; it keeps running on {}", names.join(", "));
     }
-    Decision { targets, group: None, omitted, reason, message }
+    Decision { targets, group: None, omitted, reason, message, capacity_move: None }
 }
 
 #[cfg(test)]

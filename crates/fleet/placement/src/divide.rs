@@ -104,13 +104,27 @@ fn by_capacity(
     if free < target {
         return Err(TooLittleCapacity { wanted: target, free });
     }
-    let parties = if aggregated { fewest(target, parties) } else { parties };
-    let parties: Vec<Party<'_>> = parties.into_iter().map(|it| it.0).collect();
-    let mut all = seats(target, &parties, tie);
+    let votes = parties.into_iter().map(|(party, runs)| (party.name, party.votes, runs));
+    let mut all = by_votes(target, votes, aggregated, tie);
     for (name, had) in base {
         *all.entry(name).or_default() += had;
     }
     Ok(all)
+}
+
+/// Divides replicas in proportion to votes, and gives no cluster more than its votes. Each cluster
+/// comes with its votes, and with whether it is in use.
+pub(crate) fn by_votes<'a>(
+    replicas: u64,
+    clusters: impl Iterator<Item = (&'a str, u64, bool)>,
+    on_fewest: bool,
+    tie: Tie,
+) -> Assignment {
+    let parties: Vec<_> =
+        clusters.map(|(name, votes, runs)| (Party { name, votes }, runs)).collect();
+    let replicas = replicas.min(parties.iter().map(|it| it.0.votes).sum());
+    let parties = if on_fewest { fewest(replicas, parties) } else { parties };
+    seats(replicas, &parties.into_iter().map(|it| it.0).collect::<Vec<_>>(), tie)
 }
 
 /// Returns the fewest clusters with enough capacity. Clusters that already have replicas come

@@ -6,10 +6,12 @@
 //! needs), `failover` (moves off failed clusters), `audit` (mistakes in a policy).
 //! `workload_affinity` is a further filter. `changes` finds the changes that affect a decision.
 //! `overrides` changes a template for each cluster, and `stages` orders the clusters of a rollout.
+//! `claims` counts free capacity, and `spill` moves replicas off full clusters.
 //! The invariants are in docs/internals/placement.md.
 
 pub mod audit;
 pub mod changes;
+pub mod claims;
 pub mod cluster;
 pub mod decide;
 pub mod dependencies;
@@ -19,6 +21,7 @@ pub mod filter;
 pub mod overrides;
 pub mod reserved;
 pub mod select;
+pub mod spill;
 mod spread;
 pub mod stages;
 pub mod webster;

@@ -2,13 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::{nodes::NodeDecision, reason};
+use kogge_api::{
+    nodes::{FreeCapacity, NodeDecision},
+    reason,
+};
+use kogge_model::Resources;
 
 use crate::{
     down::scale_down,
     input::{Broken, Budgets, Group, Observed, Spec},
     memory::{GroupMemory, NodeMemory, Timers},
-    plan::{Effect, Plan, has_unneeded_taint},
+    plan::{Effect, Plan, has_unneeded_taint, takes_any_pod},
     report_mode,
     round::{Round, Stage},
     survey::survey,
@@ -110,17 +114,41 @@ fn report_limits(round: &mut Round<'_>, owner: usize) {
         let message = format!("node group {name} is not used: {cause}");
         round.report(owner, reason::FAILED_SCALE_UP, message);
     }
-    let may_grow = !spec.only_reports && round.autoscalers[owner].halt.is_none();
-    let mut allowance = if may_grow { round.allowance(owner) } else { 0 };
-    let mut growth = Vec::new();
-    for (_, supply) in round.supplies_of(owner) {
-        let (nodes, template) = (supply.available(round.now).min(allowance), &supply.template);
-        if 0 < nodes && template.taints.is_empty() {
-            allowance -= nodes;
-            growth.push((template.clone(), nodes));
+    round.autoscalers[owner].outcome.usage = round.usage(owner);
+    if !spec.only_reports {
+        round.autoscalers[owner].outcome.growth = growth(round, owner);
+    }
+}
+
+/// Returns the nodes that take any pod, and that are coming or may still be added.
+fn growth(round: &Round<'_>, owner: usize) -> Vec<FreeCapacity> {
+    let is_halted = round.autoscalers[owner].halt.is_some();
+    let mut allowance = if is_halted { 0 } else { round.allowance(owner) as u64 };
+    let (mut reach, mut all) = (round.within_reach(owner), Vec::new());
+    let mut add = |free: &Resources, nodes: u64, unpaid: bool| {
+        let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
+        all.push(FreeCapacity { free: free.clone(), nodes, unpaid });
+    };
+    let open = |supply: usize| {
+        let pattern = round.supplies[supply].pattern.as_ref()?;
+        takes_any_pod(pattern.node()).then(|| pattern.free())
+    };
+    for (at, supply) in round.supplies_of(owner) {
+        let Some(free) = open(at) else { continue };
+        let most = allowance.min(reach.capacity_for(supply.cost()));
+        let nodes = most.min(supply.available(round.now) as u64);
+        allowance -= nodes;
+        reach = reach.minus(supply.cost().map(|it| it.saturating_mul(nodes)));
+        add(free, nodes, true);
+        add(free, supply.coming as u64, false);
+    }
+    for (_, machine) in round.machines_of(owner).filter(|it| it.1.stage == Stage::Starting) {
+        let is_counted = machine.node.ready && takes_any_pod(machine.node);
+        if let Some(free) = machine.supply.and_then(open).filter(|_| !is_counted) {
+            add(free, 1, false);
         }
     }
-    round.autoscalers[owner].outcome.growth = growth;
+    FreeCapacity::merge(all)
 }
 
 /// Moves the outcomes into the plan, and returns the timers of the next round.

@@ -2,6 +2,7 @@
 //!
 //! The rules are in docs/internals/autoscaling.md. Reading order: `input`, `memory` and `plan` (the
 //! data), `survey` (the state of nodes and groups), `up` with `pack`, `down`, `decide`.
+//! `spending` and `fleet` have the rules of a whole fleet, and `others` reads other autoscalers.
 //!
 //! ```
 //! use kogge_autoscale::{Observed, decide};
@@ -10,12 +11,15 @@
 
 mod decide;
 mod down;
+pub mod fleet;
 mod input;
 mod memory;
+pub mod others;
 mod pack;
 mod plan;
 mod report_mode;
 mod round;
+mod spending;
 mod survey;
 mod up;
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::nodes::NodeChange;
+use kogge_api::nodes::{Grant, NodeChange};
 use kogge_model::{Labels, Node, backoff::Backoff};
 use kogge_scheduling::VolumeLimits;
 use serde::{Deserialize, Serialize};
@@ -114,6 +114,9 @@ pub(crate) struct AutoscalerMemory {
     pub promise: Option<Promise>,
     pub replacement: Option<Replacement>,
     pub changes: Vec<NodeChange>,
+    /// The newest grant. An agent that takes over without the hub may have received only older ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grant: Option<Grant>,
 }
 
 /// The last plan for waiting pods, while its nodes are coming.

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_api::nodes::{Decisions, Savings};
-use kogge_model::{Node, Phase, Pod};
+use kogge_api::nodes::{Decisions, FreeCapacity, Savings, Usage};
+use kogge_model::{Node, Phase, Pod, PodSpec};
 
 use crate::memory::Memory;
 
@@ -65,8 +65,9 @@ pub struct Outcome {
     pub decisions: Decisions,
     /// The number of nodes that the cluster does not need.
     pub unneeded: usize,
-    /// The templates of the nodes that may still be added, each with their number.
-    pub growth: Vec<(Arc<Node>, usize)>,
+    /// The nodes that are coming, and those that may still be added, if they take any pod.
+    pub growth: Vec<FreeCapacity>,
+    pub usage: Option<Usage>,
     pub savings: Option<Savings>,
 }
 
@@ -107,6 +108,12 @@ pub struct Move {
 /// Whether a drain evicts the pod. Pods of DaemonSets and static pods end with their node.
 pub fn has_to_move(pod: &Pod) -> bool {
     pod.phase != Phase::Finished && !pod.daemon() && !pod.mirror
+}
+
+/// Whether the node is schedulable and has no hard taints. Only such nodes count as free capacity,
+/// because the hub does not consider tolerations.
+pub(crate) fn takes_any_pod(node: &Node) -> bool {
+    !node.unschedulable && PodSpec::default().untolerated(&node.taints).is_none()
 }
 
 pub(crate) fn is_draining(node: &Node) -> bool {

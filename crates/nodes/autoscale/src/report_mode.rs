@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::{nodes::Savings, reason};
+use kogge_api::{
+    nodes::{Savings, decimal},
+    reason,
+};
 use kogge_model::{
     Node, text,
     well_known::{INSTANCE_TYPE_LABEL, NODE_GROUP_LABEL, ZONE_LABEL},
@@ -100,8 +103,5 @@ pub(crate) fn summarise(
 
 /// Writes millionths with two decimals, or with as many as a small amount needs.
 fn money(millionths: u64) -> String {
-    let fraction = format!("{:06}", millionths % 1_000_000);
-    let digits =
-        if millionths < 1_000_000 { fraction.trim_end_matches('0').len().max(2) } else { 2 };
-    format!("{}.{}", millionths / 1_000_000, &fraction[..digits])
+    decimal(if millionths < 1_000_000 { millionths } else { millionths - millionths % 10_000 })
 }

@@ -3,14 +3,14 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use jiff::Timestamp;
-use kogge_api::reason;
+use kogge_api::{nodes::Amounts, reason};
 use kogge_model::{Node, Pod};
 use kogge_scheduling::{ClassId, Prepared, Snapshot, VolumeLimits};
 
 use crate::{
     input::{Group, Observed, Spec},
     memory::{AutoscalerMemory, GroupMemory, NodeMemory, Pause},
-    plan::{Effect, Move, Outcome, Verdict},
+    plan::{Effect, Move, Outcome, Verdict, takes_any_pod},
 };
 
 /// Pods below this priority get no nodes, and keep none. The default of cluster-autoscaler.
@@ -50,6 +50,8 @@ pub(crate) struct Autoscaler<'a> {
     pub due: (u64, u64),
     /// The price of the nodes that this round requests.
     pub spending: u64,
+    /// The nodes that its grant has prevented in this round.
+    pub lacking: Amounts,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,6 +105,8 @@ pub(crate) struct Supply<'a> {
     pub must_stay_small: bool,
     /// The fault of the group. An autoscaler that only reports plans as if it had none.
     pub fault: Option<&'a str>,
+    /// The fleet's budget limits the price, and the group has none.
+    pub lacks_price: bool,
     pub memory: GroupMemory,
 }
 
@@ -131,6 +135,18 @@ impl<'a> Round<'a> {
             self.supplies_of(owner).map(|(_, it)| it.coming + it.stalled + it.deleting);
         let machines = self.machines_of(owner).count() + without_node.sum::<usize>();
         self.autoscalers[owner].spec.max_available.unwrap_or(usize::MAX).saturating_sub(machines)
+    }
+
+    /// Returns the number of pods of the fleet's headroom that fit on a node of the snapshot. A
+    /// draining node counts, since its drain ends if the headroom needs it.
+    pub fn headroom_on(&self, owner: usize, at: usize) -> usize {
+        let (pods, one) = &self.autoscalers[owner].spec.headroom;
+        let (machine, node) = (self.machines.get(at), self.snapshot.node(at));
+        let is_open = || takes_any_pod(node.node()) || machine.is_some_and(|it| it.is_draining);
+        if *pods == 0 || machine.is_some_and(|it| it.owner != Some(owner)) || !is_open() {
+            return 0;
+        }
+        usize::try_from(node.free().capacity_for(one)).unwrap_or(0)
     }
 
     pub fn report(&mut self, owner: usize, reason: &'static str, message: String) {
@@ -167,6 +183,9 @@ impl Supply<'_> {
         if let Some(fault) = self.fault {
             return Some(format!("is not used: {fault}"));
         }
+        if self.lacks_price {
+            return Some("has no price, which fleetBudget.hourlyPrice needs".to_owned());
+        }
         if let Some(cause) = Pause::cause(self.memory.pause.as_ref(), now) {
             return Some(format!("cannot add nodes at the moment, because it {cause}"));
         }
@@ -179,7 +198,7 @@ impl Supply<'_> {
     /// Returns the number of nodes that the group can add now.
     pub fn available(&self, now: Timestamp) -> usize {
         let is_paused = Pause::cause(self.memory.pause.as_ref(), now).is_some();
-        if is_paused || self.must_stay_small || self.fault.is_some() {
+        if is_paused || self.must_stay_small || self.fault.is_some() || self.lacks_price {
             0
         } else {
             self.group.max.saturating_sub(self.target)

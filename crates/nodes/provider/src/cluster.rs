@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use kogge_api::{kind::NODE_GROUP, nodes::NodeGroup};
+use kogge_autoscale::others;
 use kogge_client::{
     Apply, Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch_as},
@@ -16,7 +17,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{Driver, Node, Observed, Provider, Round, Settings, Update, others};
+use crate::{Driver, Node, Observed, Provider, Round, Settings, Update};
 
 /// The shortest time between two rounds.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -156,7 +157,8 @@ impl Cluster {
 
     /// Returns `None` while the watch of the nodes is broken.
     async fn observe(&mut self) -> Result<Option<Observed>, Error> {
-        let status = self.client.get(&Resource::config_maps(), KUBE_SYSTEM, others::STATUS).await;
+        let status =
+            self.client.get(&Resource::config_maps(), KUBE_SYSTEM, others::STATUS_CONFIG_MAP).await;
         let scaled_by_others = match status {
             Err(error) if error.is_not_found() => [].into(),
             status => others::scaled_groups(&status?, (self.now)()),

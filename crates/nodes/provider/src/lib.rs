@@ -5,7 +5,7 @@
 //! docs/internals/node-providers.md has the invariants.
 //!
 //! Reading order: `contract` (the trait), `checks` (of a listed group), `tracker` (the next call),
-//! `describe` with `names` (the NodeGroup), `others` (other autoscalers), `driver` (one round),
+//! `describe` with `names` (the NodeGroup), `driver` (one round),
 //! `cluster` (the loop on a cluster). [`program`] is the simplest provider. The other providers share
 //! [`messages`] and [`taints`].
 
@@ -16,7 +16,6 @@ mod describe;
 mod driver;
 pub mod messages;
 mod names;
-mod others;
 pub mod program;
 pub mod taints;
 mod tracker;

@@ -66,6 +66,14 @@ rules:
   - apiGroups: [autoscaling]
     resources: [horizontalpodautoscalers]
     verbs: [list, watch]
+  # The limits of other node autoscalers count as capacity.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [cluster-autoscaler-status]
+    verbs: [get]
+  - apiGroups: [karpenter.sh]
+    resources: [nodepools]
+    verbs: [list]
   # kubectl top and FederatedHPAs.
   - apiGroups: [metrics.k8s.io]
     resources: [nodes, pods]
@@ -119,11 +127,6 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [delete]
-  # It leaves the groups of cluster-autoscaler alone.
-  - apiGroups: [""]
-    resources: [configmaps]
-    resourceNames: [cluster-autoscaler-status]
-    verbs: [get]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

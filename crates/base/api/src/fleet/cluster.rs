@@ -147,6 +147,10 @@ pub struct ClusterStatus {
     /// Resources of all nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resource_summary: Option<ResourceSummary>,
+    /// Node autoscalers on the cluster besides kogge's: cluster-autoscaler or Karpenter.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Name of an autoscaler."))]
+    pub other_autoscalers: Vec<String>,
     /// Facts from an agent that dials the hub. The hub uses them while the agent is silent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<AgentSummary>,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::share::{Amounts, FleetHeadroom, Share, Usage};
 use crate::{
     Condition,
     fleet::ClusterAffinity,
@@ -74,6 +75,12 @@ pub struct ClusterAutoscalerSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(duration)]
     pub max_node_provision_time: Option<String>,
+    /// Limits for the sum of all selected clusters. An absent field sets no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fleet_budget: Option<Amounts>,
+    /// LargestCluster: the other clusters keep capacity for the workloads of any one cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fleet_headroom: Option<FleetHeadroom>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
@@ -95,21 +102,26 @@ pub enum Expander {
 }
 
 impl ClusterAutoscalerSpec {
-    /// Returns the spec as the hub sends it to agents.
+    /// Returns the spec as the hub sends it to an agent, with the share of its cluster.
     ///
-    /// An agent that does not have the field `mode` would ignore it, and scale. So a report goes
-    /// inside a spec that such an agent refuses, with a message that names the cause.
-    pub fn to_message(&self) -> Value {
-        if self.mode == Some(Mode::Report) {
-            let refused = "mode: Report needs an agent of kogge 0.3";
-            return json!({"report": self, "scaleDownUnneededTime": refused});
-        }
-        json!(self)
+    /// An older agent would ignore a mode or a budget, and scale. So these go inside a spec that
+    /// such an agent refuses, with a message that names the cause.
+    pub fn to_message(&self, share: Option<&Share>) -> Value {
+        let field = match (self.mode, self.fleet_budget, self.fleet_headroom) {
+            (Some(Mode::Report), ..) => "mode: Report",
+            (_, Some(_), _) => "fleetBudget",
+            (.., Some(_)) => "fleetHeadroom",
+            _ => return json!(self),
+        };
+        let share = Share { held: None, ..share.cloned().unwrap_or_default() };
+        let refused = format!("{field} needs an agent of kogge 0.3");
+        json!({"spec": self, "share": share, "scaleDownUnneededTime": refused})
     }
 
     /// Reads the result of [`Self::to_message`].
-    pub fn from_message(message: &Value) -> Result<Self, serde_json::Error> {
-        Self::deserialize(message.get("report").unwrap_or(message))
+    pub fn from_message(message: &Value) -> Result<(Self, Share), serde_json::Error> {
+        let share = message.get("share").map(Share::deserialize).transpose()?;
+        Ok((Self::deserialize(message.get("spec").unwrap_or(message))?, share.unwrap_or_default()))
     }
 }
 
@@ -135,6 +147,8 @@ impl Default for ClusterAutoscalerSpec {
             skip_nodes_with_system_pods: None,
             startup_taints: Vec::new(),
             max_node_provision_time: None,
+            fleet_budget: None,
+            fleet_headroom: None,
         }
     }
 }
@@ -158,6 +172,10 @@ pub struct ClusterAutoscalerStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(keyed("name"))]
     pub clusters: Vec<ClusterNodeCounts>,
+    /// Parts of fleetBudget and fleetHeadroom. The hub stores them before it sends them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(keyed("name"))]
+    pub shares: Vec<Share>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
 }
@@ -187,6 +205,8 @@ pub struct ClusterNodeCounts {
     pub message: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub savings: Option<Savings>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub usage: Option<Usage>,
 }
 
 /// Savings that the mode Scale would make. Only the mode Report has them.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::share::DECIMAL;
 use crate::{
     Condition,
     fleet::Taint,
@@ -42,7 +43,7 @@ pub struct NodeGroupSpec {
     pub template: NodeTemplate,
     /// Price of one node for an hour.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(pattern(r"^[0-9]+(\.[0-9]+)?$"))]
+    #[schema(pattern(DECIMAL))]
     pub price: Option<String>,
     /// With the expander Priority, groups with a higher number are used first. The default is 0.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -18,11 +18,12 @@ pub use quota::{
 };
 pub use selector::{LabelSelector, Operator, Requirement};
 pub use spec::{
-    ActivationPreference, AffinityTerm, ApplicationFailover, ClusterAffinity, ClusterFailover,
-    ConflictResolution, DecisionConditions, DivisionPreference, Failover, FieldSelector, GroupTerm,
-    OverflowAffinity, Placement, PolicySpec, Preemption, PropagationPolicy, PurgeMode,
-    ReplicaScheduling, ResourceSelector, SchedulingType, SpreadConstraint, StatePreservation,
-    StateRule, StaticWeight, Strategy, Toleration, WeightPreference, WorkloadAffinity,
+    ActivationPreference, AffinityTerm, ApplicationFailover, CapacityRules, ClusterAffinity,
+    ClusterFailover, ConflictResolution, DecisionConditions, DivisionPreference, Failover,
+    FieldSelector, GroupTerm, OverflowAffinity, Placement, PolicySpec, Preemption,
+    PropagationPolicy, PurgeMode, ReplicaScheduling, ResourceSelector, SchedulingType,
+    SpreadConstraint, StatePreservation, StateRule, StaticWeight, Strategy, Toleration,
+    WeightPreference, WorkloadAffinity,
 };
 pub use taint::{ClusterTaintPolicy, ClusterTaintPolicySpec, MatchCondition, TaintToAdd};
 

@@ -98,7 +98,19 @@ pub(crate) fn placement() -> Schema {
                      or apart (antiAffinity.groupByLabelKey).",
                 ),
             ),
+            ("capacity", capacity()),
         ],
+    )
+}
+
+fn capacity() -> Schema {
+    let waiting = "Replicas that get no node go to another cluster, and return later. If unset, \
+                   they go only with Aggregated or a dynamicWeight, and stay there.";
+    let paid = "New replicas use present nodes of other clusters before a node is bought, and \
+                return later.";
+    object(
+        "Moves of a Deployment's divided replicas while a cluster is full. Karmada has no such field.",
+        [("moveWaitingReplicas", boolean(waiting)), ("preferPaid", boolean(paid))],
     )
 }
 

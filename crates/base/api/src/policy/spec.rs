@@ -152,6 +152,18 @@ pub struct Placement {
     pub replica_scheduling: Option<ReplicaScheduling>,
     /// Untyped, since earlier releases stored any value.
     pub workload_affinity: Option<Value>,
+    /// Karmada has no such field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<CapacityRules>,
+}
+
+/// The moves of divided replicas between full clusters and others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct CapacityRules {
+    pub move_waiting_replicas: Option<bool>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub prefer_paid: bool,
 }
 
 /// `spec.placement.workloadAffinity`.

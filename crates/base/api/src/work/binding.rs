@@ -71,6 +71,28 @@ pub struct BindingSpec {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(each("A binding."))]
     pub required_by: Vec<Value>,
+    /// Whether replicas that get no node move, unless the policy forbids it. Bindings of earlier
+    /// releases lack it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub moves_waiting_replicas: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub capacity_move: Option<CapacityMove>,
+}
+
+/// Last move of replicas between a full cluster and others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct CapacityMove {
+    /// Time of the move.
+    pub time: Timestamp,
+    /// The move and its cause.
+    pub message: String,
+    /// Clusters that get no further replicas for now.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("End of the pause."))]
+    pub full_until: BTreeMap<String, Timestamp>,
+    /// Replicas that run twice, until those on their own cluster are ready.
+    pub returning: u32,
 }
 
 /// The clusters that get no changes for now, as in the policy.

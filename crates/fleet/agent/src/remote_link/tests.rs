@@ -5,9 +5,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::*;
-use crate::link::{
-    ClusterState, Data, Drift, FreeCapacity, Handling, Mode, Outcome, Propagation, Unready, Work,
-};
+use crate::link::{ClusterState, Data, Drift, Handling, Mode, Outcome, Propagation, Unready, Work};
 
 fn web() -> ObjectKey {
     ObjectKey::new("apps", "Deployment", "shop", "web")
@@ -135,7 +133,7 @@ fn agent_reports() -> Vec<Report> {
     let state = ClusterState {
         ready: Some(Err(unready)),
         api_enablements: [("v1".to_owned(), vec![("pods".to_owned(), "Pod".to_owned())])].into(),
-        free_capacity: Some(vec![FreeCapacity { free, nodes: 3 }]),
+        free_capacity: Some(vec![kogge_api::nodes::FreeCapacity { free, nodes: 3, unpaid: false }]),
         ..ClusterState::default()
     };
     let well = ClusterState { ready: Some(Ok(())), ..ClusterState::default() };

@@ -16,9 +16,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{Stream, StreamExt as _};
 use jiff::Timestamp;
-use kogge_autoscale::{Observed, Plan, Spec, decide, is_marked};
+use kogge_autoscale::{Observed, Plan, Spec, decide, fleet::Outlook, is_marked};
 use kogge_client::Client;
-use kogge_model::Resources;
 use serde_json::Value;
 use tokio::{
     sync::watch as channel,
@@ -32,12 +31,7 @@ use self::{
     stored::Stored,
     watched::{Event, Watched},
 };
-use crate::{
-    config::Config,
-    link::{FreeCapacity, HubLink},
-    meter::Meter,
-    view::View,
-};
+use crate::{config::Config, link::HubLink, meter::Meter, view::View};
 
 /// The specs of ClusterAutoscalers, by name.
 pub(crate) type Autoscalers = BTreeMap<String, Value>;
@@ -111,6 +105,7 @@ impl NodeScaler {
             if covered == Some(true) {
                 self.scale().await;
             } else if covered == Some(false) {
+                self.view.set_outlook(Outlook::default());
                 let nodes = self.view.cluster().map(|it| it.0);
                 let Some(nodes) = nodes else {
                     tokio::time::sleep(BUSY_INTERVAL).await;
@@ -187,13 +182,21 @@ impl NodeScaler {
         // A large cluster takes a while, which must not delay the agent's other work.
         let planned = tokio::task::spawn_blocking(move || {
             let plan = decide(&observed);
-            (Wanted::of(&observed, &plan), observed.autoscalers, plan)
+            (
+                Wanted::of(&observed, &plan),
+                Outlook::of(&observed, &plan),
+                observed.autoscalers,
+                plan,
+            )
         });
-        let Ok((wanted, specs, plan)) = planned.await else { return Next::Round(IDLE_INTERVAL) };
+        let Ok((wanted, outlook, specs, plan)) = planned.await else {
+            return Next::Round(IDLE_INTERVAL);
+        };
         *planning = start.elapsed();
         let is_busy = plan.is_busy || !plan.effects.is_empty();
         let is_done = autoscalers.is_empty() && plan.effects.is_empty();
         self.apply(&specs, plan).await;
+        self.view.set_outlook(outlook);
         self.pod_events.send_replace(wanted.into());
         if is_done {
             self.stored.delete(&self.client).await;
@@ -220,7 +223,8 @@ impl NodeScaler {
                 (Ok(spec), _) => drop(specs.insert(name.clone(), spec)),
             }
         }
-        Some(Observed { now: (self.now)(), autoscalers: specs, nodes, pods, objects, memory })
+        let (now, others) = ((self.now)(), self.view.others());
+        Some(Observed { now, autoscalers: specs, nodes, pods, objects, others, memory })
     }
 
     async fn apply(&mut self, specs: &BTreeMap<String, Spec>, plan: Plan) {
@@ -234,11 +238,7 @@ impl NodeScaler {
         for (group, error) in refused {
             self.stored.change(|memory| memory.pause_group(&group, (self.now)(), &error));
         }
-        let mut growth: BTreeMap<Resources, u32> = BTreeMap::new();
         for (name, mut outcome) in plan.outcomes {
-            for (template, nodes) in &outcome.growth {
-                *growth.entry(template.allocatable.clone()).or_default() += report::count(*nodes);
-            }
             let refused = self.watched.refused().chain(self.stored.refused());
             outcome.reasons.extend(report::rights_missing(refused));
             let mut summary = report::summary(&self.cluster, outcome);
@@ -252,9 +252,6 @@ impl NodeScaler {
                 "could not uncordon a node"
             );
         }
-        self.view.set_growth(
-            growth.into_iter().map(|(free, nodes)| FreeCapacity { free, nodes }).collect(),
-        );
     }
 
     fn report(&mut self, name: &str, max_available: Option<usize>, summary: Summary) {

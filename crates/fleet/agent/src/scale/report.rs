@@ -112,7 +112,7 @@ pub(super) fn groups_forbidden(cluster: &str, nodes: &[Arc<Node>], why: &str) ->
     fault(ClusterNodeCounts::new(cluster, count(ready), 0, 0), reason::NODE_GROUPS_REFUSED, message)
 }
 
-pub(super) fn count(of: usize) -> u32 {
+fn count(of: usize) -> u32 {
     u32::try_from(of).unwrap_or(u32::MAX)
 }
 
@@ -125,7 +125,7 @@ fn fault(counts: ClusterNodeCounts, reason: &str, message: String) -> Summary {
 }
 
 pub(super) fn summary(cluster: &str, outcome: Outcome) -> Summary {
-    let Outcome { status, reasons, decisions, unneeded, savings, .. } = outcome;
+    let Outcome { status, reasons, decisions, unneeded, savings, usage, .. } = outcome;
     let mut events = Vec::new();
     for (reason, warning) in REPORTED {
         for (_, message) in reasons.iter().filter(|it| it.0 == reason) {
@@ -141,7 +141,7 @@ pub(super) fn summary(cluster: &str, outcome: Outcome) -> Summary {
     let (reason, message) =
         events.first().map(|it| (it.reason.clone(), it.message.clone())).unwrap_or_default();
     Summary {
-        counts: ClusterNodeCounts { reason, message, savings, ..counts },
+        counts: ClusterNodeCounts { reason, message, savings, usage, ..counts },
         events,
         decisions,
         unneeded,

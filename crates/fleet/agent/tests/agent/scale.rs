@@ -302,7 +302,7 @@ async fn report_mode_writes_no_node_group_or_event() {
         scale_down_unneeded_time: "0s".to_owned(),
         ..ClusterAutoscalerSpec::default()
     };
-    let agent = scaling(&client, spec.to_message());
+    let agent = scaling(&client, spec.to_message(None));
     wait_decision(&agent, "Unneeded").await;
     create(&client, &deployment("more", 1, "3800m")).await;
     let waits = |report: &Report| match report {

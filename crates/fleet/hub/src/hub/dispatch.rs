@@ -243,6 +243,7 @@ impl Dispatch {
                     }
                     to.status.enqueue(template);
                 }
+                ReportEvent::Waiting(template) => to.placement.enqueue(template),
                 ReportEvent::Service(import) => to.services.enqueue(import),
                 ReportEvent::Importers => self.enqueue_services(),
                 ReportEvent::FleetHealth => to.failover.enqueue(failover::key()),

@@ -15,7 +15,11 @@ use jiff::{SignedDuration, Timestamp};
 use kogge_agent::link::{
     ClusterState, MAX_FAULTS, MAX_NOTICES, Notice, Outcome, Report, WorkloadFault,
 };
-use kogge_api::{fleet::AgentSummary, kind::AUTOSCALER, nodes::Decisions};
+use kogge_api::{
+    fleet::AgentSummary,
+    kind::AUTOSCALER,
+    nodes::{Decisions, MAX_WORKLOADS},
+};
 use kogge_model::{
     ObjectKey, locks,
     terminal::{is_control, printable},
@@ -273,6 +277,14 @@ fn shorten_state(mut state: ClusterState) -> ClusterState {
             agent.certificate_authority.clear();
         }
         agent.takeover_seconds = agent.takeover_seconds.min(MAX_TAKEOVER_SECONDS);
+    }
+    state.other_autoscalers.truncate(4);
+    for name in &mut state.other_autoscalers {
+        *name = short_name(printable(name));
+    }
+    state.workloads.truncate(MAX_WORKLOADS);
+    for workload in &mut state.workloads {
+        workload.cause = message(printable(&workload.cause));
     }
     state.faults.truncate(MAX_FAULTS);
     for WorkloadFault { fault, .. } in &mut state.faults {

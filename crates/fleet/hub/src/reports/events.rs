@@ -35,6 +35,8 @@ pub(crate) enum ReportEvent {
     FleetHealth,
     /// The placement status of a template changed. Its binding may be unchanged.
     Placement(ObjectKey),
+    /// The pods of a workload that get no node have changed.
+    Waiting(ObjectKey),
     /// The endpoints or the clusters of a ServiceImport changed.
     Service(ObjectKey),
     /// A cluster has begun or ceased to accept imported slices.
@@ -59,7 +61,7 @@ impl ReportEvent {
                 (cluster.as_str(), Some(key))
             }
             Self::Cluster(name) | Self::Autoscaler { name, .. } => (name.as_str(), None),
-            Self::Placement(key) | Self::Service(key) => ("", Some(key)),
+            Self::Placement(key) | Self::Waiting(key) | Self::Service(key) => ("", Some(key)),
             Self::FleetHealth | Self::Importers => ("", None),
         };
         Some((std::mem::discriminant(self), cluster.to_owned(), key.cloned()))

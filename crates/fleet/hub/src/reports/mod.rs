@@ -3,6 +3,7 @@
 //! [`peer_health`] holds what other clusters observe, [`placement_status`] and [`failover_status`]
 //! the controllers' reasons. All of it is in memory only.
 
+mod capacity;
 pub(crate) mod copy;
 mod events;
 pub(crate) mod failover_status;
@@ -20,7 +21,7 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_agent::{
-    link::{ClusterState, FreeCapacity, Outcome, Report, Unready},
+    link::{ClusterState, Outcome, Report, Unready},
     metrics::Sample,
 };
 use kogge_api::nodes::Decisions;
@@ -87,6 +88,7 @@ impl Reports {
         let live = self.lock();
         let inner = Newest {
             clusters: live.clusters.clone(),
+            capacities: live.capacities.clone(),
             removals: live.removals.clone(),
             contacts: live.contacts.clone(),
             ..Newest::default()
@@ -96,7 +98,7 @@ impl Reports {
 
     pub fn record(&self, cluster: &str, mut report: Report) {
         if let Report::Cluster(state) = &mut report {
-            self.record_faults(cluster, state);
+            self.record_pods(cluster, state);
         }
         if let Report::Notices(notices) = &mut report {
             self.record_notices(cluster, Some(std::mem::take(notices)));
@@ -114,8 +116,15 @@ impl Reports {
         self.send(event);
     }
 
-    fn record_faults(&self, cluster: &str, state: &mut ClusterState) {
+    fn record_pods(&self, cluster: &str, state: &mut ClusterState) {
         let mut inner = self.lock();
+        if !inner.is_from_replaced_agent(cluster, state) {
+            for key in inner.capacities.entry(cluster.to_owned()).or_default().take_from(state) {
+                if inner.objects.get(&key).is_some_and(|it| it.contains_key(cluster)) {
+                    self.send(ReportEvent::Waiting(key));
+                }
+            }
+        }
         for key in inner.faults.take_from(cluster, state) {
             if inner.objects.get(&key).is_some_and(|it| it.contains_key(cluster)) {
                 self.send(ReportEvent::Object { cluster: cluster.to_owned(), key });
@@ -205,11 +214,6 @@ impl Reports {
             .map(|it| it.accepts_slices)
     }
 
-    /// The free capacity of a cluster's nodes. `None` if it has not been reported yet.
-    pub fn free_capacity(&self, cluster: &str) -> Option<Vec<FreeCapacity>> {
-        self.lock().clusters.get(cluster).and_then(|it| it.free_capacity.clone())
-    }
-
     /// Records a contact with an agent that dials the hub, and the relay that it came through.
     /// Sends an event only if the agent had been silent or never seen, or if the relay changed.
     pub fn record_contact(&self, cluster: &str, relay: Option<&str>, now: Timestamp) {
@@ -286,6 +290,7 @@ impl Reports {
         self.record_notices(cluster, None);
         let mut inner = self.lock();
         inner.clusters.remove(cluster);
+        inner.capacities.remove(cluster);
         inner.faults.forget(cluster);
         inner.contacts.remove(cluster);
         inner.relays.remove(cluster);

@@ -11,7 +11,8 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    ObjectReport, ReceivedSample, ReportEvent, faults::ClusterFaults, notices::FleetNotices,
+    ObjectReport, ReceivedSample, ReportEvent, capacity::ClusterCapacity, faults::ClusterFaults,
+    notices::FleetNotices,
 };
 
 /// The longest status of a custom resource that is kept, in bytes. Some list every step they took.
@@ -23,8 +24,9 @@ const LONGEST_STATUS: usize = 256 << 10;
 #[derive(Default)]
 pub(super) struct Newest {
     pub objects: BTreeMap<ObjectKey, BTreeMap<String, ObjectReport>>,
-    /// The states of clusters, without the faults of pods.
+    /// The states of clusters, without their workloads and the faults of pods.
     pub clusters: BTreeMap<String, ClusterState>,
+    pub capacities: BTreeMap<String, ClusterCapacity>,
     pub faults: ClusterFaults,
     pub notices: FleetNotices,
     /// The number of deletions that wait for approval, and the number of all objects.
@@ -115,7 +117,7 @@ impl Newest {
 
     /// A leader that has lost its API server learns only from the hub that it is replaced. Its
     /// failures must not hide the reports of the new leader.
-    fn is_from_replaced_agent(&self, cluster: &str, state: &ClusterState) -> bool {
+    pub fn is_from_replaced_agent(&self, cluster: &str, state: &ClusterState) -> bool {
         let newest = self.clusters.get(cluster).and_then(|it| it.term);
         state.term.is_some() && state.term < newest && state.ready != Some(Ok(()))
     }

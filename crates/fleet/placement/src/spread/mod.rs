@@ -31,6 +31,20 @@ pub(crate) fn missing_value(placement: &Placement, cluster: &Cluster) -> Option<
     required.find(|it| it.values(cluster).is_empty()).map(|it| Omitted::NoSpreadValue(it.key()))
 }
 
+/// Whether a division by capacity has to use several clusters.
+pub(crate) fn has_minimum(placement: &Placement) -> bool {
+    placement.is_divided_by_capacity()
+        && placement.spread_constraints.iter().any(|it| 1 < it.min_groups)
+}
+
+/// Whether a division by capacity may not use so many clusters, or so many of their groups.
+pub(crate) fn exceeds_maximum(placement: &Placement, used: &[Candidate<'_>]) -> bool {
+    let limits = Limits::new(&placement.spread_constraints);
+    placement.is_divided_by_capacity()
+        && (limits.clusters.max < used.len()
+            || limits.topologies.iter().any(|it| it.bounds().max < it.groups(used).len()))
+}
+
 /// Chooses from the sorted candidates. With `has_same_rules`, a template that is not divided keeps
 /// its clusters while they meet the constraints and its replicas stay the same.
 pub(crate) fn select<'a>(

@@ -5,7 +5,7 @@
 
 use std::cmp::Reverse;
 
-use kogge_api::reason;
+use kogge_api::{nodes::Amounts, reason};
 use kogge_model::duration;
 
 use super::{holds::Candidate, simulate::Simulation};
@@ -119,6 +119,8 @@ fn cheaper(
     let mut cheaper: Vec<_> =
         priced.filter(|it| it.1 < price && it.1 * 100 <= price * MAX_PRICE_PERCENT).collect();
     cheaper.sort_unstable();
+    let left = if is_requested { Amounts::UNLIMITED } else { round.left(owner) };
+    cheaper.retain(|it| left.covers(round.supplies[supplies[it.2]].cost()));
     for (_, new_price, at) in cheaper {
         let (pattern, mark) = (&offers[at].pattern, round.snapshot.mark());
         let capacity = others.saturating_add(pod_capacity(pattern.node(), &simulation.average));

@@ -29,6 +29,8 @@ pub(super) struct Simulation {
     nodes: usize,
     pub capacity: usize,
     pub average: Resources,
+    /// The number of pods of the fleet's headroom that fit on the ready nodes that stay.
+    headroom: usize,
 }
 
 impl Simulation {
@@ -67,6 +69,9 @@ impl Simulation {
                 .map(|it| pod_capacity(it.1.node, &average))
                 .fold(0, usize::saturating_add),
             average,
+            headroom: ready()
+                .map(|it| round.headroom_on(owner, it.0))
+                .fold(0, usize::saturating_add),
         }
     }
 
@@ -96,13 +101,7 @@ impl Simulation {
                 "the other nodes have no capacity for minPods pods".to_owned(),
             ));
         }
-        let moves = self.evacuate(round, candidate, None).map_err(|number| {
-            let pod = round.pod(number);
-            (
-                "NoPlaceToMovePods",
-                format!("pod {}/{} fits on no other node", pod.namespace, pod.name),
-            )
-        })?;
+        let moves = self.evacuate(round, candidate, None)?;
         round.moves.extend(moves);
         (self.nodes, self.capacity) = (self.nodes - 1, capacity);
         Ok(())
@@ -118,13 +117,13 @@ impl Simulation {
     }
 
     /// Moves the pods one at a time, as a drain does. `spare` is a node for those that fit on no
-    /// other. Returns the first pod without a place, and then changes nothing.
+    /// other. Changes nothing if it fails.
     pub fn evacuate(
         &mut self,
         round: &mut Round<'_>,
         candidate: &Candidate,
         spare: Option<usize>,
-    ) -> Result<Vec<Move>, usize> {
+    ) -> Result<Vec<Move>, Kept> {
         let pods = candidate.pods.iter().copied();
         let pods: Vec<usize> =
             pods.filter(|it| LOWEST_PRIORITY <= round.pod(*it).priority).collect();
@@ -132,6 +131,9 @@ impl Simulation {
             self.skip_full(round, round.classes[*number]);
         }
         let (mark, mut moves) = (round.snapshot.mark(), Vec::new());
+        let mut headroom =
+            (self.headroom.saturating_sub(round.headroom_on(self.owner, candidate.at)))
+                .saturating_add(spare.map_or(0, |at| round.headroom_on(self.owner, at)));
         round.snapshot.set_cordoned(candidate.at, true);
         for pod in pods {
             let class = round.classes[pod];
@@ -145,11 +147,22 @@ impl Simulation {
             };
             let Some(to) = present.chain(spare).find(fits) else {
                 round.snapshot.revert(mark);
-                return Err(pod);
+                let (namespace, name) = (&round.pod(pod).namespace, &round.pod(pod).name);
+                let cause = format!("pod {namespace}/{name} fits on no other node");
+                return Err(("NoPlaceToMovePods", cause));
             };
+            let before = round.headroom_on(self.owner, to);
             round.snapshot.bind(to, class, 1);
+            headroom = headroom.saturating_sub(before - round.headroom_on(self.owner, to));
             moves.push(Move { pod, to });
         }
+        // The scheduler may choose worse nodes, where each pod costs one more place.
+        let needed = round.autoscalers[self.owner].spec.headroom.0;
+        if 0 < needed && headroom < needed + moves.len() {
+            round.snapshot.revert(mark);
+            return Err(("Headroom", "it is a part of the fleetHeadroom".to_owned()));
+        }
+        self.headroom = headroom;
         for it in moves.iter().filter(|it| Some(it.to) != spare) {
             self.has_received[it.to] = true;
         }

@@ -9,10 +9,12 @@ use std::{
 use kogge_api::{
     condition::READY,
     find_condition,
-    nodes::{InstanceState, NodeGroup, NodeGroupSpec, OUT_OF_QUOTA, OUT_OF_STOCK, UPDATING},
+    nodes::{
+        InstanceState, NodeGroup, NodeGroupSpec, OUT_OF_QUOTA, OUT_OF_STOCK, UPDATING, millionths,
+    },
 };
 use kogge_model::{
-    Node, ResourceName, labels_of, names, object,
+    Node, ResourceName, add_aliases, labels_of, names, object,
     well_known::{ARCH_LABEL, HOSTNAME_LABEL, NODE_GROUP_LABEL, OS_LABEL},
 };
 use serde::Deserialize as _;
@@ -126,10 +128,12 @@ impl Group {
 }
 
 fn template(name: &str, spec: &NodeGroupSpec) -> Result<Node, String> {
-    // True for nearly all nodes. The template may override them.
+    // True for nearly all nodes. The template may override them, also by their old names.
     let mut labels =
         json!({OS_LABEL: "linux", ARCH_LABEL: "amd64", NODE_GROUP_LABEL: name, HOSTNAME_LABEL: ""});
-    for (key, value) in &spec.template.labels {
+    let mut declared = spec.template.labels.clone();
+    add_aliases(&mut declared);
+    for (key, value) in &declared {
         labels[key] = value.as_str().into();
     }
     let node = json!({"metadata": {"labels": labels}, "spec": {"taints": spec.template.taints},
@@ -143,13 +147,4 @@ fn template(name: &str, spec: &NodeGroupSpec) -> Result<Node, String> {
     }
     node.ready = true;
     Ok(node)
-}
-
-/// Converts a decimal number to millionths. The schema has validated it.
-fn millionths(decimal: &str) -> u64 {
-    let (whole, fraction) = decimal.split_once('.').unwrap_or((decimal, ""));
-    let fraction: String = fraction.chars().chain("000000".chars()).take(6).collect();
-    // The limit keeps the sums of all nodes within 64 bits.
-    let whole = u64::from(whole.parse().unwrap_or(u32::MAX)).min(100_000_000);
-    whole * 1_000_000 + fraction.parse().unwrap_or(0)
 }

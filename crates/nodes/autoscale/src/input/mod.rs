@@ -18,7 +18,7 @@ pub(crate) use self::{
     group::{Broken, Group},
     spec::PROVISION_TIME,
 };
-use crate::memory::Memory;
+use crate::{memory::Memory, others::Others};
 
 const BUDGET: &str = "PodDisruptionBudget";
 
@@ -31,6 +31,7 @@ pub struct Observed {
     /// Without finished pods.
     pub pods: Vec<Arc<Pod>>,
     pub objects: Arc<Objects>,
+    pub others: Arc<Others>,
     /// From the last plan.
     pub memory: Memory,
 }

@@ -1,9 +1,9 @@
 //! The spec of a ClusterAutoscaler, with its defaults.
 
 use jiff::SignedDuration;
-use kogge_api::nodes::{ClusterAutoscalerSpec, Expander, Mode};
-use kogge_model::{Labels, Node, duration};
-use serde_json::Value;
+use kogge_api::nodes::{ClusterAutoscalerSpec, Expander, Grant, Mode};
+use kogge_model::{Labels, Node, ResourceName, Resources, duration};
+use serde_json::{Value, json};
 
 /// The default of cluster-autoscaler.
 pub(crate) const PROVISION_TIME: SignedDuration = SignedDuration::from_mins(15);
@@ -29,12 +29,17 @@ pub struct Spec {
     pub(crate) keeps_local_storage: bool,
     pub(crate) keeps_system_pods: bool,
     pub(crate) startup_taints: Vec<String>,
+    /// The cluster's part of the fleet's budget. It allows nothing until the hub has divided that.
+    pub(crate) grant: Option<Grant>,
+    /// The number of further pods that must fit for the fleet, and the requests of each.
+    pub(crate) headroom: (usize, Resources),
 }
 
 impl Spec {
     /// Reads a spec that the hub has sent. The error names the field.
     pub fn read(message: &Value) -> Result<Self, String> {
-        let spec = ClusterAutoscalerSpec::from_message(message).map_err(|it| it.to_string())?;
+        let (spec, share) =
+            ClusterAutoscalerSpec::from_message(message).map_err(|it| it.to_string())?;
         let time = |field: &str, text: &str| {
             let read = duration::parse_go(text).and_then(|it| SignedDuration::try_from(it).ok());
             read.map(|it| it.min(LONGEST))
@@ -47,7 +52,13 @@ impl Spec {
         if provision_time.is_zero() {
             return Err("spec.maxNodeProvisionTime: must be longer than 0s".to_owned());
         }
+        let headroom = share.headroom.filter(|_| spec.fleet_headroom.is_some()).unwrap_or_default();
+        let mut requests = Resources::from_value(&json!(headroom.requests))
+            .map_err(|error| format!("status.shares.headroom.requests.{error}"))?;
+        requests.set(&ResourceName::Pods, 1);
         Ok(Self {
+            grant: spec.fleet_budget.map(|_| share.budget.unwrap_or_default()),
+            headroom: (headroom.pods as usize, requests),
             unneeded_time: time("scaleDownUnneededTime", &spec.scale_down_unneeded_time)?,
             provision_time,
             node_selector: spec.node_selector,

@@ -10,7 +10,7 @@ mod template;
 
 use std::collections::HashMap;
 
-use kogge_api::reason;
+use kogge_api::{nodes::Amounts, reason};
 use kogge_model::well_known::NODE_GROUP_LABEL;
 use kogge_scheduling::Snapshot;
 
@@ -33,20 +33,10 @@ pub(crate) fn survey<'a>(
     groups: &[&'a Group],
     mut timers: Timers,
 ) -> Round<'a> {
-    let autoscaler = |(name, spec): &(&'a String, &'a Spec)| Autoscaler {
-        name,
-        spec,
-        memory: timers.autoscalers.remove(*name).unwrap_or_default(),
-        outcome: Outcome::default(),
-        halt: None,
-        served: Vec::new(),
-        due: (0, 0),
-        spending: 0,
-    };
     let mut round = Round {
         observed,
         now: observed.now,
-        autoscalers: specs.iter().map(autoscaler).collect(),
+        autoscalers: specs.iter().map(|(name, spec)| autoscaler(name, spec, &mut timers)).collect(),
         machines: machines(observed, groups, &mut timers),
         supplies: groups.iter().map(|group| supply(observed, group, &mut timers)).collect(),
         snapshot: Snapshot::new(&[], &observed.objects.surroundings).0,
@@ -65,6 +55,11 @@ pub(crate) fn survey<'a>(
         }
     }
     stages::assign(&mut round, &members);
+    for supply in &mut round.supplies {
+        let grant = supply.owner.and_then(|it| round.autoscalers[it].memory.grant);
+        let limits_price = grant.is_some_and(|it| 0 < it.serial && it.limit.price != u64::MAX);
+        supply.lacks_price = limits_price && supply.group.price.is_none();
+    }
     check_health(&mut round);
     for (at, members) in members.iter().enumerate() {
         requests::follow(&mut round, at, members);
@@ -76,6 +71,23 @@ pub(crate) fn survey<'a>(
     }
     load::load(&mut round);
     round
+}
+
+fn autoscaler<'a>(name: &'a str, spec: &'a Spec, timers: &mut Timers) -> Autoscaler<'a> {
+    let mut memory = timers.autoscalers.remove(name).unwrap_or_default();
+    let newer = memory.grant.filter(|known| spec.grant.is_some_and(|it| it.serial < known.serial));
+    memory.grant = newer.or(spec.grant);
+    Autoscaler {
+        name,
+        spec,
+        memory,
+        outcome: Outcome::default(),
+        halt: None,
+        served: Vec::new(),
+        due: (0, 0),
+        spending: 0,
+        lacking: Amounts::ZERO,
+    }
 }
 
 fn supply<'a>(observed: &Observed, group: &'a Group, timers: &mut Timers) -> Supply<'a> {
@@ -100,6 +112,7 @@ fn supply<'a>(observed: &Observed, group: &'a Group, timers: &mut Timers) -> Sup
         deleting: 0,
         must_stay_small: false,
         fault: None,
+        lacks_price: false,
         memory,
     }
 }

@@ -1,4 +1,5 @@
-//! Adds nodes for `minAvailable`, and for the capacity of `minPods` average pods.
+//! Adds nodes for `minAvailable`, for the capacity of `minPods` average pods, and for the fleet's
+//! headroom.
 
 use kogge_api::reason;
 use kogge_model::{Node, ResourceName, Resources, text};
@@ -6,7 +7,7 @@ use kogge_model::{Node, ResourceName, Resources, text};
 use super::{offers::offers, queue::signed};
 use crate::{
     pack::Offer,
-    plan::has_to_move,
+    plan::{has_to_move, takes_any_pod},
     round::{Round, Stage, Supply},
 };
 
@@ -39,13 +40,14 @@ pub(crate) fn pod_capacity(node: &Node, average: &Resources) -> usize {
     usize::try_from(node.allocatable.capacity_for(average)).unwrap_or(0)
 }
 
-pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
+/// Returns whether nodes are lacking.
+pub(super) fn reach(round: &mut Round<'_>, owner: usize) -> bool {
     let (spec, average) = (round.autoscalers[owner].spec, average_pod(round, owner));
     let (nodes, capacity) = usable(round, owner, &average);
     let nodes_lacking = spec.min_available.saturating_sub(nodes);
     let pods_lacking = spec.min_pods.saturating_sub(capacity);
     if nodes_lacking == 0 && pods_lacking == 0 {
-        return;
+        return false;
     }
     let purpose = if 0 < nodes_lacking {
         format!("for minAvailable {}", spec.min_available)
@@ -56,14 +58,49 @@ pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
     let each: Vec<usize> =
         offers.iter().map(|it| pod_capacity(it.pattern.node(), &average)).collect();
     let added = choose(&offers, &each, (nodes_lacking, pods_lacking), round.allowance(owner));
-    for (supply, by) in supplies.into_iter().zip(&added) {
-        round.grow(supply, *by, &purpose);
-    }
-    if added.iter().sum::<usize>() < nodes_lacking {
+    if grow(round, owner, supplies.into_iter().zip(added), &purpose) < nodes_lacking {
         let message =
             format!("minAvailable {} is not reached: {}", spec.min_available, limit(round, owner));
         round.report(owner, reason::MIN_AVAILABLE_NOT_REACHED, message);
     }
+    true
+}
+
+pub(super) fn keep_headroom(round: &mut Round<'_>, owner: usize) {
+    let (pods, one) = &round.autoscalers[owner].spec.headroom;
+    if *pods == 0 {
+        return;
+    }
+    let present =
+        round.machines_of(owner).filter(|it| matches!(it.1.stage, Stage::Ready | Stage::Starting));
+    let coming = round.future.iter().filter(|it| round.supplies[it.1].owner == Some(owner));
+    let nodes = present.map(|it| it.0).chain(coming.map(|it| it.0));
+    let lacking = nodes.fold(*pods, |rest, at| rest.saturating_sub(round.headroom_on(owner, at)));
+    let (supplies, offers) = offers(round, owner, one);
+    let holds = |offer: &Offer| {
+        let pods = usize::try_from(offer.pattern.free().capacity_for(one)).unwrap_or(0);
+        if takes_any_pod(offer.pattern.node()) { pods } else { 0 }
+    };
+    let each: Vec<usize> = offers.iter().map(holds).collect();
+    let added = choose(&offers, &each, (0, lacking), round.allowance(owner));
+    grow(round, owner, supplies.into_iter().zip(added), "for the fleetHeadroom");
+}
+
+/// Requests the numbers of nodes by supply, as far as the budget allows. Returns their sum.
+fn grow(
+    round: &mut Round<'_>,
+    owner: usize,
+    wanted: impl Iterator<Item = (usize, usize)>,
+    purpose: &str,
+) -> usize {
+    let mut sum = 0;
+    for (supply, count) in wanted {
+        let allowed = round.afford(owner, std::iter::repeat_n(supply, count));
+        let by = allowed.into_iter().filter(|it| *it).count();
+        round.grow(supply, by, purpose);
+        sum += by;
+    }
+    sum
 }
 
 /// Returns the number of nodes of each offer that give the lacking nodes and pods. `each` has the
@@ -110,6 +147,9 @@ fn limit(round: &Round<'_>, owner: usize) -> String {
         let is_unready = 0 < round.count(owner, Stage::Unready);
         let unready = if is_unready { ", and nodes that are not ready count" } else { "" };
         return format!("maxAvailable is {most}{unready}");
+    }
+    if let Some(cause) = round.budget_obstacle(owner) {
+        return cause.to_owned();
     }
     let obstacle =
         |it: &Supply<'_>| Some(format!("node group {} {}", it.group.name, it.obstacle(round.now)?));

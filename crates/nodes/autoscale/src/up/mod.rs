@@ -1,4 +1,4 @@
-//! Adds nodes: for waiting pods, for `minAvailable`, and for the capacity of `minPods`.
+//! Adds nodes: for waiting pods, for `minAvailable`, for `minPods`, and for the fleet's headroom.
 //!
 //! Reading order: `queue` (the waiting pods), `offers`, `serve` with `promise` (nodes for pods), `refusal` (the
 //! reasons for no node), `minimum`.
@@ -30,7 +30,9 @@ pub(crate) fn scale_up(round: &mut Round<'_>) {
     for owner in 0..round.autoscalers.len() {
         if round.autoscalers[owner].halt.is_none() {
             serve::serve(round, owner, &mut waiting);
-            minimum::reach(round, owner);
+            if !minimum::reach(round, owner) {
+                minimum::keep_headroom(round, owner);
+            }
         }
         refusal::explain(round, owner, &mut waiting);
     }

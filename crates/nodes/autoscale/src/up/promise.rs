@@ -115,7 +115,10 @@ pub(super) fn finish_requests(round: &mut Round<'_>, owner: usize, promise: &Pro
         lacking.extend((0 < by).then_some((at, by)));
     }
     let all: usize = lacking.iter().map(|it| it.1).sum();
-    if 0 < all && (round.allowance(owner) < all || promise.served.values().any(|it| 0 < *it)) {
+    let nodes = lacking.iter().flat_map(|(at, by)| std::iter::repeat_n(*at, *by));
+    let cost = nodes.map(|at| round.supplies[at].cost()).sum();
+    let is_allowed = || all <= round.allowance(owner) && round.left(owner).covers(cost);
+    if 0 < all && (!is_allowed() || promise.served.values().any(|it| 0 < *it)) {
         return false;
     }
     for (at, by) in lacking {

@@ -33,22 +33,24 @@ pub(super) struct Refusal {
 /// Returns the pods for which the scheduler has found no node, the highest priority first, and the
 /// pods that it has not tried yet.
 pub(super) fn sort(round: &Round<'_>) -> (Vec<Queue>, Vec<Queue>) {
-    let mut all: BTreeMap<(bool, ClassId), Vec<usize>> = BTreeMap::new();
+    let mut all: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     let mut unreadable = Vec::new();
     for (number, pod) in round.observed.pods.iter().enumerate().rev() {
         if !pod.pending() || pod.gated || pod.nominated.is_some() || pod.daemon() {
             continue;
         }
-        let key = (pod.unschedulable, round.classes[number]);
+        let other = round.observed.others.serving(pod, round.now);
+        let key = (pod.unschedulable, round.classes[number], other);
         match pod.unreadable {
             None => all.entry(key).or_default().push(number),
             Some(_) => unreadable.push((key, vec![number])),
         }
     }
     let (mut waiting, mut others) = (Vec::new(), Vec::new());
-    for ((is_waiting, class), mut pods) in all.into_iter().chain(unreadable) {
+    for ((is_waiting, class, other), mut pods) in all.into_iter().chain(unreadable) {
         pods.sort_by_cached_key(|number| Reverse(round.pod(*number).created));
-        let cause = obstacle(round, round.pod(pods[0]), class);
+        let left = other.filter(|_| is_waiting).map(|it| format!("{it} is expected to add one"));
+        let cause = obstacle(round, round.pod(pods[0]), class).or(left);
         let refusal = cause.map(|cause| Refusal { owner: 0, is_close: true, cause });
         let queue = Queue { class, pods, is_plannable: refusal.is_none(), past_limit: 0, refusal };
         if is_waiting {

@@ -51,7 +51,10 @@ pub(super) fn explain(round: &mut Round<'_>, owner: usize, queues: &mut [Queue])
             (_, Some(most)) if is_close && allowance == 0 => {
                 format!("the cluster has reached maxAvailable {most}")
             }
-            _ => by_group(round, owner, queue.class, &obstacles),
+            _ => match round.budget_obstacle(owner).filter(|_| is_close) {
+                Some(cause) => cause.to_owned(),
+                None => by_group(round, owner, queue.class, &obstacles),
+            },
         };
         queue.refusal = Some(Refusal { owner, is_close, cause });
     }

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     memory::Promise,
-    pack::{Demand, Packing, fit, pack},
+    pack::{Demand, Offer, Packing, fit, pack},
     plan::{Target, Verdict, has_to_move},
     round::{Round, Stage},
     survey::is_fresh,
@@ -57,6 +57,10 @@ pub(super) fn serve(round: &mut Round<'_>, owner: usize, queues: &mut [Queue]) {
         let counts =
             queues.iter().zip(lengths).map(|(queue, before)| signed(before - queue.pods.len()));
         promise::complete(&mut promise, round, owner, allowed.iter().copied().zip(counts));
+        // Each round finds the nodes that the budget prevents, and asks the hub for them.
+        if round.budget_obstacle(owner).is_some() {
+            promise.refused.clear();
+        }
         round.autoscalers[owner].memory.promise = Some(promise);
     }
     round.autoscalers[owner].served = served;
@@ -68,9 +72,12 @@ fn buy(round: &mut Round<'_>, owner: usize, queues: &mut [Queue], demand: &[Dema
     for it in demand {
         requests.add(&round.snapshot.pod(it.class).spec.requests.times(it.pods));
     }
-    let ((supplies, offers), open) = (offers(round, owner, &requests), open_nodes(round));
+    let ((supplies, mut offers), open) = (offers(round, owner, &requests), open_nodes(round));
     let limit = round.allowance(owner);
     let mut packing = pack(&mut round.snapshot, demand, &open, &offers, limit);
+    if limit_to_budget(round, owner, (&supplies, &mut offers), (demand, &packing)) {
+        packing = pack(&mut round.snapshot, demand, &open, &offers, limit);
+    }
     let added: Vec<Option<usize>> =
         packing.nodes.iter().map(|it| round.add_future(supplies[*it])).collect();
     request(round, &packing, demand, &supplies);
@@ -78,6 +85,42 @@ fn buy(round: &mut Round<'_>, owner: usize, queues: &mut [Queue], demand: &[Dema
         step.node = added[step.node].expect("each offer has a pattern");
     }
     commit(round, &packing, queues);
+}
+
+/// Lowers the limits of the offers to the part of a plan that the grant allows. Returns `false` if
+/// it allows all.
+fn limit_to_budget(
+    round: &mut Round<'_>,
+    owner: usize,
+    (supplies, offers): (&[usize], &mut [Offer]),
+    (demand, packing): (&[Demand], &Packing),
+) -> bool {
+    let allowed = round.afford(owner, packing.nodes.iter().map(|it| supplies[*it]));
+    if allowed.iter().all(|it| *it) {
+        return false;
+    }
+    let cost = |offer: usize| round.supplies[supplies[offer]].cost();
+    let (mut limits, mut left) = (vec![0; offers.len()], round.left(owner));
+    for (offer, _) in packing.nodes.iter().zip(allowed).filter(|it| it.1) {
+        limits[*offer] += 1;
+        left = left.minus(cost(*offer));
+    }
+    // If the hub cannot give enough, the rest of the grant may still buy smaller nodes.
+    if !round.within_reach(owner).covers(packing.nodes.iter().map(|it| cost(*it)).sum()) {
+        let classes =
+            || packing.steps.iter().filter(|it| it.is_new).map(|it| demand[it.demand].class);
+        for (at, offer) in offers.iter().enumerate() {
+            if classes().any(|class| round.snapshot.may_take(class, &offer.pattern)) {
+                let more = left.capacity_for(cost(at)).min((offer.limit - limits[at]) as u64);
+                limits[at] += usize::try_from(more).unwrap_or(0);
+                left = left.minus(cost(at).map(|it| it.saturating_mul(more)));
+            }
+        }
+    }
+    for (offer, limit) in offers.iter_mut().zip(limits) {
+        offer.limit = limit;
+    }
+    true
 }
 
 /// Whether the scheduler may not have filled the node yet.

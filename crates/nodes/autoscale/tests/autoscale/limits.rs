@@ -275,12 +275,13 @@ fn nodes_stay_while_their_provider_replaces_them() {
 }
 
 #[test]
-fn agent_that_does_not_know_the_mode_refuses_a_report() {
-    let spec: ClusterAutoscalerSpec =
-        serde_json::from_value(json!({"mode": "Report", "minAvailable": 3})).unwrap();
-    let mut message = spec.to_message();
-    assert!(Spec::read(&message).unwrap().only_reports);
-    // Such an agent skips the unknown field.
-    message.as_object_mut().unwrap().remove("report");
-    assert!(Spec::read(&message).unwrap_err().contains("needs an agent of kogge 0.3"));
+fn older_agent_refuses_a_report_and_a_budget() {
+    for spec in [json!({"mode": "Report"}), json!({"fleetBudget": {"nodes": 3}})] {
+        let spec: ClusterAutoscalerSpec = serde_json::from_value(spec).unwrap();
+        let mut message = spec.to_message(None);
+        assert_eq!(Spec::read(&message).unwrap().only_reports, spec.mode.is_some());
+        // Such an agent skips the unknown field.
+        message.as_object_mut().unwrap().remove("spec");
+        assert!(Spec::read(&message).unwrap_err().contains("needs an agent of kogge 0.3"));
+    }
 }

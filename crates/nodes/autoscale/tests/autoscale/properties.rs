@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Runs `check` for each seed, and prints the seed first, so that a failure shows it.
-fn for_seeds(default: Range<u64>, check: impl Fn(u64)) {
+pub fn for_seeds(default: Range<u64>, check: impl Fn(u64)) {
     let read = |text: String| {
         let (from, to) = text.split_once("..")?;
         Some(from.parse().ok()?..to.parse().ok()?)

@@ -316,3 +316,12 @@ fn two_autoscalers_do_not_add_nodes_for_the_same_pods() {
     check(&mut world, "a=2 b=1 c=0", 3);
     assert_eq!(world.said("NotTriggerScaleUp"), "");
 }
+
+#[test]
+fn old_name_of_a_label_overrides_the_default_of_a_template() {
+    let labels = json!({"spec": {"template": {"labels": {"beta.kubernetes.io/os": "windows"}}}});
+    let spec = json!({"minAvailable": 1, "nodeSelector": {"kubernetes.io/os": "linux"}});
+    let mut world = World::new(&spec, &[with(group("windows", 4, "0.2", 0), &labels)]);
+    world.run(1);
+    assert_eq!(world.bought(), 0);
+}

@@ -137,6 +137,7 @@ impl<'a> Trial<'a> {
             pods: self.replicas().map(|it| it.pod.clone()).collect(),
             objects: objects.into(),
             memory: self.memory.clone(),
+            ..Observed::default()
         });
         self.memory = plan.memory.clone();
         plan

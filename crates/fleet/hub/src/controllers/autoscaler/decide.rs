@@ -7,6 +7,7 @@ use kogge_api::{
     Condition, condition,
     nodes::{
         ClusterAutoscaler, ClusterAutoscalerSpec, ClusterAutoscalerStatus, ClusterNodeCounts, Mode,
+        Share,
     },
     policy::ClusterAffinity,
     reason, set_condition,
@@ -14,12 +15,16 @@ use kogge_api::{
 use kogge_placement::Cluster;
 use serde_json::{Value, json};
 
+use super::shares::{self, HAS_HEADROOM, Load, WITHIN_BUDGET};
+
 pub(super) struct Observed {
     pub now: Timestamp,
     pub autoscaler: ClusterAutoscaler,
     pub clusters: Arc<Vec<Cluster>>,
     /// The last report of each cluster's agent.
     pub reports: BTreeMap<String, Value>,
+    /// The covered clusters that are ready. `None` while the headroom stays as it is.
+    pub loads: Option<BTreeMap<String, Load>>,
 }
 
 /// Reasons in agents' reports that make the autoscaler unready, the worst first.
@@ -77,6 +82,7 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
         Ok(_) => broken(&counts).unwrap_or_else(|| ready(&autoscaler.spec, &covered, &silent)),
     };
     set_condition(&mut conditions, ready, seen.now);
+    let shares = divide(seen, (&covered, &counts), &mut conditions);
     let sum =
         |of: fn(&ClusterNodeCounts) -> u32| counts.iter().map(of).fold(0, u32::saturating_add);
     ClusterAutoscalerStatus {
@@ -85,8 +91,44 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
         current_node_count: sum(|it| it.current_node_count),
         new_node_count: sum(|it| it.new_node_count),
         clusters: counts,
+        shares,
         conditions,
     }
+}
+
+/// Returns the shares of the covered clusters, and sets the conditions of budget and headroom.
+fn divide(
+    seen: &Observed,
+    (covered, counts): (&[&Cluster], &[ClusterNodeCounts]),
+    conditions: &mut Vec<Condition>,
+) -> Vec<Share> {
+    let (spec, stored) = (&seen.autoscaler.spec, &seen.autoscaler.status.shares);
+    let (has_budget, has_headroom) = (spec.fleet_budget.is_some(), spec.fleet_headroom.is_some());
+    conditions.retain(|condition| match condition.kind.as_str() {
+        WITHIN_BUDGET => has_budget,
+        HAS_HEADROOM => has_headroom,
+        _ => true,
+    });
+    let stored: BTreeMap<&String, &Share> = stored.iter().map(|it| (&it.name, it)).collect();
+    let share = |cluster: &&Cluster| {
+        let last = stored.get(&cluster.name);
+        Share {
+            name: cluster.name.clone(),
+            budget: last.and_then(|it| it.budget).filter(|_| has_budget),
+            held: last.and_then(|it| it.held).filter(|_| has_budget),
+            headroom: last.and_then(|it| it.headroom.clone()).filter(|_| has_headroom),
+        }
+    };
+    let mut all = covered.iter().filter(|_| has_budget || has_headroom).map(share).collect();
+    if let Some(budget) = spec.fleet_budget {
+        let condition;
+        (all, condition) = shares::budget(budget, (covered, counts), all, seen.now);
+        set_condition(conditions, condition, seen.now);
+    }
+    if let Some(loads) = &seen.loads {
+        set_condition(conditions, shares::headroom(&mut all, loads), seen.now);
+    }
+    all
 }
 
 /// Returns the worst reason that clusters report, with the message of each of them.
@@ -140,6 +182,7 @@ mod tests {
             autoscaler: serde_json::from_value(object).expect("an autoscaler"),
             clusters: Arc::new(vec![cluster("a"), cluster("b")]),
             reports: serde_json::from_value(reports.clone()).expect("reports by cluster"),
+            loads: None,
         }
     }
 

@@ -2,26 +2,36 @@
 //! reports.
 //!
 //! The agent does the scaling, so it continues while the hub is away. Reading order: [`decide`]
-//! holds the rules, this file reads and writes around them.
+//! holds the rules, `shares` those of budget and headroom, and this file reads and writes around them.
 
 mod decide;
+mod shares;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex,
+    time::Duration,
+};
 
+use jiff::Timestamp;
 use kogge_api::{
-    kind::AUTOSCALER,
+    kind::{AUTOSCALER, BINDING},
     nodes::{ClusterAutoscaler, ClusterNodeCounts},
+    work::ResourceBinding,
 };
 use kogge_client::Error;
 use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, locks};
 use serde_json::json;
 
 pub(crate) use self::decide::Coverage;
-use self::decide::{Observed, decide};
+use self::{
+    decide::{Observed, decide},
+    shares::Load,
+};
 use crate::{
     context::Shared,
     reports::Reports,
@@ -30,19 +40,47 @@ use crate::{
 
 const API_VERSION: &str = "autoscaling/v1beta2";
 
+/// The interval at which the headroom is divided again, which reads all bindings.
+const HEADROOM_INTERVAL: Duration = Duration::from_secs(15);
+
 pub(crate) struct AutoscalerController {
     hub: Shared,
     policies: Policies,
     reports: Reports,
+    /// The time of the last division of each autoscaler's headroom, by its uid.
+    divided: Mutex<BTreeMap<String, Timestamp>>,
 }
 
 impl AutoscalerController {
     pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
-        Self { hub, policies, reports }
+        Self { hub, policies, reports, divided: Mutex::default() }
     }
 
     fn autoscalers(&self) -> Vec<ClusterAutoscaler> {
         self.hub.cache.read_all(AUTOSCALER)
+    }
+
+    /// Returns the input of the headroom if its division is due, and all ready clusters have reported.
+    fn loads(
+        &self,
+        autoscaler: &ClusterAutoscaler,
+        now: Timestamp,
+    ) -> Option<BTreeMap<String, Load>> {
+        let (mut divided, uid) = (locks::lock(&self.divided), &autoscaler.metadata.uid);
+        divided.retain(|_, time| now < *time + HEADROOM_INTERVAL);
+        if autoscaler.spec.fleet_headroom.is_none() || divided.contains_key(uid) {
+            return None;
+        }
+        let (coverage, mut loads) = (Coverage::of(&autoscaler.spec).ok()?, BTreeMap::new());
+        for cluster in self.policies.clusters().iter().filter(|it| it.ready && coverage.has(it)) {
+            let capacity = self.reports.free_capacity(&cluster.name, now)?;
+            loads.insert(cluster.name.clone(), Load { capacity, ..Load::default() });
+        }
+        for binding in self.hub.cache.read_all::<ResourceBinding>(BINDING) {
+            shares::add_load(&mut loads, &binding.spec);
+        }
+        divided.insert(uid.clone(), now);
+        Some(loads)
     }
 
     fn record_history(&self, seen: &Observed, counts: &[ClusterNodeCounts]) {
@@ -54,18 +92,17 @@ impl AutoscalerController {
     }
 
     /// Sends every cluster the complete set of autoscalers that cover it, so that each run corrects
-    /// all.
+    /// all. The shares are the stored ones, so a restarted hub has all that a cluster may follow.
     fn distribute(&self, autoscalers: &[ClusterAutoscaler]) {
-        let read = |autoscaler: &ClusterAutoscaler| {
-            let coverage = Coverage::of(&autoscaler.spec).ok()?;
-            Some((coverage, autoscaler.metadata.name.clone(), autoscaler.spec.to_message()))
-        };
-        let all: Vec<_> = autoscalers.iter().filter_map(read).collect();
+        let all = autoscalers.iter().filter_map(|it| Some((Coverage::of(&it.spec).ok()?, it)));
+        let all: Vec<_> = all.collect();
         for cluster in self.policies.clusters().iter() {
             let covering = all.iter().filter(|it| it.0.has(cluster));
-            let specs: BTreeMap<_, _> =
-                covering.map(|(_, name, spec)| (name.clone(), spec.clone())).collect();
-            self.hub.works.set_autoscalers(&cluster.name, specs);
+            let message = |(_, autoscaler): &(_, &ClusterAutoscaler)| {
+                let share = autoscaler.status.shares.iter().find(|it| it.name == cluster.name);
+                (autoscaler.metadata.name.clone(), autoscaler.spec.to_message(share))
+            };
+            self.hub.works.set_autoscalers(&cluster.name, covering.map(message).collect());
         }
     }
 }
@@ -95,15 +132,20 @@ impl Controller for AutoscalerController {
         else {
             return Ok(None);
         };
+        let now = (self.hub.now)();
         let seen = Observed {
-            now: (self.hub.now)(),
+            now,
+            loads: self.loads(&autoscaler, now),
             clusters: self.policies.clusters(),
             reports: self.reports.autoscaler(&key.name),
             autoscaler,
         };
         let status = decide(&seen);
         self.record_history(&seen, &status.clusters);
-        self.hub.replace_status(API_VERSION, key, &json!(status)).await?;
-        Ok(None)
+        if let Some(written) = self.hub.replace_status(API_VERSION, key, &json!(status)).await? {
+            // The next division must start from these shares.
+            self.hub.revisions.reached(&written).await;
+        }
+        Ok(seen.autoscaler.spec.fleet_headroom.map(|_| HEADROOM_INTERVAL))
     }
 }

@@ -302,6 +302,7 @@ fn fill(status: &mut ClusterStatus, state: &ClusterState) {
     if state.agent.is_some() {
         status.agent.clone_from(&state.agent);
     }
+    status.other_autoscalers.clone_from(&state.other_autoscalers);
     status.node_summary =
         Some(NodeSummary { total_num: state.nodes_total, ready_num: state.nodes_ready });
     status.resource_summary = Some(ResourceSummary {

@@ -19,11 +19,8 @@ use kogge_placement::{Policy, Target, workload_affinity::Groups};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::suspended;
-use crate::{
-    controllers::placement::available_replicas,
-    state::{overrides, policies, quotas, templates},
-};
+use super::{requests, suspended};
+use crate::state::{overrides, policies, quotas, templates};
 
 /// The annotation with the hash of the template that a lazy policy placed last.
 pub(super) const PLACED_TEMPLATE: &str = "kogge.dev/placed-template";
@@ -119,7 +116,7 @@ pub(super) fn spec(
     targets: &[Target],
     binding: Option<&ResourceBinding>,
 ) -> BindingSpec {
-    let requirements = available_replicas::requirements(template);
+    let requirements = requests::requirements(template);
     let suspension = suspended::of(policy);
     let labels = policies::labels(template);
     let groups = Groups::of(&policy.spec.placement, &policies::template(template, &labels));
@@ -134,7 +131,7 @@ pub(super) fn spec(
         },
         replicas: templates::replicas(template),
         replica_requirements: (requirements != Resources::default()).then(|| ReplicaRequirements {
-            resource_request: available_replicas::as_quantities(&requirements),
+            resource_request: requests::as_quantities(&requirements),
             node_claim: None,
         }),
         clusters: suspended::clusters(targets, suspension.as_ref(), binding),
@@ -147,6 +144,7 @@ pub(super) fn spec(
         failover: policy.spec.failover.as_ref().map(|it| without_nulls(json!(it))),
         reschedule_triggered_at: binding.and_then(|it| it.spec.reschedule_triggered_at),
         graceful_eviction_tasks: tasks(binding),
+        moves_waiting_replicas: binding.is_some_and(|it| it.spec.moves_waiting_replicas),
         suspension,
         preserve_resources_on_deletion: policy.spec.preserve_resources_on_deletion.filter(|it| *it),
         workload_affinity_groups: groups.map(|it| without_nulls(json!(it))),

@@ -17,7 +17,9 @@ use super::{
         awaited_overrides, explain, how_to_take_over, is_kept_by_wildcard, name_of, unsupported,
     },
     place::{fingerprint, is_lazy, place, state_in_force},
-    quota, rebalance, suspended, unselected,
+    quota, rebalance,
+    spill::{self, Replicas},
+    suspended, unselected,
 };
 use crate::{
     reports::placement_status::PlacementStatus,
@@ -35,8 +37,9 @@ pub(crate) struct Observed {
     /// The policy that a new object like it would get, if that is a different one.
     pub passed_over: Option<Policy>,
     pub clusters: Arc<Vec<Cluster>>,
-    /// The number of replicas that fit on each cluster. `u32::MAX` if it is unknown.
+    /// The number of replicas that fit on each cluster. A cluster without a report is absent.
     pub available_replicas: BTreeMap<String, u32>,
+    pub replicas: Replicas,
     pub binding: Option<ResourceBinding>,
     pub peers: Peers,
 }
@@ -83,8 +86,26 @@ pub(super) struct Plan {
     pub decision: Option<PlacementStatus>,
 }
 
+impl Plan {
+    /// The spec of the binding that the plan writes.
+    pub fn spec(&self) -> Option<&BindingSpec> {
+        self.effects.iter().find_map(|effect| match effect {
+            Effect::CreateBinding { spec, .. } | Effect::UpdateBinding { spec, .. } => Some(spec),
+            _ => None,
+        })
+    }
+}
+
 pub(super) fn decide(seen: &Observed) -> Plan {
-    quota::limit(seen, decide_unlimited(seen))
+    let plan = decide_unlimited(seen);
+    let returns =
+        plan.spec().and_then(|it| it.capacity_move.as_ref()).is_some_and(|it| 0 < it.returning);
+    if returns && !quota::allows(seen, &plan) {
+        let mut seen = seen.clone();
+        seen.replicas.lacks_quota = true;
+        return quota::limit(&seen, decide_unlimited(&seen));
+    }
+    quota::limit(seen, plan)
 }
 
 /// Decides without regard to quotas.
@@ -138,6 +159,11 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
         effects.push(Effect::RecordEvent { warning: true, reason: "KeptByWildcard", message });
     }
     effects.extend(moved(seen.binding.as_ref(), &decided.targets));
+    let last = seen.binding.as_ref().and_then(|it| it.spec.capacity_move.as_ref());
+    if let Some(new) = decided.capacity_move.filter(|it| Some(it) != last) {
+        let (reason, message) = ("ReplicasMoved", new.message);
+        effects.push(Effect::RecordEvent { warning: false, reason, message });
+    }
     Plan { effects, decision: Some(decision) }
 }
 
@@ -181,7 +207,9 @@ fn write(
         }
         applied.spec.placement = last.spec.placement;
     }
-    let spec = spec(template, &applied, &targets, binding);
+    let mut spec = spec(template, &applied, &targets, binding);
+    spec.moves_waiting_replicas = spill::moves_by_default(seen, &applied.spec.placement);
+    spec.capacity_move.clone_from(&decided.capacity_move);
     let mut annotations = annotations(policy, in_use, placed_template);
     annotations.extend(rebalance::annotations(binding, &applied.spec.placement, is_placed));
     if !names_kind_of(policy, template) && seen.kept_from(template, policy).is_none() {

@@ -4,7 +4,7 @@ use kogge_model::command;
 use kogge_placement::{Policy, Reason};
 use serde_json::Value;
 
-use super::{decide::Observed, rebalance};
+use super::{decide::Observed, rebalance, spill};
 use crate::{
     reports::placement_status::PlacementStatus,
     state::{
@@ -50,6 +50,7 @@ pub(super) fn explain(
     }
     let scheduled = decided.reason == Reason::Success;
     let placement = &older.unwrap_or(policy).spec.placement;
+    lines.extend(spill::explain(seen, template, placement, decided));
     lines
         .extend(rebalance::explain(seen.binding.as_ref(), placement, scheduled).map(str::to_owned));
     lines.extend(seen.passed_over.iter().map(|other| {

@@ -4,26 +4,32 @@
 //! into writes. `unselected` does so for templates that no policy selects any more. `binding`
 //! builds the record, and `explain` its messages. This file reads and writes around them.
 //! `rebalance` handles requests to place a template again. `preview` and `replay` decide without
-//! writing. `quota` holds back growth beyond a FederatedResourceQuota.
+//! writing. `quota` holds back growth beyond a FederatedResourceQuota, and `spill` has the rules
+//! for full clusters. `observe` reads the input.
 
-mod available_replicas;
 mod binding;
 mod decide;
 mod explain;
 pub(crate) mod handover;
 mod log;
+mod observe;
 mod place;
 mod preview;
 mod quota;
 mod rebalance;
 pub(crate) mod replay;
+mod requests;
+mod spill;
 mod suspended;
 #[cfg(test)]
 mod tests;
 mod unselected;
 pub(crate) mod upgrade;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use jiff::Timestamp;
 use kogge_api::{kind::BINDING, work::ResourceBinding};
@@ -34,18 +40,19 @@ use kogge_engine::{
     events::Event,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, object};
-use kogge_placement::{Cluster, changes};
+use kogge_model::{ObjectKey, locks, object};
+use kogge_placement::Reason;
 use kogge_sync::{fields::entries, ownership::may_hold_data};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use self::decide::{Effect, Plan, decide};
 pub(crate) use self::{
-    available_replicas::requirements,
     decide::Observed,
     explain::{how_to_take_over, name_of},
+    observe::{observe, observe_with},
     place::{RUNS_EVERYWHERE, could_leave, fingerprint},
     preview::preview,
+    requests::{as_quantities, requirements},
 };
 use super::ignore_not_found;
 use crate::{
@@ -55,7 +62,7 @@ use crate::{
         kinds::cluster_key,
         policies::{self, Policies},
         quotas::{QUOTA_EXCEEDED, Reservation, usage},
-        templates::{self, recorded_policy},
+        templates,
     },
 };
 
@@ -64,6 +71,9 @@ const SUSPENSION_CHECK: Duration = Duration::from_secs(1);
 
 /// The time until a template is checked again if its quota's usage changed during the decision.
 const QUOTA_CHECK: Duration = Duration::from_millis(200);
+
+/// The time until a template that fits nowhere is checked again, while others claim capacity.
+const CLAIM_CHECK: Duration = Duration::from_secs(5);
 
 /// The time after its creation in which a template waits for a policy further down in its file.
 const POLICY_GRACE: Duration = Duration::from_secs(2);
@@ -75,6 +85,9 @@ pub(crate) struct PlacementController {
     placement_statuses: PlacementStatuses,
     /// Workloads with a `workloadAffinity` are placed one at a time, so each one finds its peers.
     peer_turn: tokio::sync::Mutex<()>,
+    /// Decisions that count free capacity are made one at a time, so each one finds the claims of
+    /// the others.
+    capacity_turn: Mutex<()>,
 }
 
 impl PlacementController {
@@ -90,6 +103,7 @@ impl PlacementController {
             reports,
             placement_statuses,
             peer_turn: tokio::sync::Mutex::default(),
+            capacity_turn: Mutex::default(),
         }
     }
 
@@ -139,6 +153,40 @@ impl PlacementController {
             }
             seen = self.observe(key);
         }
+    }
+
+    /// Decides, and claims the capacity of further replicas before the next decision counts it.
+    fn decide_and_claim(
+        &self,
+        key: &ObjectKey,
+        mut seen: Observed,
+    ) -> (Observed, Plan, Option<Reservation>) {
+        let counts_capacity = !seen.available_replicas.is_empty();
+        let turn = counts_capacity.then(|| locks::lock(&self.capacity_turn));
+        if turn.is_some() {
+            observe::count_capacity(&self.reports, &mut seen);
+        }
+        let (seen, plan, reservation) = self.decide_and_reserve(key, seen);
+        self.claim(key, &seen, &plan, false);
+        (seen, plan, reservation)
+    }
+
+    /// Claims the capacity for the write of a plan, or gives it back.
+    fn claim(&self, key: &ObjectKey, seen: &Observed, plan: &Plan, is_undone: bool) {
+        let (Some(template), Some(spec)) = (&seen.template, plan.spec()) else { return };
+        if spec.replica_requirements.as_ref().is_none_or(|it| it.resource_request.is_empty()) {
+            return;
+        }
+        let mut shares =
+            [&binding::previous(seen.binding.as_ref()), &binding::shares(&spec.clusters)];
+        if is_undone {
+            shares.reverse();
+        }
+        self.reports.claim(
+            &Arc::new((key.clone(), requirements(template))),
+            shares,
+            (self.hub.now)(),
+        );
     }
 
     /// The templates that may fit into their quota after this change of a binding.
@@ -224,50 +272,6 @@ fn wait_for_policy(seen: &Observed, now: Timestamp) -> Option<Duration> {
     POLICY_GRACE.checked_sub(age.try_into().ok()?)
 }
 
-/// Reads the input of a decision about a template.
-pub(crate) fn observe(
-    hub: &Shared,
-    policies: &Policies,
-    reports: &Reports,
-    key: &ObjectKey,
-) -> Observed {
-    observe_with(hub, policies, reports, key, hub.cache.value(key))
-}
-
-/// Like [`observe`], with `template` in place of the stored one.
-pub(crate) fn observe_with(
-    hub: &Shared,
-    policies: &Policies,
-    reports: &Reports,
-    key: &ObjectKey,
-    template: Option<Value>,
-) -> Observed {
-    let binding = binding::read(&hub.cache, key);
-    let (policy, passed_over) = match &template {
-        Some(it) => {
-            policies.follow(it, binding.as_ref().and_then(|binding| recorded_policy(binding, it)))
-        }
-        None => (None, None),
-    };
-    let requirements = template.as_ref().map(requirements).unwrap_or_default();
-    let mut clusters = policies.clusters();
-    let is_by_cluster_policy = policy.as_ref().is_some_and(|it| it.namespace.is_none());
-    if is_by_cluster_policy && clusters.iter().any(|it| !it.reserved.is_empty()) {
-        let open = |it: &Cluster| Cluster { reserved: BTreeSet::new(), ..it.clone() };
-        clusters = Arc::new(clusters.iter().map(open).collect());
-    }
-    let available = |it: &Cluster| {
-        available_replicas::count(reports.free_capacity(&it.name).as_deref(), &requirements)
-    };
-    let quota = policies.quotas().capacity(&hub.cache, key);
-    let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
-    let needs_capacity = sole_policy.is_none_or(|it| changes::needs_capacity(&it.spec.placement));
-    let counted = clusters.iter().filter(|_| needs_capacity);
-    let available_replicas = counted.map(|it| (it.name.clone(), available(it))).collect();
-    let peers = policies.peers.of(&key.namespace);
-    Observed { template, policy, quota, passed_over, clusters, available_replicas, binding, peers }
-}
-
 impl Controller for PlacementController {
     const NAME: &'static str = "placement";
     const PAUSED_IN_RECOVERY: bool = true;
@@ -309,25 +313,34 @@ impl Controller for PlacementController {
             seen if !seen.has_workload_affinity() => (None, seen),
             _ => (Some(self.peer_turn.lock().await), self.observe(key)),
         };
-        let (seen, plan, _reservation) = self.decide_and_reserve(key, seen);
+        let (seen, plan, _reservation) = self.decide_and_claim(key, seen);
         let is_staged = || seen.binding.is_some() && self.hub.rollouts.of(key, None).is_some();
         if seen.template.is_none() && (self.holds_deletion(seen.binding.as_ref()) || is_staged()) {
             return Ok(Some(SUSPENSION_CHECK));
         }
         let has_changed = self.placement_statuses.set(key, plan.decision.as_ref());
-        for effect in plan.effects {
+        for effect in plan.effects.iter().cloned() {
             // An unchanged decision causes no new event.
             if has_changed || !matches!(effect, Effect::RecordEvent { .. }) {
-                self.apply(key, &seen, effect).await?;
+                let applied = self.apply(key, &seen, effect).await;
+                applied.inspect_err(|_| self.claim(key, &seen, &plan, true))?;
             }
         }
         if has_changed {
             self.reports.notify_placement(key);
         }
         // Capacity may have appeared before the template was recorded as waiting.
-        let waits = plan.decision.is_some_and(|it| it.reason == QUOTA_EXCEEDED);
-        Ok((waits && self.policies.quotas().capacity(&self.hub.cache, key) != seen.quota)
-            .then_some(QUOTA_CHECK))
+        let reason = plan.decision.as_ref().map(|it| it.reason.as_str());
+        if reason == Some(QUOTA_EXCEEDED)
+            && self.policies.quotas().capacity(&self.hub.cache, key) != seen.quota
+        {
+            return Ok(Some(QUOTA_CHECK));
+        }
+        if reason == Some(Reason::Unschedulable.as_str()) && self.reports.has_claims() {
+            return Ok(Some(CLAIM_CHECK));
+        }
+        let spec = plan.spec().or(seen.binding.as_ref().map(|it| &it.spec));
+        Ok(spec.filter(|_| seen.policy.is_some()).and_then(|it| spill::next_check(&seen, it)))
     }
 }
 

@@ -23,7 +23,7 @@ use super::{
         tasks,
     },
     decide::Observed,
-    handover, labels, rebalance,
+    handover, labels, rebalance, spill,
 };
 use crate::state::{
     kinds::LEAVING,
@@ -192,7 +192,7 @@ fn plan(
         planned.replicas = Some(1);
         previous = previous.into_keys().map(|it| (it, 1)).collect();
     }
-    let mut decided = plan_placement(&Request {
+    let request = Request {
         template: &planned,
         placement: earlier.as_ref().unwrap_or(placement),
         clusters,
@@ -202,7 +202,9 @@ fn plan(
         mode,
         moved_off,
         peers: &peers(seen, template, placement),
-    });
+    };
+    let mut decided = plan_placement(&request);
+    spill::correct(seen, template, &request, &mut decided);
     for it in decided.targets.iter_mut().filter(|_| is_one_replica) {
         it.replicas = None;
     }

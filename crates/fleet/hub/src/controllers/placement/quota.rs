@@ -69,6 +69,12 @@ pub(super) fn usage_change(seen: &Observed, plan: &Plan) -> Option<(Resources, R
     Some((usage_before(seen), usage::of(&after.spec)))
 }
 
+/// Whether the quotas of the namespace allow the write of a plan.
+pub(super) fn allows(seen: &Observed, plan: &Plan) -> bool {
+    let change = seen.quota.as_ref().zip(usage_change(seen, plan));
+    change.is_none_or(|(quota, (before, after))| quota.check(&before, &after).is_ok())
+}
+
 fn usage_before(seen: &Observed) -> Resources {
     seen.binding.as_ref().map(|it| usage::of(&it.spec)).unwrap_or_default()
 }

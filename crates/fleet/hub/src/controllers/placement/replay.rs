@@ -22,11 +22,11 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use super::{
-    available_replicas,
     binding::{PLACEMENT_RULES, group},
     decide::{Effect, Observed, decide},
     preview::preview,
     rebalance::CURRENT_RULES,
+    requests,
 };
 use crate::state::{peers::peer, policies, templates::recorded_policy};
 
@@ -87,7 +87,7 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     let index = PolicyIndex::new(vec![policy(&case.policy)?]);
     let recorded = binding.as_ref().and_then(|it| recorded_policy(it, &template));
     let (policy, passed_over) = policies::follow(&index, &template, recorded);
-    let requirements = available_replicas::requirements(&template);
+    let requirements = requests::requirements(&template);
     let (mut clusters, mut available_replicas) = (Vec::new(), BTreeMap::new());
     for (i, object) in case.clusters.into_iter().enumerate() {
         let field = format!("clusters[{i}]");
@@ -109,6 +109,7 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     let peers = Arc::new(peers.filter_map(|it| Some((name(it).to_owned(), peer(it)?))).collect());
     let (template, clusters) = (Some(template), Arc::new(clusters));
     Ok(Observed {
+        replicas: super::spill::Replicas::default(),
         template,
         policy,
         quota: None,

@@ -3,6 +3,7 @@
 
 mod quota;
 mod rebalance;
+mod spill;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -14,6 +15,7 @@ use serde_json::{Value, json};
 use super::{
     decide::{Effect, Observed, decide},
     preview,
+    spill::Replicas,
 };
 use crate::state::{policies, quotas::usage::Capacity, templates::recorded_policy};
 
@@ -23,6 +25,7 @@ struct Life {
     template: Value,
     binding: Option<Value>,
     quota: Option<Capacity>,
+    replicas: Replicas,
 }
 
 fn policy(namespace: &str, name: &str, spec: &Value) -> Policy {
@@ -74,7 +77,8 @@ impl Life {
         let template = json!({"apiVersion": "apps/v1", "kind": "Deployment",
             "metadata": {"name": "web", "namespace": "shop", "uid": "u"}, "spec": {"replicas": replicas}});
         let clusters = vec!["eu", "us", "cn"];
-        Self { policies: policies.into(), clusters, template, binding: None, quota: None }
+        let (policies, replicas) = (policies.into(), Replicas::default());
+        Self { policies, clusters, template, binding: None, quota: None, replicas }
     }
 
     fn observe(&self) -> Observed {
@@ -96,6 +100,7 @@ impl Life {
             passed_over,
             clusters: Arc::new(self.clusters.iter().map(cluster).collect()),
             available_replicas: BTreeMap::new(),
+            replicas: self.replicas.clone(),
             binding,
             peers: Arc::default(),
         }

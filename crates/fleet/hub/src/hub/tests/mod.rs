@@ -4,7 +4,9 @@
 //!
 //! A seed fixes the steps, but not the order of the tasks within them. Reading order: `rig` (the
 //! processes), `objects`, `steps`, `operators` (the controllers of a cluster), `promises`.
+//! `capacity` uses the same rig with simulated clusters.
 
+mod capacity;
 mod objects;
 mod operators;
 mod promises;

@@ -17,6 +17,7 @@ use kogge_apiserver::{ApiServer, Authorization, Config, User};
 use kogge_client::{Apply, Client, DeleteOptions};
 use kogge_engine::recovery;
 use kogge_model::{ObjectKey, Resource, object};
+use kogge_sim::{SimMember, SimOptions};
 use kogge_store::{
     Change, Embedded, Entry, Expect, HistoryError, Op, Page, RangeQuery, Revision, Store, TxnError,
     Watch,
@@ -182,10 +183,11 @@ pub struct Rig {
     address: watch::Sender<Option<(Works, Reports)>>,
     clusters: BTreeMap<&'static str, (ApiServer, Api)>,
     agents: BTreeMap<&'static str, JoinSet<()>>,
+    members: Vec<SimMember>,
 }
 
 impl Rig {
-    pub async fn start() -> Self {
+    async fn without_clusters() -> Self {
         START.set(Some(Instant::now()));
         let mut rig = Self {
             store: Arc::new(Embedded::in_memory()),
@@ -195,9 +197,42 @@ impl Rig {
             address: watch::Sender::new(None),
             clusters: BTreeMap::new(),
             agents: BTreeMap::new(),
+            members: Vec::new(),
         };
         std::fs::create_dir(rig.dir.path().join("hub")).unwrap();
         rig.toggle_hub().await;
+        rig
+    }
+
+    /// Starts clusters with controllers, a scheduler and a node group.
+    pub async fn simulated() -> Self {
+        let mut rig = Self::without_clusters().await;
+        for name in CLUSTERS {
+            let options = SimOptions {
+                name: name.to_owned(),
+                store: Arc::new(Embedded::in_memory()),
+                groups: vec![kogge_sim::default_group()],
+                faults: kogge_sim::Faults::default(),
+                start_delay: Duration::from_secs(3),
+                now,
+                authorization: Authorization::Rbac,
+            };
+            let member = SimMember::start(options).await.unwrap();
+            rig.join(name, member.server().clone()).await;
+            rig.members.push(member);
+        }
+        rig
+    }
+
+    async fn join(&mut self, name: &'static str, server: ApiServer) {
+        self.clusters.insert(name, (server.clone(), Api::of(&server)));
+        self.hub().unwrap().apply(&objects::cluster(name, "gold", false)).await.unwrap();
+        self.toggle_agent(name);
+    }
+
+    /// Starts clusters that are only API servers with a node.
+    pub async fn start() -> Self {
+        let mut rig = Self::without_clusters().await;
         for name in CLUSTERS {
             let config = Config {
                 kinds: Vec::new(),
@@ -214,9 +249,7 @@ impl Rig {
             let status = json!({"status": {"allocatable": {"cpu": "8", "pods": "110"},
                 "conditions": [{"type": "Ready", "status": "True"}]}});
             api.merge(&ObjectKey::of(&node), Some("status"), &status).await.unwrap();
-            rig.clusters.insert(name, (server, api));
-            rig.hub().unwrap().apply(&objects::cluster(name, "gold", false)).await.unwrap();
-            rig.toggle_agent(name);
+            rig.join(name, server).await;
         }
         rig
     }

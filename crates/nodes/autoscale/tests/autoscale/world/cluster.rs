@@ -81,7 +81,7 @@ impl World {
         }
     }
 
-    pub(super) fn replicas<'a>(&'a self, app: &'a str) -> impl Iterator<Item = &'a Arc<Pod>> {
+    pub fn replicas<'a>(&'a self, app: &'a str) -> impl Iterator<Item = &'a Arc<Pod>> {
         self.pods.iter().filter(move |it| it.labels["app"] == app && !it.deleting())
     }
 

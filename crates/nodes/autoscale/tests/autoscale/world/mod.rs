@@ -7,9 +7,13 @@ mod cluster;
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::{SignedDuration, Timestamp};
+use kogge_api::nodes::{FreeCapacity, WorkloadPods};
 use kogge_autoscale::{
     DRAINING_ANNOTATION, Effect, Memory, Objects, Observed, Outcome, Plan, Spec, UNNEEDED_TAINT,
-    WAS_CORDONED, decide, has_to_move,
+    WAS_CORDONED, decide,
+    fleet::{Outlook, Situation},
+    has_to_move,
+    others::Others,
 };
 use kogge_cloud::{Behaviour, Cloud};
 use kogge_model::{Node, Pod, Taint, json, object};
@@ -42,6 +46,7 @@ pub struct World {
     pub crashing: Vec<String>,
     /// With it the scheduler picks any node that fits.
     pub random: Option<Random>,
+    pub others: Arc<Others>,
     pub memory: Memory,
     pub plan: Plan,
     /// The applied effects.
@@ -66,6 +71,7 @@ impl World {
             unevictable: Vec::new(),
             crashing: Vec::new(),
             random: None,
+            others: Arc::default(),
             memory: Memory::default(),
             plan: Plan::default(),
             log: Vec::new(),
@@ -141,7 +147,8 @@ impl World {
         }
         let (nodes, pods) = (self.nodes.values().cloned().collect(), self.pods.clone());
         let (autoscalers, memory) = (self.autoscalers.clone(), self.memory.clone());
-        Observed { now: self.now, autoscalers, nodes, pods, objects: objects.into(), memory }
+        let (objects, others) = (objects.into(), self.others.clone());
+        Observed { now: self.now, autoscalers, nodes, pods, objects, others, memory }
     }
 
     pub fn round(&mut self, steps: usize) {
@@ -208,6 +215,20 @@ impl World {
         let signed = i64::try_from(to).unwrap();
         assert!(json::count(&spec["minSize"]) <= signed && signed <= json::count(&spec["maxSize"]));
         (spec["desiredSize"] == from).then(|| spec["desiredSize"] = to.into())
+    }
+
+    /// Returns the agent's report for placement, after the last round.
+    pub fn report(&self) -> (Vec<FreeCapacity>, Vec<WorkloadPods>) {
+        let (autoscalers, pods) = (self.autoscalers.clone(), self.pods.clone());
+        let observed = Observed { autoscalers, pods, ..Observed::default() };
+        let situation = Situation {
+            now: self.now,
+            nodes: self.nodes.values().map(Arc::as_ref).collect(),
+            pods: self.pods.iter().map(Arc::as_ref).collect(),
+            outlook: Some(&Outlook::of(&observed, &self.plan)),
+            others: &self.others,
+        };
+        (situation.free_capacity(), situation.workloads(|_| true))
     }
 
     /// Returns the sizes of the groups: `large=1 small=0`.

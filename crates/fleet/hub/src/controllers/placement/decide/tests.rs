@@ -23,6 +23,7 @@ fn seen(binding: Option<Value>) -> Observed {
         passed_over: None,
         clusters: Arc::default(),
         available_replicas: BTreeMap::new(),
+        replicas: Replicas::default(),
         binding: binding.map(typed),
         peers: Arc::default(),
     }

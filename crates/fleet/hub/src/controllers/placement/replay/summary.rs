@@ -1,10 +1,8 @@
 //! Counts the replicas that fit on one of Karmada's Clusters, which lists no nodes. Pure.
 
-use kogge_agent::link::FreeCapacity;
+use kogge_api::nodes::FreeCapacity;
 use kogge_model::{Error, ResourceName, Resources, json::items, object::text};
 use serde_json::Value;
-
-use crate::controllers::placement::available_replicas::count;
 
 /// Karmada assumes this limit for each node of a resource model.
 const PODS_OF_A_NODE: i64 = 110;
@@ -15,13 +13,13 @@ pub(super) fn capacity(cluster: &Value, one: &Resources) -> Result<u32, Error> {
     let mut free = read("allocatable")?;
     free.subtract(&read("allocated")?);
     free.subtract(&read("allocating")?);
-    let whole = [FreeCapacity { free, nodes: 1 }];
+    let whole = [FreeCapacity { free, nodes: 1, unpaid: false }];
     let nodes = modelled_nodes(cluster)?;
     let has_requests = one.iter().any(|(name, amount)| name != ResourceName::Pods && 0 < amount);
     if nodes.is_empty() || !has_requests {
-        return Ok(count(Some(&whole), one));
+        return Ok(FreeCapacity::count(&whole, one));
     }
-    Ok(count(Some(&nodes), one).min(count(Some(&whole), &Resources::default())))
+    Ok(FreeCapacity::count(&nodes, one).min(FreeCapacity::count(&whole, &Resources::default())))
 }
 
 /// Each node has the lower bounds of its grade.
@@ -35,7 +33,7 @@ fn modelled_nodes(cluster: &Value) -> Result<Vec<FreeCapacity>, Error> {
         let mut free = Resources::from_value(&bounds.collect())?;
         free.set(&ResourceName::Pods, PODS_OF_A_NODE);
         let nodes = grade["count"].as_u64().and_then(|it| it.try_into().ok()).unwrap_or(0);
-        all.push(FreeCapacity { free, nodes });
+        all.push(FreeCapacity { free, nodes, unpaid: false });
     }
     Ok(all)
 }

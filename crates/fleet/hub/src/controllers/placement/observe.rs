@@ -1,0 +1,107 @@
+//! Reads the input of a decision from the hub's cache and the agents' reports.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use kogge_api::nodes::FreeCapacity;
+use kogge_model::{ObjectKey, object};
+use kogge_placement::{Cluster, changes, spill::Pods};
+use serde_json::Value;
+
+use super::{binding, decide::Observed, place, requests::requirements, spill::Replicas};
+use crate::{
+    context::Shared,
+    reports::Reports,
+    state::{policies::Policies, templates::recorded_policy},
+};
+
+/// Reads the input of a decision about a template.
+pub(crate) fn observe(
+    hub: &Shared,
+    policies: &Policies,
+    reports: &Reports,
+    key: &ObjectKey,
+) -> Observed {
+    observe_with(hub, policies, reports, key, hub.cache.value(key))
+}
+
+/// Like [`observe`], with `template` in place of the stored one.
+pub(crate) fn observe_with(
+    hub: &Shared,
+    policies: &Policies,
+    reports: &Reports,
+    key: &ObjectKey,
+    template: Option<Value>,
+) -> Observed {
+    let binding = binding::read(&hub.cache, key);
+    let (policy, passed_over) = match &template {
+        Some(it) => {
+            policies.follow(it, binding.as_ref().and_then(|binding| recorded_policy(binding, it)))
+        }
+        None => (None, None),
+    };
+    let mut clusters = policies.clusters();
+    let is_by_cluster_policy = policy.as_ref().is_some_and(|it| it.namespace.is_none());
+    if is_by_cluster_policy && clusters.iter().any(|it| !it.reserved.is_empty()) {
+        let open = |it: &Cluster| Cluster { reserved: BTreeSet::new(), ..it.clone() };
+        clusters = Arc::new(clusters.iter().map(open).collect());
+    }
+    let quota = policies.quotas().capacity(&hub.cache, key);
+    let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
+    let needs_capacity = sole_policy.is_none_or(|it| changes::needs_capacity(&it.spec.placement));
+    let is_divided = sole_policy.is_none_or(|it| it.spec.placement.is_divided());
+    let mut seen = Observed {
+        template,
+        policy,
+        quota,
+        passed_over,
+        clusters,
+        available_replicas: BTreeMap::new(),
+        replicas: Replicas { now: (hub.now)(), ..Replicas::default() },
+        binding,
+        peers: policies.peers.of(&key.namespace),
+    };
+    if needs_capacity
+        && seen.template.is_some()
+        && (seen.policy.is_some() || seen.binding.is_some())
+    {
+        count_capacity(reports, &mut seen);
+    }
+    if is_divided {
+        count_pods(reports, key, &mut seen);
+    }
+    seen
+}
+
+/// Sets the number of further replicas that fit on each cluster.
+pub(super) fn count_capacity(reports: &Reports, seen: &mut Observed) {
+    let one = seen.template.as_ref().map(requirements).unwrap_or_default();
+    for Cluster { name, .. } in seen.clusters.iter() {
+        let Some(free) = reports.free_capacity(name, seen.replicas.now) else { continue };
+        seen.available_replicas.insert(name.clone(), FreeCapacity::count(free.iter(), &one));
+        seen.replicas.paid.insert(name.clone(), FreeCapacity::count_paid(&free, &one));
+    }
+}
+
+/// Sets the waiting replicas of each cluster of the binding, and the ready ones if a move needs them.
+fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
+    let Some(spec) = seen.binding.as_ref().map(|it| &it.spec) else { return };
+    let has_rules = seen.policy.as_ref().is_some_and(|it| it.spec.placement.capacity.is_some());
+    for name in spec.clusters.iter().filter(|it| it.replicas.is_some()).map(|it| &it.name) {
+        let waiting = reports.waiting_pods(key, name);
+        if waiting.is_none() && !has_rules && spec.capacity_move.is_none() {
+            continue;
+        }
+        let report = reports.object_on(key, name).unwrap_or_default();
+        seen.replicas.is_scaled |= report.scaled;
+        let ready = object::count(&report.status.unwrap_or_default(), "/availableReplicas");
+        let mut pods = Pods { ready: u32::try_from(ready).unwrap_or(0), ..Pods::default() };
+        if let Some(it) = waiting {
+            (pods.waiting, pods.placed) = (it.waiting, it.pods.saturating_sub(it.waiting));
+            pods.cause = it.cause;
+        }
+        seen.replicas.pods.insert(name.clone(), pods);
+    }
+}

@@ -1,0 +1,63 @@
+//! The templates and policies whose waiting replicas move.
+
+use kogge_placement::spill::Pods;
+
+use super::*;
+use crate::state::quotas::usage;
+
+fn divided(strategy: &str, capacity: &Value) -> Value {
+    json!({"placement": {"clusterAffinity": {"clusterNames": ["eu", "us"]}, "capacity": capacity,
+        "replicaScheduling": if strategy == "static" { json!({}) } else {
+            json!({"weightPreference": {"dynamicWeight": "AvailableReplicas"}}) }}})
+}
+
+/// Returns a workload with 4 replicas on each cluster, of which 3 wait on `eu`.
+fn waiting(spec: &Value) -> Life {
+    let mut life = Life::new(8, [policy("shop", "web", spec)]);
+    life.check("eu=4 us=4");
+    let pods = Pods { ready: 1, waiting: 3, placed: 1, cause: "no stock".into() };
+    life.replicas.pods.insert("eu".into(), pods);
+    life
+}
+
+#[test]
+fn waiting_replicas_move_by_default_only_in_a_new_division_by_capacity() {
+    let (unset, advice) = (Value::Null, "replicas wait for a node on eu; to move them, set");
+    assert!(waiting(&divided("dynamic", &unset)).check("eu=1 us=7").contains("no stock"));
+    assert!(waiting(&divided("static", &unset)).check("eu=4 us=4").contains(advice));
+    waiting(&divided("dynamic", &json!({"moveWaitingReplicas": false}))).check("eu=4 us=4");
+    let mut earlier = waiting(&divided("dynamic", &unset));
+    earlier.binding.as_mut().unwrap()["spec"]["movesWaitingReplicas"] = false.into();
+    assert_eq!(earlier.run().0, 0, "an upgrade writes nothing");
+    assert!(earlier.check("eu=4 us=4").contains(advice));
+    let asked = divided("dynamic", &json!({"moveWaitingReplicas": true}));
+    earlier.policies = vec![policy("shop", "web", &asked)];
+    earlier.check("eu=1 us=7");
+}
+
+#[test]
+fn data_and_suspended_replicas_never_move() {
+    let spec = divided("static", &json!({"moveWaitingReplicas": true, "preferPaid": true}));
+    let mut life = waiting(&spec);
+    let volumes = json!([{"persistentVolumeClaim": {"claimName": "data"}}]);
+    life.template["spec"]["template"] = json!({"spec": {"volumes": volumes}});
+    assert!(life.check("eu=4 us=4").contains("data never moves"));
+    let mut life = waiting(&with(spec.clone(), &json!({"suspension": {"dispatching": false}})));
+    let suspension = json!({"suspension": {"dispatchingOnClusters": {"clusterNames": ["cn"]}}});
+    life.policies = vec![policy("shop", "web", &with(spec, &suspension))];
+    assert!(life.check("eu=4 us=4").contains("its policy has a suspension"));
+}
+
+#[test]
+fn return_waits_for_space_in_the_quota() {
+    let mut life = waiting(&divided("static", &json!({"moveWaitingReplicas": true})));
+    life.check("eu=1 us=7");
+    let ready = |ready| Pods { ready, ..Pods::default() };
+    life.replicas.pods = [("eu".into(), ready(1)), ("us".into(), ready(7))].into();
+    life.replicas.now += jiff::SignedDuration::from_mins(5);
+    for (pods, want) in [("10", "eu=1 us=7"), ("11", "eu=4 us=7")] {
+        let limits = [("team".into(), usage::amounts(&[("pods".into(), pods.into())].into()))];
+        life.quota = Some(Capacity { limits: limits.into(), ..Capacity::default() });
+        assert!(!life.check(want).contains("Quota"));
+    }
+}

@@ -1,0 +1,62 @@
+//! The free capacity of each cluster with the claims on it, and the pods that get no node.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use jiff::Timestamp;
+use kogge_agent::link::ClusterState;
+use kogge_api::nodes::{FreeCapacity, WorkloadPods};
+use kogge_model::ObjectKey;
+use kogge_placement::claims::{Capacity, Claimant};
+
+use super::Reports;
+
+#[derive(Clone, Default)]
+pub(super) struct ClusterCapacity {
+    capacity: Capacity,
+    waiting: BTreeMap<ObjectKey, WorkloadPods>,
+}
+
+impl ClusterCapacity {
+    /// Moves the workloads out of a cluster's state. Returns those whose waiting pods have changed.
+    pub fn take_from(&mut self, state: &mut ClusterState) -> Vec<ObjectKey> {
+        let workloads = std::mem::take(&mut state.workloads);
+        self.capacity.record_report(state.free_capacity.clone(), &workloads);
+        let waiting = workloads.into_iter().filter(|it| 0 < it.waiting);
+        let after = waiting.map(|it| (it.key.clone(), it)).collect();
+        let before = std::mem::replace(&mut self.waiting, after);
+        let has_changed = |key: &&ObjectKey| before.get(key) != self.waiting.get(key);
+        before.keys().chain(self.waiting.keys()).filter(has_changed).cloned().collect()
+    }
+}
+
+impl Reports {
+    /// The free capacity that no replica on its way has claimed. `None` before the first report.
+    pub fn free_capacity(&self, cluster: &str, now: Timestamp) -> Option<Arc<Vec<FreeCapacity>>> {
+        self.lock().capacities.get_mut(cluster)?.capacity.free(now)
+    }
+
+    /// The pods of a workload on a cluster, if some of them get no node.
+    pub fn waiting_pods(&self, workload: &ObjectKey, cluster: &str) -> Option<WorkloadPods> {
+        self.lock().capacities.get(cluster)?.waiting.get(workload).cloned()
+    }
+
+    /// Records a change of a workload's replicas. Both maps have them by cluster.
+    pub fn claim(
+        &self,
+        claimant: &Claimant,
+        [before, after]: [&BTreeMap<String, u32>; 2],
+        now: Timestamp,
+    ) {
+        let mut inner = self.lock();
+        for cluster in after.keys().chain(before.keys().filter(|it| !after.contains_key(*it))) {
+            let [had, wanted] = [before, after].map(|it| it.get(cluster).copied().unwrap_or(0));
+            if let Some(known) = inner.capacities.get_mut(cluster).filter(|_| had != wanted) {
+                known.capacity.claim(claimant, had, wanted, now);
+            }
+        }
+    }
+
+    pub fn has_claims(&self) -> bool {
+        self.lock().capacities.values().any(|it| it.capacity.has_claims())
+    }
+}

@@ -1,0 +1,243 @@
+//! Follows one workload through full clusters. Each step decides from the last one.
+
+use kogge_api::policy::Placement;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use super::*;
+use crate::{Template, decide};
+
+const NAMES: [&str; 3] = ["a", "b", "c"];
+
+/// All arrays are by cluster.
+#[derive(Clone, Debug)]
+struct Life {
+    placement: Placement,
+    replicas: u32,
+    shares: [u32; 3],
+    free: [u32; 3],
+    paid: [u32; 3],
+    waiting: [u32; 3],
+    unready: [u32; 3],
+    mode: Mode,
+    minute: i64,
+    last: Option<CapacityMove>,
+}
+
+fn weights(of: &[&str]) -> Value {
+    let list = json!([{"targetCluster": {"clusterNames": of}, "weight": 1}]);
+    json!({"replicaScheduling": {"weightPreference": {"staticWeightList": list}}})
+}
+
+fn dynamic() -> Value {
+    json!({"replicaScheduling": {"weightPreference": {"dynamicWeight": "AvailableReplicas"}}})
+}
+
+fn with(mut placement: Value, field: &str, value: Value) -> Value {
+    placement[field] = value;
+    placement
+}
+
+fn home_a() -> Value {
+    let home = json!({"affinityName": "a", "clusterNames": ["a"], "overflowAffinities": [{}]});
+    with(dynamic(), "clusterAffinities", json!([home]))
+}
+
+impl Life {
+    fn new(placement: Value, prefers_paid: bool, shares: [u32; 3]) -> Self {
+        let placement = with(placement, "capacity", json!({"preferPaid": prefers_paid}));
+        Self {
+            placement: serde_json::from_value(placement).unwrap(),
+            replicas: shares.iter().sum(),
+            shares,
+            free: [50; 3],
+            paid: [0; 3],
+            waiting: [0; 3],
+            unready: [0; 3],
+            mode: Mode::SameRules,
+            minute: 0,
+            last: None,
+        }
+    }
+
+    fn pods(&self) -> BTreeMap<String, Pods> {
+        let pods = |at: usize| {
+            let (waiting, cause) = (self.waiting[at], "out of stock".to_owned());
+            let placed = self.shares[at] - waiting;
+            (
+                NAMES[at].to_owned(),
+                Pods { ready: placed - self.unready[at], waiting, placed, cause },
+            )
+        };
+        (0..3).map(pods).collect()
+    }
+
+    /// Decides with these reports. Returns the shares of the ordinary division.
+    fn run(&mut self, pods: &BTreeMap<String, Pods>) -> Option<[u32; 3]> {
+        let at = |cluster: &Cluster| NAMES.iter().position(|it| *it == cluster.name).unwrap();
+        let cluster = |name: &str| Cluster { name: name.into(), ready: true, ..Cluster::default() };
+        let previous = NAMES.map(str::to_owned).into_iter().zip(self.shares).filter(|it| 0 < it.1);
+        let (labels, replicas) = (&BTreeMap::new(), Some(self.replicas));
+        let [api_version, kind, namespace, name, uid] = ["apps/v1", "Deployment", "", "web", "u"];
+        let request = Request {
+            template: &Template { api_version, kind, namespace, name, uid, labels, replicas },
+            placement: &self.placement,
+            clusters: &NAMES.map(cluster),
+            free: &|it| self.free[at(it)],
+            previous: &previous.collect(),
+            previous_group: None,
+            mode: self.mode,
+            moved_off: &BTreeMap::new(),
+            peers: &[],
+        };
+        let spill = Spill {
+            now: Timestamp::from_second(60 * self.minute).unwrap(),
+            prefers_paid: self.placement.capacity.unwrap().prefer_paid,
+            returns: true,
+            may_run_twice: true,
+            paid: &|it| self.paid[at(it)],
+            pods,
+            last: self.last.as_ref(),
+        };
+        let shares = |decided: &Decision| {
+            let of = |name| decided.targets.iter().find(|it| it.name == name)?.replicas;
+            NAMES.map(|name| of(name).unwrap_or(0))
+        };
+        let mut decided = decide(&request);
+        let ordinary = (decided.reason == Reason::Success).then(|| shares(&decided));
+        adjust(&request, &spill, &mut decided);
+        for (at, share) in shares(&decided).into_iter().enumerate() {
+            let claimed = share.saturating_sub(self.shares[at]);
+            self.free[at] = self.free[at].saturating_sub(claimed);
+            self.paid[at] = self.paid[at].saturating_sub(claimed);
+        }
+        (self.shares, self.last) = (shares(&decided), decided.capacity_move);
+        ordinary
+    }
+
+    /// A second run with the same, outdated reports must change nothing.
+    #[track_caller]
+    fn check(&mut self, shares: [u32; 3], message: &str) {
+        let pods = self.pods();
+        for _ in 0..2 {
+            self.run(&pods);
+            let said = self.last.as_ref().map_or("", |it| &it.message);
+            assert_eq!((self.shares, said), (shares, message));
+        }
+        self.waiting = [0; 3];
+    }
+}
+
+#[test]
+fn waiting_replicas_leave_and_return_before_the_others_stop() {
+    let mut life = Life::new(weights(&["a", "b"]), false, [5, 5, 0]);
+    life.waiting = [3, 0, 0];
+    let left = "waiting replicas left a (3) for b (3): out of stock";
+    life.check([2, 8, 0], left);
+    life.minute = 4;
+    life.check([2, 8, 0], left);
+    life.minute = 5;
+    let returning = "replicas return to a (3); the others stop when these are ready";
+    life.check([5, 8, 0], returning);
+    life.unready = [1, 0, 0];
+    life.check([5, 8, 0], returning);
+    life.unready = [0; 3];
+    life.check([5, 5, 0], "replicas have returned from b (3)");
+    life.minute = 10;
+    life.check([5, 5, 0], "");
+}
+
+#[test]
+fn failed_return_stops_no_running_replica() {
+    for (waiting, minutes) in [(3, 1), (0, 15)] {
+        let mut life = Life::new(weights(&["a", "b"]), false, [5, 8, 0]);
+        (life.replicas, life.minute) = (10, minutes);
+        life.last = Some(CapacityMove { returning: 3, ..CapacityMove::default() });
+        (life.waiting[0], life.unready[0]) = (waiting, 3 - waiting);
+        life.check(
+            [2, 8, 0],
+            "a return of replicas was ended early: they did not become ready on a",
+        );
+    }
+}
+
+#[test]
+fn waiting_replicas_stay_if_no_allowed_cluster_has_capacity() {
+    let mut life = Life::new(weights(&["a", "b"]), false, [5, 5, 0]);
+    (life.waiting, life.free) = ([3, 0, 0], [0, 0, 50]);
+    life.check([5, 5, 0], "");
+    (life.waiting, life.free) = ([3, 0, 0], [0, 1, 50]);
+    life.check([4, 6, 0], "waiting replicas left a (1) for b (1): out of stock");
+}
+
+#[test]
+fn spread_constraints_hold() {
+    let spread = |rule: Value| with(dynamic(), "spreadConstraints", json!([rule]));
+    let mut life = Life::new(spread(json!({"maxGroups": 1})), false, [4, 0, 0]);
+    life.waiting = [3, 0, 0];
+    life.check([4, 0, 0], "");
+    life.waiting = [4, 0, 0];
+    life.check([0, 4, 0], "waiting replicas left a (4) for b (4): out of stock");
+    let mut life = Life::new(spread(json!({"minGroups": 2, "maxGroups": 2})), false, [2, 2, 0]);
+    (life.waiting, life.free) = ([2, 0, 0], [0, 50, 0]);
+    life.check([1, 3, 0], "waiting replicas left a (1) for b (1): out of stock");
+}
+
+#[test]
+fn paid_capacity_is_used_before_a_node_is_bought() {
+    let mut life = Life::new(home_a(), true, [4, 0, 0]);
+    (life.replicas, life.paid) = (12, [2, 3, 1]);
+    let away = "new replicas went to b (3), c (1), since a would need a new node";
+    life.check([8, 3, 1], away);
+    life.minute = 60;
+    life.check([8, 3, 1], away);
+    life.replicas = 11;
+    life.check([8, 2, 1], away);
+    life.paid = [2, 0, 0];
+    life.check([10, 2, 1], "replicas return to a (2); the others stop when these are ready");
+    life.mode = Mode::Fresh;
+    life.check([11, 0, 0], "");
+}
+
+fn any_life() -> impl Strategy<Value = Life> {
+    let aggregated = json!({"replicaScheduling": {"replicaDivisionPreference": "Aggregated"}});
+    let placements = vec![weights(&NAMES), weights(&["a", "b"]), dynamic(), aggregated, home_a()];
+    (prop::sample::select(placements), any::<bool>())
+        .prop_map(|(placement, prefers_paid)| Life::new(placement, prefers_paid, [0; 3]))
+}
+
+proptest! {
+    #[test]
+    fn all_replicas_are_placed_and_no_ready_one_stops_unless_it_is_spare(
+        mut life in any_life(),
+        steps in prop::collection::vec((0..4_u32, 1..20_u32, prop::array::uniform3(prop::array::uniform3(0..7_u32))), 1..12),
+    ) {
+        for (kind, replicas, [paid, more, waiting]) in steps {
+            life.replicas = if kind == 0 || life.replicas == 0 { replicas } else { life.replicas };
+            (life.paid, life.minute) = (paid, life.minute + 3);
+            life.free = [0, 1, 2].map(|at| paid[at] + more[at]);
+            life.waiting = [0, 1, 2].map(|at| if kind == 1 { waiting[at].min(life.shares[at]) } else { 0 });
+            let (before, pods) = (life.shares, life.pods());
+            if life.run(&pods).is_none() {
+                prop_assert_eq!(life.shares, before);
+                continue;
+            }
+            let twice = life.last.as_ref().map_or(0, |it| it.returning);
+            prop_assert_eq!(life.shares.iter().sum::<u32>(), life.replicas + twice);
+            let ready = NAMES.map(|it| pods[it].ready);
+            let kept: u32 = ready.iter().zip(life.shares).map(|(a, b)| b.min(*a)).sum();
+            prop_assert!(life.replicas.min(ready.iter().sum()) <= kept, "{ready:?} {life:?}");
+        }
+    }
+
+    #[test]
+    fn with_enough_paid_capacity_a_growing_workload_has_its_ordinary_division(
+        mut life in any_life(), first in 1..20_u32, more in 0..20_u32,
+    ) {
+        for replicas in [first, first + more] {
+            (life.replicas, life.paid) = (replicas, life.free);
+            let ordinary = life.run(&life.pods());
+            prop_assert_eq!((Some(life.shares), &life.last), (ordinary, &None));
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! The node autoscalers that run on a cluster besides kogge's, and the nodes that they may add.
+//!
+//! `status` reads the ConfigMap of cluster-autoscaler, which GKE and AKS write too. `karpenter`
+//! reads NodePools. Both are estimates, so a pod is left to another autoscaler for a limited time.
+
+mod karpenter;
+mod status;
+
+use std::sync::Arc;
+
+use jiff::{SignedDuration, Timestamp};
+use kogge_api::nodes::FreeCapacity;
+use kogge_model::{Node, Pod, Resources, Taint};
+use serde_json::Value;
+
+pub use self::{
+    karpenter::node_pools,
+    status::{STATUS_CONFIG_MAP, scaled_groups},
+};
+
+/// The time in which another autoscaler delivers a node for a pod that suits one of its pools.
+const DELIVERY_TIME: SignedDuration = SignedDuration::from_mins(5);
+
+/// The time in which the status shows a request. cluster-autoscaler runs every ten seconds.
+const REQUEST_TIME: SignedDuration = SignedDuration::from_secs(40);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Others {
+    pools: Vec<Pool>,
+}
+
+/// A node group of cluster-autoscaler, or a NodePool.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Pool {
+    autoscaler: &'static str,
+    shape: Shape,
+    /// Requested nodes that are not ready yet.
+    coming: u32,
+    /// Nodes that it may still request.
+    growth: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Shape {
+    /// The group has no node that shows its size.
+    Unknown,
+    Like(Arc<Node>),
+    /// Karpenter chooses the size, so the rest of its limits stands for one large node.
+    Any {
+        rest: Resources,
+        taints: Vec<Taint>,
+    },
+}
+
+impl Others {
+    /// `status` is the ConfigMap [`STATUS_CONFIG_MAP`], and `pools` has the objects of [`node_pools`].
+    pub fn read(
+        status: Option<&Value>,
+        pools: &[Value],
+        nodes: &[Arc<Node>],
+        now: Timestamp,
+    ) -> Self {
+        let groups = status.map(|it| status::groups(it, now)).unwrap_or_default();
+        let groups = groups.iter().map(|group| Pool {
+            autoscaler: "cluster-autoscaler",
+            shape: group.sample(nodes).map_or(Shape::Unknown, Shape::Like),
+            coming: group.coming,
+            growth: group.growth,
+        });
+        let pools = pools.iter().filter_map(|it| karpenter::NodePool::read(it, nodes));
+        let pools = pools.map(|pool| Pool {
+            autoscaler: "Karpenter",
+            growth: pool.can_grow.into(),
+            coming: pool.coming,
+            shape: Shape::Any { rest: pool.rest, taints: pool.taints },
+        });
+        Self { pools: groups.chain(pools).collect() }
+    }
+
+    pub fn names(&self) -> Vec<&'static str> {
+        let mut names: Vec<_> = self.pools.iter().map(|it| it.autoscaler).collect();
+        names.dedup();
+        names
+    }
+
+    /// Returns the autoscaler that is expected to add a node for a waiting pod.
+    pub(crate) fn serving(&self, pod: &Pod, now: Timestamp) -> Option<&'static str> {
+        let age = now.duration_since(pod.created);
+        let suits = |pool: &&Pool| match &pool.shape {
+            Shape::Unknown => 0 < pool.coming || age < REQUEST_TIME,
+            Shape::Like(node) => {
+                node.allocatable.covers(&pod.spec.requests)
+                    && pod.spec.selects(node)
+                    && pod.spec.untolerated(&node.taints).is_none()
+            }
+            Shape::Any { taints, .. } => pod.spec.untolerated(taints).is_none(),
+        };
+        let mut able = self.pools.iter().filter(|it| age < DELIVERY_TIME && it.can_deliver());
+        able.find(suits).map(|it| it.autoscaler)
+    }
+
+    /// Returns the coming and possible nodes that take any pod.
+    pub(crate) fn capacity(&self) -> impl Iterator<Item = FreeCapacity> {
+        let nodes = |pool: &Pool| {
+            let (free, taints, coming) = match &pool.shape {
+                Shape::Unknown => return None,
+                Shape::Like(node) => (&node.allocatable, &node.taints, pool.coming),
+                Shape::Any { rest, taints } => (rest, taints, 0),
+            };
+            let entry = |(nodes, unpaid)| FreeCapacity { free: free.clone(), nodes, unpaid };
+            let is_open = kogge_model::PodSpec::default().untolerated(taints).is_none();
+            is_open.then(|| [(coming, false), (pool.growth, true)].map(entry))
+        };
+        self.pools.iter().filter_map(nodes).flatten()
+    }
+}
+
+impl Pool {
+    fn can_deliver(&self) -> bool {
+        0 < self.coming || 0 < self.growth
+    }
+}

@@ -295,9 +295,9 @@ pub struct ClusterState {
     /// have been listed.
     #[serde(rename = "rooms")]
     pub free_capacity: Option<Vec<FreeCapacity>>,
-    /// The workloads of kogge with new or waiting pods. Older agents send none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub workloads: Vec<WorkloadPods>,
+    /// The workloads of kogge with new or waiting pods. `None` for older agents.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workloads: Option<Vec<WorkloadPods>>,
     /// The names of the node autoscalers besides kogge's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_autoscalers: Vec<String>,

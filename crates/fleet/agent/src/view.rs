@@ -356,7 +356,7 @@ impl Contents {
         state.free_capacity = Some(situation.free_capacity());
         // Without a watch, a pod that seems to wait may be running.
         let is_current = self.tally.is_current();
-        state.workloads = situation.workloads(|it| is_current && self.faults.is_owned(it));
+        state.workloads = Some(situation.workloads(|it| is_current && self.faults.is_owned(it)));
         state.other_autoscalers = self.others.names().into_iter().map(str::to_owned).collect();
     }
 }

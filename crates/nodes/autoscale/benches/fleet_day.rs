@@ -30,7 +30,7 @@ use kogge_placement::{
     Cluster, Mode, Request, Template,
     claims::{Capacity, Claimant},
     decide,
-    spill::{Pods, Spill, adjust},
+    spill::{Pods, RETURN_TIME, Spill, adjust, before_return},
 };
 use serde_json::{Value, json};
 
@@ -48,7 +48,7 @@ const TICKS_PER_HOUR: u32 = 360;
 const WARM_UP: u32 = 3;
 
 /// The CPU of a replica in millicores, and the replicas at the peak. Each cluster has these
-/// workloads, which need ten nodes of 8 CPUs at the peak.
+/// workloads, which need ten nodes of 8 CPUs at the peak, or a part of them.
 const WORKLOADS: [(u64, f64); 3] = [(500, 48.0), (1_000, 32.0), (2_000, 12.0)];
 
 /// The cluster whose cloud has no further machine, and the hours. Its load rises in that time.
@@ -72,7 +72,7 @@ struct Fleet {
     reported: Vec<Vec<WorkloadPods>>,
 }
 
-fn workloads(rules: &Value) -> Vec<Workload> {
+fn workloads(rules: &Value, nodes: u32) -> Vec<Workload> {
     let workload = |home: usize, (milli_cpu, peak): (u64, f64)| {
         let name = format!("app-{home}-{milli_cpu}");
         let pod = plain(&name, milli_cpu);
@@ -83,7 +83,7 @@ fn workloads(rules: &Value) -> Vec<Workload> {
             "replicaScheduling": {"weightPreference": {"dynamicWeight": "AvailableReplicas"}}});
         Workload {
             home,
-            peak,
+            peak: peak * f64::from(nodes) / 10.0,
             claimant: Arc::new((key, Pod::read(&pod).spec.requests.clone())),
             pod,
             placement: serde_json::from_value(placement).unwrap(),
@@ -155,7 +155,7 @@ impl Fleet {
             placement: &workload.placement,
             clusters: &self.clusters,
             free: &|it| FreeCapacity::count(free[number(&it.name)].iter(), one),
-            previous: &workload.shares,
+            previous: &before_return(workload.shares.clone(), workload.last.as_ref()),
             previous_group: None,
             mode: Mode::SameRules,
             moved_off: &BTreeMap::new(),
@@ -166,6 +166,7 @@ impl Fleet {
             prefers_paid: workload.placement.capacity.unwrap().prefer_paid,
             returns: true,
             may_run_twice: true,
+            return_time: RETURN_TIME,
             paid: &|it| FreeCapacity::count_paid(&free[number(&it.name)], one),
             pods: &self.pods(workload),
             last: workload.last.as_ref(),
@@ -193,8 +194,8 @@ fn number(cluster: &str) -> usize {
 }
 
 /// Plays a day, and prints its figures. With null for `rules`, all replicas stay on their cluster.
-fn play(title: &str, rules: &Value, seed: u64) {
-    let (mut fleet, mut workloads, mut random) = (Fleet::new(), workloads(rules), Random(seed));
+fn play(title: &str, rules: &Value, nodes: u32) {
+    let (mut fleet, mut workloads, mut random) = (Fleet::new(), workloads(rules, nodes), Random(0));
     // The sums over all ticks.
     let (mut machines, mut waiting, mut milli_cpu, mut pods, mut away) = (0, 0, 0, 0, 0);
     for tick in 0..(WARM_UP + 24) * TICKS_PER_HOUR {
@@ -230,7 +231,7 @@ fn play(title: &str, rules: &Value, seed: u64) {
         }
     }
     println!(
-        "seed {seed}, {title}: cost {:.0}, pods waited {:.0} min, {:.0} % of the CPUs were requested, \
+        "{nodes} nodes at the peak, {title}: cost {:.0}, pods waited {:.0} min, {:.0} % of the CPUs were requested, \
          {:.0} % of the replicas ran abroad",
         machines as f64 / f64::from(TICKS_PER_HOUR) * NODE_PRICE,
         waiting as f64 * TICK.as_secs_f64() / 60.0,
@@ -240,9 +241,9 @@ fn play(title: &str, rules: &Value, seed: u64) {
 }
 
 fn main() {
-    for seed in 0..3 {
-        play("each cluster for itself", &Value::Null, seed);
-        play("moveWaitingReplicas", &json!({"moveWaitingReplicas": true}), seed);
-        play("preferPaid", &json!({"preferPaid": true}), seed);
+    for nodes in [10, 3] {
+        play("each cluster for itself", &Value::Null, nodes);
+        play("moveWaitingReplicas", &json!({"moveWaitingReplicas": true}), nodes);
+        play("preferPaid", &json!({"preferPaid": true}), nodes);
     }
 }

@@ -47,12 +47,18 @@ impl Round<'_> {
     /// the earlier ones. The hub is asked for the others.
     pub fn afford(&mut self, owner: usize, nodes: impl Iterator<Item = usize>) -> Vec<bool> {
         let (mut left, mut is_allowed) = (self.left(owner), Vec::new());
+        let mut reach = self.within_reach(owner).minus(self.autoscalers[owner].lacking);
         for cost in nodes.map(|it| self.supplies[it].cost()) {
             is_allowed.push(left.covers(cost));
+            let lacking = &mut self.autoscalers[owner].lacking;
             if left.covers(cost) {
-                left = left.minus(cost);
+                (left, reach) = (left.minus(cost), reach.minus(cost));
+            } else if reach.covers(cost) {
+                (*lacking, reach) = (lacking.plus(cost), reach.minus(cost));
             } else {
-                self.autoscalers[owner].lacking = self.autoscalers[owner].lacking.plus(cost);
+                // The other amounts of a node that the fleet cannot pay would lie idle here.
+                let short = cost.combine(reach, |cost, reach| if reach < cost { cost } else { 0 });
+                *lacking = lacking.plus(short);
             }
         }
         is_allowed

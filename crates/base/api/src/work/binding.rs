@@ -87,12 +87,16 @@ pub struct CapacityMove {
     pub time: Timestamp,
     /// The move and its cause.
     pub message: String,
-    /// Clusters that get no further replicas for now.
+    /// Clusters that were full. They get no further replicas during their pause.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(each("End of the pause."))]
     pub full_until: BTreeMap<String, Timestamp>,
-    /// Replicas that run twice, until those on their own cluster are ready.
-    pub returning: u32,
+    /// Number of times that a cluster was still full after its pause.
+    pub failures: u32,
+    /// Further replicas by cluster. When they are ready, as many stop on other clusters.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("Number of replicas."))]
+    pub returning: BTreeMap<String, u32>,
 }
 
 /// The clusters that get no changes for now, as in the policy.

@@ -197,7 +197,13 @@ impl Intake {
                 let is_accepted = is_placed(&drift.key) && self.allows_event(cluster, now);
                 is_accepted.then_some(Report::Drift(drift))
             }
-            Report::Cluster(state) => Some(Report::Cluster(Box::new(shorten_state(*state)))),
+            Report::Cluster(mut state) => {
+                if let Some(workloads) = &mut state.workloads {
+                    workloads.truncate(MAX_WORKLOADS);
+                    workloads.retain(|it| is_placed(&it.key));
+                }
+                Some(Report::Cluster(Box::new(shorten_state(*state))))
+            }
             Report::Metrics(mut sample) => {
                 sample.limit(is_autoscaler);
                 Some(Report::Metrics(sample))
@@ -282,8 +288,7 @@ fn shorten_state(mut state: ClusterState) -> ClusterState {
     for name in &mut state.other_autoscalers {
         *name = short_name(printable(name));
     }
-    state.workloads.truncate(MAX_WORKLOADS);
-    for workload in &mut state.workloads {
+    for workload in state.workloads.iter_mut().flatten() {
         workload.cause = message(printable(&workload.cause));
     }
     state.faults.truncate(MAX_FAULTS);

@@ -13,13 +13,16 @@ use super::Reports;
 #[derive(Clone, Default)]
 pub(super) struct ClusterCapacity {
     capacity: Capacity,
+    /// Without that, a replica would count twice until its claim ends.
+    counts_pods: bool,
     waiting: BTreeMap<ObjectKey, WorkloadPods>,
 }
 
 impl ClusterCapacity {
     /// Moves the workloads out of a cluster's state. Returns those whose waiting pods have changed.
     pub fn take_from(&mut self, state: &mut ClusterState) -> Vec<ObjectKey> {
-        let workloads = std::mem::take(&mut state.workloads);
+        self.counts_pods = state.workloads.is_some();
+        let workloads = state.workloads.as_mut().map(std::mem::take).unwrap_or_default();
         self.capacity.record_report(state.free_capacity.clone(), &workloads);
         let waiting = workloads.into_iter().filter(|it| 0 < it.waiting);
         let after = waiting.map(|it| (it.key.clone(), it)).collect();
@@ -48,12 +51,19 @@ impl Reports {
         now: Timestamp,
     ) {
         let mut inner = self.lock();
+        inner.claims_made += 1;
         for cluster in after.keys().chain(before.keys().filter(|it| !after.contains_key(*it))) {
             let [had, wanted] = [before, after].map(|it| it.get(cluster).copied().unwrap_or(0));
-            if let Some(known) = inner.capacities.get_mut(cluster).filter(|_| had != wanted) {
+            if let Some(known) =
+                inner.capacities.get_mut(cluster).filter(|it| it.counts_pods && had != wanted)
+            {
                 known.capacity.claim(claimant, had, wanted, now);
             }
         }
+    }
+
+    pub fn claims_made(&self) -> u64 {
+        self.lock().claims_made
     }
 
     pub fn has_claims(&self) -> bool {

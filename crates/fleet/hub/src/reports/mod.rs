@@ -120,9 +120,7 @@ impl Reports {
         let mut inner = self.lock();
         if !inner.is_from_replaced_agent(cluster, state) {
             for key in inner.capacities.entry(cluster.to_owned()).or_default().take_from(state) {
-                if inner.objects.get(&key).is_some_and(|it| it.contains_key(cluster)) {
-                    self.send(ReportEvent::Waiting(key));
-                }
+                self.send(ReportEvent::Waiting(key));
             }
         }
         for key in inner.faults.take_from(cluster, state) {

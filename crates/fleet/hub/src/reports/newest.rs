@@ -27,6 +27,7 @@ pub(super) struct Newest {
     /// The states of clusters, without their workloads and the faults of pods.
     pub clusters: BTreeMap<String, ClusterState>,
     pub capacities: BTreeMap<String, ClusterCapacity>,
+    pub claims_made: u64,
     pub faults: ClusterFaults,
     pub notices: FleetNotices,
     /// The number of deletions that wait for approval, and the number of all objects.

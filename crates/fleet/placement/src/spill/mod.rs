@@ -9,11 +9,11 @@ mod slots;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::work::CapacityMove;
-use kogge_model::text;
+use kogge_model::{backoff::Backoff, text};
 
 use self::slots::{Slot, Slots};
 use crate::{
@@ -21,11 +21,14 @@ use crate::{
     decide::{Decision, Mode, Reason, Request},
 };
 
-/// The time after a move in which no replica returns, and its full clusters get none.
+/// The time after a move in which no replica returns.
 const PAUSE: SignedDuration = SignedDuration::from_mins(5);
 
+/// The times in which a full cluster gets no replica.
+const FULL_TIMES: Backoff = Backoff::new(Duration::from_mins(5), Duration::from_mins(30));
+
 /// The time in which returning replicas must become ready. It includes the start of a node.
-const RETURN_TIME: SignedDuration = SignedDuration::from_mins(15);
+pub const RETURN_TIME: SignedDuration = SignedDuration::from_mins(15);
 
 /// The rules of a workload, and its pods.
 #[derive(Clone, Copy)]
@@ -36,6 +39,8 @@ pub struct Spill<'a> {
     pub returns: bool,
     /// Whether there may be more replicas than wanted, as a return needs.
     pub may_run_twice: bool,
+    /// At most [`RETURN_TIME`].
+    pub return_time: SignedDuration,
     /// The part of [`Request::free`] for which no node has to be bought.
     pub paid: &'a dyn Fn(&Cluster) -> u32,
     /// By cluster.
@@ -54,29 +59,54 @@ pub struct Pods {
     pub cause: String,
 }
 
+/// Returns the division without the replicas that are returning, for [`Request::previous`]. So any
+/// decision that does not continue a return takes it back, and stops none of the other replicas.
+pub fn before_return(
+    mut shares: BTreeMap<String, u32>,
+    last: Option<&CapacityMove>,
+) -> BTreeMap<String, u32> {
+    for (cluster, returning) in last.iter().flat_map(|it| &it.returning) {
+        let rest = shares.remove(cluster).and_then(|it| it.checked_sub(*returning));
+        shares.extend(rest.filter(|it| 0 < *it).map(|it| (cluster.clone(), it)));
+    }
+    shares
+}
+
+/// Returns the record for a decision that makes no move.
+pub fn interrupted(last: &CapacityMove) -> CapacityMove {
+    let mut record = last.clone();
+    if !std::mem::take(&mut record.returning).is_empty() {
+        "a return of replicas was taken back".clone_into(&mut record.message);
+    }
+    record
+}
+
 /// Changes the targets of a decision, and sets its `capacity_move`.
 pub fn adjust(request: &Request<'_>, spill: &Spill<'_>, decided: &mut Decision) {
-    if decided.reason != Reason::Success {
-        decided.capacity_move = spill.last.cloned();
-        return;
-    }
-    let wanted = request.template.replicas.filter(|it| 0 < *it && request.mode != Mode::Fresh);
+    let is_reset = request.mode == Mode::Fresh || request.template.replicas == Some(0);
+    let is_placed = decided.reason == Reason::Success;
+    decided.capacity_move = spill.last.filter(|_| !(is_placed && is_reset)).map(interrupted);
     let has_waiting = spill.pods.values().any(|it| 0 < it.waiting);
     let is_needed = has_waiting || spill.returns || spill.prefers_paid || spill.last.is_some();
-    let Some(wanted) = wanted.filter(|_| is_needed).map(u64::from) else { return };
+    let wanted = request.template.replicas.filter(|_| is_placed && is_needed && !is_reset);
+    let Some(wanted) = wanted.map(u64::from) else { return };
     let mut slots = Slots::new(request, spill, decided);
-    let record = match spill.last.filter(|it| 0 < it.returning) {
-        Some(last) => Some(follow_return(&mut slots, spill, last, wanted)),
-        None => settle(&mut slots, spill, wanted).or_else(|| start_return(&mut slots, spill)),
-    };
-    let is_recent = |last: &&CapacityMove| spill.now < last.time + PAUSE;
+    let moved = settle(&mut slots, spill, wanted);
+    let is_unchanged = request.mode == Mode::SameRules && slots.is_as_before(request);
+    let record = moved.or_else(|| match spill.last.filter(|_| is_unchanged && spill.returns) {
+        Some(last) if last.returning.is_empty() => start_return(&mut slots, spill, last),
+        last => follow_return(&mut slots, spill, last?, wanted),
+    });
     let is_away = spill.returns && slots.is_displaced();
-    let kept = || spill.last.filter(|it| is_recent(it) || is_away).cloned();
+    let is_current = |last: &CapacityMove| {
+        let mut ends = last.full_until.values().copied().chain([last.time + PAUSE]);
+        is_away || has_waiting || ends.any(|end| spill.now < end)
+    };
     let overflowed = || {
         let message = "some replicas run on the clusters of overflowAffinities".to_owned();
-        (is_away && slots.has_overflow()).then(|| new_record(spill, message))
+        (is_away && slots.has_overflow()).then(|| new_record(spill, message, []))
     };
-    let record = record.or_else(kept).or_else(overflowed);
+    let record = record.or(decided.capacity_move.clone().filter(is_current)).or_else(overflowed);
     if slots.write_to(request, decided) {
         decided.capacity_move = record;
     }
@@ -98,64 +128,80 @@ fn settle<'a>(slots: &mut Slots<'a>, spill: &Spill<'_>, wanted: u64) -> Option<C
     if let Some(full) = slots.iter().find(|it| 0 < left(it) && !to.is_empty()) {
         let cause = spill.pods.get(full.name()).map_or("", |it| &it.cause);
         let message = format!("waiting replicas left {} for {to}: {cause}", slots.list(left));
-        let mut record = new_record(spill, message);
-        let full = slots.iter().filter(|it| 0 < left(it));
-        record.full_until.extend(full.map(|it| (it.name().to_owned(), spill.now + PAUSE)));
-        return Some(record);
+        return Some(new_record(spill, message, slots.iter().filter(|it| 0 < left(it))));
     }
     let guests = slots.list(|it| it.share.saturating_sub(it.had.max(it.ideal)));
     let homes = || slots.iter().filter(|it| 0 < it.below_ideal());
     let why = if homes().any(|it| 0 < it.places()) { "would need a new node" } else { "is full" };
     let homes = text::list(homes().map(Slot::name), 3);
     let message = format!("new replicas went to {guests}, since {homes} {why}");
-    (!guests.is_empty()).then(|| new_record(spill, message))
+    (!guests.is_empty()).then(|| new_record(spill, message, []))
 }
 
 /// Starts further replicas on their own clusters. The others stop only when these are ready.
-fn start_return(slots: &mut Slots<'_>, spill: &Spill<'_>) -> Option<CapacityMove> {
-    let last = spill.last.filter(|_| spill.returns && spill.may_run_twice)?;
-    if spill.now < last.time + PAUSE || !slots.iter().all(Slot::is_settled) {
+fn start_return(
+    slots: &mut Slots<'_>,
+    spill: &Spill<'_>,
+    last: &CapacityMove,
+) -> Option<CapacityMove> {
+    let is_due = spill.may_run_twice && last.time + PAUSE <= spill.now;
+    if !is_due || slots.iter().any(|it| it.ready < it.had) {
         return None;
     }
-    let before = slots.sum();
     let places = |it: &Slot<'_>| if spill.prefers_paid { it.paid_places() } else { it.places() };
     slots.add_up_to(u64::MAX, |it| places(it).min(it.below_ideal()));
-    let returning = u32::try_from(slots.sum() - before).ok().filter(|it| 0 < *it)?;
+    let added =
+        |it: &Slot<'_>| Some((it.name().to_owned(), u32::try_from(it.share - it.had).ok()?));
+    let returning: BTreeMap<_, _> = slots.iter().filter_map(added).filter(|it| 0 < it.1).collect();
     let homes = slots.list(|it| it.share - it.had);
     let message = format!("replicas return to {homes}; the others stop when these are ready");
-    Some(CapacityMove { returning, ..new_record(spill, message) })
+    (!returning.is_empty()).then(|| CapacityMove { returning, ..new_record(spill, message, []) })
 }
 
-/// Ends a return when its replicas are ready, or takes it back.
+/// Continues a return, ends it when its replicas are ready, or takes it back.
 fn follow_return(
     slots: &mut Slots<'_>,
     spill: &Spill<'_>,
     last: &CapacityMove,
     wanted: u64,
-) -> CapacityMove {
-    let is_unchanged = slots.sum() == wanted + u64::from(last.returning);
-    let is_ready = slots.iter().all(Slot::is_settled);
-    if is_unchanged && !is_ready && spill.now < last.time + RETURN_TIME {
-        return last.clone();
+) -> Option<CapacityMove> {
+    let homes = || slots.iter().filter(|it| 0 < it.returning);
+    if homes().count() < last.returning.len() {
+        return None;
     }
-    let failed = slots.iter().filter(|it| !it.is_settled() && it.had <= it.ideal);
-    let failed: Vec<String> = failed.map(|it| it.name().to_owned()).collect();
-    slots.remove_down_to(wanted, |it| it.share.saturating_sub(it.ready));
-    settle(slots, spill, wanted);
+    let is_unready = |slot: &&Slot<'_>| slot.ready < slot.had + slot.returning;
+    let is_ready = !slots.iter().any(|it| is_unready(&it));
+    let is_late = last.time + spill.return_time <= spill.now;
+    if !is_ready && (is_late || homes().any(|it| it.has_waiting)) {
+        let failed = text::list(homes().filter(is_unready).map(Slot::name), 3);
+        let message = format!("a return was taken back: its replicas are not ready on {failed}");
+        let record = || new_record(spill, message, homes().filter(is_unready));
+        return (!failed.is_empty()).then(record);
+    }
+    slots.add_up_to(u64::MAX, |it| it.returning);
+    if !is_ready {
+        return Some(last.clone());
+    }
+    slots.remove_down_to(wanted, Slot::above_ideal);
     let from = slots.list(|it| it.had.saturating_sub(it.share));
-    if is_ready && is_unchanged {
-        return new_record(spill, format!("replicas have returned from {from}"));
-    }
-    let mut record = new_record(spill, "a return of replicas was ended early".to_owned());
-    if !failed.is_empty() {
-        record.message += &format!(": they did not become ready on {}", text::list(&failed, 3));
-    }
-    record.full_until.extend(failed.into_iter().map(|it| (it, spill.now + PAUSE)));
-    record
+    let message = format!("replicas have returned from {from}");
+    let mut record = CapacityMove { failures: 0, ..new_record(spill, message, []) };
+    record.full_until.retain(|_, end| spill.now < *end);
+    Some(record)
 }
 
-fn new_record(spill: &Spill<'_>, message: String) -> CapacityMove {
-    let mut full_until = spill.last.map(|it| it.full_until.clone()).unwrap_or_default();
-    full_until.retain(|_, end| spill.now < *end);
-    CapacityMove { time: spill.now, message, full_until, returning: 0 }
+/// Returns the record of a move that has found these clusters full.
+fn new_record<'a, 'b: 'a>(
+    spill: &Spill<'_>,
+    message: String,
+    full: impl IntoIterator<Item = &'a Slot<'b>>,
+) -> CapacityMove {
+    let last = spill.last.map(interrupted).unwrap_or_default();
+    let mut record = CapacityMove { time: spill.now, message, ..last };
+    let full: Vec<&str> = full.into_iter().map(Slot::name).collect();
+    let had_pause = |name: &&str| record.full_until.get(*name).is_some_and(|it| *it <= spill.now);
+    record.failures = record.failures.saturating_add(full.iter().any(had_pause).into());
+    let end = spill.now + FULL_TIMES.after(record.failures);
+    record.full_until.extend(full.into_iter().map(|it| (it.to_owned(), end)));
+    record
 }

@@ -1,6 +1,6 @@
 //! The clusters that a workload's replicas may use, each with its share while that is corrected.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::policy::Strategy;
 use kogge_model::text;
@@ -21,6 +21,9 @@ pub(super) struct Slot<'a> {
     pub ready: u64,
     pub waiting: u64,
     pub keeps: u64,
+    /// The further replicas of a return, and whether any pod gets no node.
+    pub returning: u64,
+    pub has_waiting: bool,
     /// The replicas of the ordinary division.
     pub ideal: u64,
     pub share: u64,
@@ -36,17 +39,34 @@ pub(super) struct Slots<'a> {
 }
 
 impl<'a> Slot<'a> {
-    fn new(candidate: Candidate<'a>, spill: &Spill<'_>) -> Self {
+    fn new(mut candidate: Candidate<'a>, spill: &Spill<'_>) -> Self {
         let had = candidate.previous_replicas.unwrap_or(0);
         let pods = spill.pods.get(candidate.name).cloned().unwrap_or_default();
         // A report from before the last move still has its pods, so the placed ones are the floor.
         let keeps = had.saturating_sub(pods.waiting.into()).max(pods.placed.into()).min(had);
         let paused = spill.last.and_then(|it| it.full_until.get(candidate.name));
-        let is_full = 0 < pods.waiting || paused.is_some_and(|end| spill.now < *end);
+        let returning = spill.last.and_then(|it| it.returning.get(candidate.name));
+        let (returning, has_waiting) = (returning.map_or(0, |it| u64::from(*it)), 0 < pods.waiting);
+        // The reported capacity lacks the space of the returning replicas.
+        candidate.free += returning;
+        let is_full = has_waiting || paused.is_some_and(|end| spill.now < *end);
         let free = if is_full { 0 } else { candidate.free };
-        let paid = free.min((spill.paid)(candidate.cluster).into());
+        let paid = free.min(u64::from((spill.paid)(candidate.cluster)) + returning);
         let (ready, waiting) = (pods.ready.into(), had - keeps);
-        Self { candidate, had, ready, waiting, keeps, ideal: 0, share: keeps, free, paid }
+        let (ideal, share) = (0, keeps);
+        Self {
+            candidate,
+            had,
+            ready,
+            waiting,
+            keeps,
+            returning,
+            has_waiting,
+            ideal,
+            share,
+            free,
+            paid,
+        }
     }
 
     pub fn name(&self) -> &'a str {
@@ -67,11 +87,6 @@ impl<'a> Slot<'a> {
 
     pub fn paid_places(&self) -> u64 {
         (self.keeps + self.paid).saturating_sub(self.share)
-    }
-
-    /// Whether the share is that of the last decision, and all its replicas are ready.
-    pub fn is_settled(&self) -> bool {
-        self.share == self.had && self.had <= self.ready
     }
 }
 
@@ -105,8 +120,14 @@ impl<'a> Slots<'a> {
         self.all.iter()
     }
 
-    pub fn sum(&self) -> u64 {
+    fn sum(&self) -> u64 {
         self.iter().map(|it| it.share).sum()
+    }
+
+    /// Whether the shares are those of the last decision.
+    pub fn is_as_before(&self, request: &Request<'_>) -> bool {
+        let before: u64 = request.previous.values().map(|it| u64::from(*it)).sum();
+        self.sum() == before && self.iter().all(|it| it.share == it.had)
     }
 
     pub fn has_overflow(&self) -> bool {
@@ -191,8 +212,9 @@ fn allowed<'a>(request: &Request<'a>, spill: &Spill<'_>, decided: &Decision) -> 
         candidates.retain(|_| weights.next().is_some_and(|it| 0 < it.1 || !has_weights));
     }
     // A cluster keeps its share of an unchanged division even if it no longer matches.
+    let matching: BTreeSet<&str> = candidates.iter().map(|it| it.name).collect();
     for cluster in request.clusters.iter().filter(|it| ordinary.contains_key(it.name.as_str())) {
-        if candidates.iter().all(|it| it.name != cluster.name) {
+        if !matching.contains(cluster.name.as_str()) {
             let previous_replicas = request.previous.get(&cluster.name).map(|it| u64::from(*it));
             let name = &cluster.name;
             candidates.push(Candidate { name, cluster, tier: 0, free: 0, previous_replicas });
@@ -204,7 +226,7 @@ fn allowed<'a>(request: &Request<'a>, spill: &Spill<'_>, decided: &Decision) -> 
         slots.partition(|it| ordinary.contains_key(it.name()));
     let stays = |slot: &&Slot<'_>| 0 < slot.keeps || slot.waiting == 0;
     let mut used: Vec<_> = all.iter().filter(stays).map(|it| it.candidate).collect();
-    others.sort_by_key(|it| (it.keeps == 0, it.free == 0));
+    others.sort_by_key(|it| (it.keeps + it.returning == 0, it.free == 0));
     for other in others {
         used.push(other.candidate);
         if spread::exceeds_maximum(request.placement, &used) {

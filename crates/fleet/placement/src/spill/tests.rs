@@ -75,7 +75,12 @@ impl Life {
     /// Decides with these reports. Returns the shares of the ordinary division.
     fn run(&mut self, pods: &BTreeMap<String, Pods>) -> Option<[u32; 3]> {
         let at = |cluster: &Cluster| NAMES.iter().position(|it| *it == cluster.name).unwrap();
-        let cluster = |name: &str| Cluster { name: name.into(), ready: true, ..Cluster::default() };
+        let cluster = |name: &str| Cluster {
+            name: name.into(),
+            region: name.into(),
+            ready: true,
+            ..Cluster::default()
+        };
         let previous = NAMES.map(str::to_owned).into_iter().zip(self.shares).filter(|it| 0 < it.1);
         let (labels, replicas) = (&BTreeMap::new(), Some(self.replicas));
         let [api_version, kind, namespace, name, uid] = ["apps/v1", "Deployment", "", "web", "u"];
@@ -84,7 +89,7 @@ impl Life {
             placement: &self.placement,
             clusters: &NAMES.map(cluster),
             free: &|it| self.free[at(it)],
-            previous: &previous.collect(),
+            previous: &before_return(previous.collect(), self.last.as_ref()),
             previous_group: None,
             mode: self.mode,
             moved_off: &BTreeMap::new(),
@@ -95,6 +100,7 @@ impl Life {
             prefers_paid: self.placement.capacity.unwrap().prefer_paid,
             returns: true,
             may_run_twice: true,
+            return_time: RETURN_TIME,
             paid: &|it| self.paid[at(it)],
             pods,
             last: self.last.as_ref(),
@@ -147,17 +153,53 @@ fn waiting_replicas_leave_and_return_before_the_others_stop() {
     life.check([5, 5, 0], "");
 }
 
+fn returning_to_a() -> CapacityMove {
+    CapacityMove { returning: [("a".to_owned(), 3)].into(), ..CapacityMove::default() }
+}
+
+#[test]
+fn return_without_reports_or_with_other_replicas_stops_only_its_own() {
+    for (replicas, minute, shares) in [(10, 1, [5, 8, 0]), (10, 20, [2, 8, 0]), (9, 1, [2, 7, 0])] {
+        let mut life = Life::new(weights(&["a", "b"]), false, [5, 8, 0]);
+        (life.replicas, life.minute, life.last) = (replicas, minute, Some(returning_to_a()));
+        life.run(&BTreeMap::new());
+        assert_eq!(life.shares, shares);
+        assert_eq!(life.last.unwrap().full_until.len(), usize::from(minute == 20));
+    }
+}
+
+#[test]
+fn return_keeps_a_cluster_that_no_longer_matches_until_its_replicas_are_spare() {
+    let placement = with(
+        weights(&NAMES),
+        "clusterAffinity",
+        json!({"fieldSelector":
+        {"matchExpressions": [{"key": "region", "operator": "NotIn", "values": ["c"]}]}}),
+    );
+    let mut life = Life::new(placement, false, [4, 4, 4]);
+    (life.replicas, life.unready, life.last) = (9, [3, 0, 0], Some(returning_to_a()));
+    life.check([4, 4, 4], "");
+}
+
+#[test]
+fn replicas_that_fit_nowhere_move_less_and_less_often() {
+    let (mut life, mut moves) = (Life::new(dynamic(), false, [2, 0, 0]), 0);
+    for minute in 0..240 {
+        (life.minute, life.waiting, life.free) = (minute, life.shares, [50; 3]);
+        life.run(&life.pods());
+        moves += usize::from(120 <= minute && life.shares != life.waiting);
+    }
+    assert!((1..=12).contains(&moves), "{moves}");
+}
+
 #[test]
 fn failed_return_stops_no_running_replica() {
     for (waiting, minutes) in [(3, 1), (0, 15)] {
         let mut life = Life::new(weights(&["a", "b"]), false, [5, 8, 0]);
         (life.replicas, life.minute) = (10, minutes);
-        life.last = Some(CapacityMove { returning: 3, ..CapacityMove::default() });
+        life.last = Some(returning_to_a());
         (life.waiting[0], life.unready[0]) = (waiting, 3 - waiting);
-        life.check(
-            [2, 8, 0],
-            "a return of replicas was ended early: they did not become ready on a",
-        );
+        life.check([2, 8, 0], "a return was taken back: its replicas are not ready on a");
     }
 }
 
@@ -210,22 +252,26 @@ proptest! {
     #[test]
     fn all_replicas_are_placed_and_no_ready_one_stops_unless_it_is_spare(
         mut life in any_life(),
-        steps in prop::collection::vec((0..4_u32, 1..20_u32, prop::array::uniform3(prop::array::uniform3(0..7_u32))), 1..12),
+        steps in prop::collection::vec((0..5_u32, 1..20_u32, prop::array::uniform3(prop::array::uniform3(0..7_u32))), 1..12),
     ) {
         for (kind, replicas, [paid, more, waiting]) in steps {
             life.replicas = if kind == 0 || life.replicas == 0 { replicas } else { life.replicas };
             (life.paid, life.minute) = (paid, life.minute + 3);
             life.free = [0, 1, 2].map(|at| paid[at] + more[at]);
             life.waiting = [0, 1, 2].map(|at| if kind == 1 { waiting[at].min(life.shares[at]) } else { 0 });
+            let returning = |at: usize| life.last.as_ref()?.returning.get(NAMES[at]).copied();
+            let returning = [0, 1, 2].map(|at| returning(at).unwrap_or(0));
+            life.unready = if kind == 2 { returning } else { [0; 3] };
             let (before, pods) = (life.shares, life.pods());
-            if life.run(&pods).is_none() {
-                prop_assert_eq!(life.shares, before);
+            if life.run(&if kind == 3 { BTreeMap::new() } else { pods.clone() }).is_none() {
+                prop_assert_eq!(life.shares, [0, 1, 2].map(|at| before[at] - returning[at]));
                 continue;
             }
-            let twice = life.last.as_ref().map_or(0, |it| it.returning);
+            let twice = life.last.as_ref().map_or(0, |it| it.returning.values().sum());
             prop_assert_eq!(life.shares.iter().sum::<u32>(), life.replicas + twice);
-            let ready = NAMES.map(|it| pods[it].ready);
-            let kept: u32 = ready.iter().zip(life.shares).map(|(a, b)| b.min(*a)).sum();
+            // The ready replicas of a return that is taken back may stop.
+            let ready = [0, 1, 2].map(|at| pods[NAMES[at]].ready.min(before[at] - returning[at]));
+            let kept: u32 = NAMES.iter().zip(life.shares).map(|(name, share)| share.min(pods[*name].ready)).sum();
             prop_assert!(life.replicas.min(ready.iter().sum()) <= kept, "{ready:?} {life:?}");
         }
     }

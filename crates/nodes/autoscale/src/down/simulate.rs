@@ -69,8 +69,9 @@ impl Simulation {
                 .map(|it| pod_capacity(it.1.node, &average))
                 .fold(0, usize::saturating_add),
             average,
-            headroom: ready()
-                .map(|it| round.headroom_on(owner, it.0))
+            headroom: (0..round.machines.len())
+                .filter(|at| round.machines[*at].stage == Stage::Ready)
+                .map(|at| round.headroom_on(owner, at))
                 .fold(0, usize::saturating_add),
         }
     }

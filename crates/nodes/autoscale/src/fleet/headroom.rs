@@ -3,7 +3,7 @@
 //! A cluster's own part is lost with it. So the sum of the parts must exceed each load by the part
 //! of that cluster, and the largest cluster usually keeps none.
 
-/// A ready cluster.
+/// A cluster of the fleet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Host {
     /// The pods that would move if the cluster were lost.

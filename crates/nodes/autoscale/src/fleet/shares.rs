@@ -14,9 +14,16 @@ pub struct Holder {
     /// The last report. `None` if this process of the hub has received none.
     pub usage: Option<Usage>,
     pub is_ready: bool,
+    /// The cluster has been reachable at some time, so it has begun to count.
+    pub has_connected: bool,
 }
 
 impl Holder {
+    /// Whether the cluster has nodes that it has never reported. No grant rises then.
+    pub fn is_unknown(&self) -> bool {
+        self.has_connected && self.held().is_none()
+    }
+
     fn grant(&self) -> Grant {
         self.share.budget.unwrap_or_default()
     }
@@ -46,8 +53,7 @@ fn raised(amounts: Amounts, limit: Amounts) -> Amounts {
 /// Returns the next share of each holder.
 pub fn divide_budget(budget: Amounts, holders: &[Holder], now: Timestamp) -> Vec<Share> {
     let held: Vec<Option<Amounts>> = holders.iter().map(Holder::held).collect();
-    let is_unknown = holders.iter().zip(&held).any(|(it, held)| it.is_ready && held.is_none());
-    let mut unheld = if is_unknown {
+    let mut unheld = if holders.iter().any(Holder::is_unknown) {
         budget.map(|_| 0)
     } else {
         budget.minus(held.iter().flatten().copied().sum())

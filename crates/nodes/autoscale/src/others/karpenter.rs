@@ -8,6 +8,9 @@ use serde_json::Value;
 
 const POOL_LABEL: &str = "karpenter.sh/nodepool";
 
+/// The label of a node that is ready, has its devices, and has lost its startup taints.
+const INITIALIZED_LABEL: &str = "karpenter.sh/initialized";
+
 /// The further CPUs of a pool without such a limit, and those of each node below a limit of nodes.
 const POOL_MILLI_CPU: i64 = 1_000_000;
 const NODE_MILLI_CPU: i64 = 16_000;
@@ -61,7 +64,8 @@ impl NodePool {
         rest.set(&count, 0);
         let name = object::name(pool);
         let own = nodes.iter().filter(|it| it.labels.get(POOL_LABEL).is_some_and(|it| it == name));
-        let ready = i64::try_from(own.filter(|it| it.ready).count()).ok()?;
+        let ready = own.filter(|it| it.labels.contains_key(INITIALIZED_LABEL)).count();
+        let ready = i64::try_from(ready).ok()?;
         let taints = object::items(pool, "/spec/template/spec/taints").iter();
         Some(Self {
             rest,

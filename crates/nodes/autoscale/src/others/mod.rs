@@ -18,7 +18,7 @@ pub use self::{
     status::{STATUS_CONFIG_MAP, scaled_groups},
 };
 
-/// The time in which another autoscaler delivers a node for a pod that suits one of its pools.
+/// The time in which another autoscaler delivers a node that it has requested.
 const DELIVERY_TIME: SignedDuration = SignedDuration::from_mins(5);
 
 /// The time in which the status shows a request. cluster-autoscaler runs every ten seconds.
@@ -87,7 +87,7 @@ impl Others {
     pub(crate) fn serving(&self, pod: &Pod, now: Timestamp) -> Option<&'static str> {
         let age = now.duration_since(pod.created);
         let suits = |pool: &&Pool| match &pool.shape {
-            Shape::Unknown => 0 < pool.coming || age < REQUEST_TIME,
+            Shape::Unknown => true,
             Shape::Like(node) => {
                 node.allocatable.covers(&pod.spec.requests)
                     && pod.spec.selects(node)
@@ -95,8 +95,10 @@ impl Others {
             }
             Shape::Any { taints, .. } => pod.spec.untolerated(taints).is_none(),
         };
-        let mut able = self.pools.iter().filter(|it| age < DELIVERY_TIME && it.can_deliver());
-        able.find(suits).map(|it| it.autoscaler)
+        let is_busy = |pool: &&Pool| {
+            (0 < pool.growth && age < REQUEST_TIME) || (0 < pool.coming && age < DELIVERY_TIME)
+        };
+        self.pools.iter().filter(is_busy).find(suits).map(|it| it.autoscaler)
     }
 
     /// Returns the coming and possible nodes that take any pod.
@@ -112,11 +114,5 @@ impl Others {
             is_open.then(|| [(coming, false), (pool.growth, true)].map(entry))
         };
         self.pools.iter().filter_map(nodes).flatten()
-    }
-}
-
-impl Pool {
-    fn can_deliver(&self) -> bool {
-        0 < self.coming || 0 < self.growth
     }
 }

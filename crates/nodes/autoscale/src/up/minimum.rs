@@ -40,14 +40,13 @@ pub(crate) fn pod_capacity(node: &Node, average: &Resources) -> usize {
     usize::try_from(node.allocatable.capacity_for(average)).unwrap_or(0)
 }
 
-/// Returns whether nodes are lacking.
-pub(super) fn reach(round: &mut Round<'_>, owner: usize) -> bool {
+pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
     let (spec, average) = (round.autoscalers[owner].spec, average_pod(round, owner));
     let (nodes, capacity) = usable(round, owner, &average);
     let nodes_lacking = spec.min_available.saturating_sub(nodes);
     let pods_lacking = spec.min_pods.saturating_sub(capacity);
     if nodes_lacking == 0 && pods_lacking == 0 {
-        return false;
+        return;
     }
     let purpose = if 0 < nodes_lacking {
         format!("for minAvailable {}", spec.min_available)
@@ -63,7 +62,6 @@ pub(super) fn reach(round: &mut Round<'_>, owner: usize) -> bool {
             format!("minAvailable {} is not reached: {}", spec.min_available, limit(round, owner));
         round.report(owner, reason::MIN_AVAILABLE_NOT_REACHED, message);
     }
-    true
 }
 
 pub(super) fn keep_headroom(round: &mut Round<'_>, owner: usize) {
@@ -71,10 +69,8 @@ pub(super) fn keep_headroom(round: &mut Round<'_>, owner: usize) {
     if *pods == 0 {
         return;
     }
-    let present =
-        round.machines_of(owner).filter(|it| matches!(it.1.stage, Stage::Ready | Stage::Starting));
-    let coming = round.future.iter().filter(|it| round.supplies[it.1].owner == Some(owner));
-    let nodes = present.map(|it| it.0).chain(coming.map(|it| it.0));
+    let is_up = |at: &usize| matches!(round.machines[*at].stage, Stage::Ready | Stage::Starting);
+    let nodes = (0..round.machines.len()).filter(is_up).chain(round.future.iter().map(|it| it.0));
     let lacking = nodes.fold(*pods, |rest, at| rest.saturating_sub(round.headroom_on(owner, at)));
     let (supplies, offers) = offers(round, owner, one);
     let holds = |offer: &Offer| {
@@ -98,6 +94,9 @@ fn grow(
         let allowed = round.afford(owner, std::iter::repeat_n(supply, count));
         let by = allowed.into_iter().filter(|it| *it).count();
         round.grow(supply, by, purpose);
+        for _ in 0..by {
+            round.add_future(supply);
+        }
         sum += by;
     }
     sum

@@ -30,9 +30,8 @@ pub(crate) fn scale_up(round: &mut Round<'_>) {
     for owner in 0..round.autoscalers.len() {
         if round.autoscalers[owner].halt.is_none() {
             serve::serve(round, owner, &mut waiting);
-            if !minimum::reach(round, owner) {
-                minimum::keep_headroom(round, owner);
-            }
+            minimum::reach(round, owner);
+            minimum::keep_headroom(round, owner);
         }
         refusal::explain(round, owner, &mut waiting);
     }

@@ -135,14 +135,16 @@ fn limits_of_karpenter_count_if_a_pool_takes_any_pod() {
 #[test]
 fn pods_are_left_to_another_autoscaler_until_it_fails() {
     let mut world = unscaled();
-    show(&mut world, Some(&yaml_status(2, 7, "NoActivity")), &[]);
+    show(&mut world, Some(&yaml_status(3, 7, "InProgress")), &[]);
     world.deploy(&plain("web", 1_000), 9);
     world.run(4);
-    assert_eq!((places(&world), waiting(&world)), ((0, 19), Vec::new()));
+    assert_eq!((places(&world), waiting(&world)), ((3, 19), Vec::new()));
     let still_waits = [(9, 1, "no node fits, and cluster-autoscaler adds none".to_owned())];
-    show(&mut world, Some(&yaml_status(2, 7, "Backoff")), &[]);
-    assert_eq!(waiting(&world), still_waits);
-    show(&mut world, Some(&yaml_status(2, 7, "NoActivity")), &[]);
+    for status in [yaml_status(3, 7, "Backoff"), yaml_status(2, 7, "NoActivity")] {
+        show(&mut world, Some(&status), &[]);
+        assert_eq!(waiting(&world), still_waits);
+    }
+    show(&mut world, Some(&yaml_status(3, 7, "InProgress")), &[]);
     world.run(2);
     assert_eq!(waiting(&world), still_waits);
 }
@@ -152,9 +154,9 @@ fn own_autoscaler_buys_only_for_pods_that_still_wait() {
     let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 0)]);
     show(&mut world, None, &[node_pool(&json!({}))]);
     world.deploy(&plain("web", 1_000), 2);
-    world.run(4);
+    (0..4).for_each(|_| world.tick(usize::MAX));
     assert_eq!(world.event("web"), "no node is added: Karpenter is expected to add one");
-    assert_eq!((world.machines(), waiting(&world)), (0, Vec::new()));
-    world.run(2);
-    assert_eq!(world.machines(), 1);
+    assert_eq!((world.bought(), waiting(&world)), (0, Vec::new()));
+    world.tick(usize::MAX);
+    assert_eq!(world.bought(), 1);
 }

@@ -61,6 +61,30 @@ fn price_and_gpus_limit_the_choice_of_groups() {
 }
 
 #[test]
+fn node_that_the_fleet_cannot_pay_asks_for_nothing_else() {
+    let gpus = json!({"spec": {"template": {"capacity": {GPU: "4"}}}});
+    let mut world = World::new(&json!({}), &[with(group("gpu", 8, "3", 0), &gpus)]);
+    let (limit, unused) = (json!({"nodes": 0, "gpus": 0}), json!({"nodes": 30, "gpus": 4}));
+    let share = json!({"budget": {"serial": 1, "limit": limit, "unused": unused}});
+    send(&mut world, &json!({"fleetBudget": {}, "minAvailable": 9}), &share);
+    world.run(1);
+    let lacking = world.outcome().usage.unwrap().lacking;
+    assert_eq!(lacking, Amounts { nodes: 1, gpus: 36, price: 3_000_000 });
+}
+
+#[test]
+fn no_grant_rises_while_the_nodes_of_a_lost_cluster_are_unknown() {
+    let usage = Some(Usage { used: Amounts { nodes: 3, ..Amounts::ZERO }, ..Usage::default() });
+    let known = Holder { usage, is_ready: true, has_connected: true, ..Holder::default() };
+    for (has_connected, limit) in [(true, 3), (false, 10)] {
+        let holders = [known.clone(), Holder { has_connected, ..Holder::default() }];
+        let budget = Amounts { nodes: 10, ..Amounts::UNLIMITED };
+        let shares = divide_budget(budget, &holders, Timestamp::UNIX_EPOCH);
+        assert_eq!(shares[0].budget.unwrap().limit.nodes, limit);
+    }
+}
+
+#[test]
 fn minimum_buys_nothing_before_the_first_grant() {
     let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 0)]);
     send(&mut world, &json!({"fleetBudget": {"nodes": 9}, "minAvailable": 2}), &json!({}));
@@ -160,7 +184,8 @@ fn late_messages_and_restarts_pass_no_budget_and_waste_none() {
         let mut random = Random(seed);
         let budget = Amounts { nodes: 1 + random.below(60), ..Amounts::UNLIMITED };
         let mut agents = vec![Agent::default(); 4];
-        let mut holders = vec![Holder { is_ready: true, ..Holder::default() }; 4];
+        let mut holders =
+            vec![Holder { is_ready: true, has_connected: true, ..Holder::default() }; 4];
         for step in 0..1_500 {
             let is_calm = 1_000 <= step;
             let at = if is_calm { step / 4 % 4 } else { random.pick(&[0, 1, 2, 3]) };

@@ -23,7 +23,7 @@ pub(super) struct Observed {
     pub clusters: Arc<Vec<Cluster>>,
     /// The last report of each cluster's agent.
     pub reports: BTreeMap<String, Value>,
-    /// The covered clusters that are ready. `None` while the headroom stays as it is.
+    /// The covered clusters. `None` while the headroom stays as it is.
     pub loads: Option<BTreeMap<String, Load>>,
 }
 

@@ -9,7 +9,7 @@ mod shares;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Mutex,
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -72,8 +72,10 @@ impl AutoscalerController {
             return None;
         }
         let (coverage, mut loads) = (Coverage::of(&autoscaler.spec).ok()?, BTreeMap::new());
-        for cluster in self.policies.clusters().iter().filter(|it| it.ready && coverage.has(it)) {
-            let capacity = self.reports.free_capacity(&cluster.name, now)?;
+        for cluster in self.policies.clusters().iter().filter(|it| coverage.has(it)) {
+            // A lost cluster keeps its load until its replicas have moved.
+            let free = || self.reports.free_capacity(&cluster.name, now);
+            let capacity = if cluster.ready { free()? } else { Arc::default() };
             loads.insert(cluster.name.clone(), Load { capacity, ..Load::default() });
         }
         for binding in self.hub.cache.read_all::<ResourceBinding>(BINDING) {
@@ -99,7 +101,9 @@ impl AutoscalerController {
         for cluster in self.policies.clusters().iter() {
             let covering = all.iter().filter(|it| it.0.has(cluster));
             let message = |(_, autoscaler): &(_, &ClusterAutoscaler)| {
-                let share = autoscaler.status.shares.iter().find(|it| it.name == cluster.name);
+                let shares = &autoscaler.status.shares;
+                let share = shares.binary_search_by_key(&&cluster.name, |it| &it.name);
+                let share = share.ok().map(|at| &shares[at]);
                 (autoscaler.metadata.name.clone(), autoscaler.spec.to_message(share))
             };
             self.hub.works.set_autoscalers(&cluster.name, covering.map(message).collect());

@@ -20,7 +20,7 @@ use crate::{controllers::placement::as_quantities, state::quotas::usage};
 pub(super) const WITHIN_BUDGET: &str = "WithinBudget";
 pub(super) const HAS_HEADROOM: &str = "HasHeadroom";
 
-/// A ready cluster, for the headroom.
+/// A cluster, for the headroom. One that is not ready has no capacity.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Load {
     /// The requests of the replicas that would move if the cluster were lost, with their number.
@@ -60,10 +60,11 @@ pub(super) fn budget(
         share,
         usage: usages.get(&cluster.name).copied(),
         is_ready: cluster.ready,
+        has_connected: cluster.ready || cluster.apis.is_some(),
     };
     let holders: Vec<Holder> = covered.iter().zip(stored).map(holder).collect();
     let shares = divide_budget(budget, &holders, now);
-    let unknown = shares.iter().filter(|it| it.held.is_none()).map(|it| &it.name);
+    let unknown = holders.iter().filter(|it| it.is_unknown()).map(|it| &it.share.name);
     let unknown = text::list(unknown, 5);
     let used = holders.iter().filter_map(|it| it.usage.map(|it| it.used).or(it.share.held));
     let used: Amounts = used.sum();
@@ -73,11 +74,18 @@ pub(super) fn budget(
     let (holds, reason, message) = if !budget.covers(used) {
         (false, "AboveBudget", format!("{usage}; nodes are removed only when they are unneeded"))
     } else if !unknown.is_empty() {
-        (false, "UsageUnknown", format!("{usage}; {unknown} has not reported its nodes"))
+        (
+            false,
+            "UsageUnknown",
+            format!(
+                "no share grows while the nodes of {unknown} are unknown; start or upgrade the agent, or \
+             exclude the cluster in spec.clusterAffinity"
+            ),
+        )
     } else if lacking.is_empty() {
         (true, "Available", usage)
     } else {
-        (true, "UsedUp", format!("{usage}; {lacking} needs more than the rest"))
+        (true, "UsedUp", format!("{usage}; the rest is too little for {lacking}"))
     };
     (shares, Condition::new(WITHIN_BUDGET, holds, reason, message))
 }

@@ -98,8 +98,10 @@ impl Plan {
 
 pub(super) fn decide(seen: &Observed) -> Plan {
     let plan = decide_unlimited(seen);
-    let returns =
-        plan.spec().and_then(|it| it.capacity_move.as_ref()).is_some_and(|it| 0 < it.returning);
+    let returns = plan
+        .spec()
+        .and_then(|it| it.capacity_move.as_ref())
+        .is_some_and(|it| !it.returning.is_empty());
     if returns && !quota::allows(seen, &plan) {
         let mut seen = seen.clone();
         seen.replicas.lacks_quota = true;

@@ -163,7 +163,7 @@ impl PlacementController {
     ) -> (Observed, Plan, Option<Reservation>) {
         let counts_capacity = !seen.available_replicas.is_empty();
         let turn = counts_capacity.then(|| locks::lock(&self.capacity_turn));
-        if turn.is_some() {
+        if turn.is_some() && seen.replicas.claims != self.reports.claims_made() {
             observe::count_capacity(&self.reports, &mut seen);
         }
         let (seen, plan, reservation) = self.decide_and_reserve(key, seen);

@@ -78,6 +78,7 @@ pub(crate) fn observe_with(
 /// Sets the number of further replicas that fit on each cluster.
 pub(super) fn count_capacity(reports: &Reports, seen: &mut Observed) {
     let one = seen.template.as_ref().map(requirements).unwrap_or_default();
+    seen.replicas.claims = reports.claims_made();
     for Cluster { name, .. } in seen.clusters.iter() {
         let Some(free) = reports.free_capacity(name, seen.replicas.now) else { continue };
         seen.available_replicas.insert(name.clone(), FreeCapacity::count(free.iter(), &one));
@@ -94,7 +95,9 @@ fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
         if waiting.is_none() && !has_rules && spec.capacity_move.is_none() {
             continue;
         }
-        let report = reports.object_on(key, name).unwrap_or_default();
+        let report = reports.object_on(key, name);
+        seen.replicas.is_unreported |= report.is_none() && waiting.is_some();
+        let report = report.unwrap_or_default();
         seen.replicas.is_scaled |= report.scaled;
         let ready = object::count(&report.status.unwrap_or_default(), "/availableReplicas");
         let mut pods = Pods { ready: u32::try_from(ready).unwrap_or(0), ..Pods::default() };

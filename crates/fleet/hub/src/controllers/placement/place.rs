@@ -13,6 +13,7 @@ use kogge_placement::{
     changes::{has_same_rules, needs_capacity},
     decide as plan_placement,
     filter::Omitted,
+    spill::before_return,
     workload_affinity::Peer,
 };
 use serde_json::Value;
@@ -185,7 +186,8 @@ fn plan(
     let earlier = rebalance::earlier_rules(binding, placement);
     let restored = handover::earlier_clusters(binding);
     let is_restored = restored.is_some();
-    let mut previous = restored.unwrap_or_else(|| previous(binding));
+    let last_move = binding.and_then(|it| it.spec.capacity_move.as_ref());
+    let mut previous = restored.unwrap_or_else(|| before_return(previous(binding), last_move));
     let mut planned = policies::template(template, &labels);
     let is_one_replica = counts_as_replica(template, placement, mode, previous.len());
     if is_one_replica {

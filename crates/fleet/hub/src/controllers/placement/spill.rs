@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use kogge_api::{policy::Placement, work::BindingSpec};
 use kogge_model::{
     object::{self, items, pod_template},
@@ -10,7 +10,7 @@ use kogge_model::{
 };
 use kogge_placement::{
     Decision, Reason, Request,
-    spill::{Pods, Spill, adjust},
+    spill::{Pods, RETURN_TIME, Spill, adjust, interrupted},
 };
 use serde_json::Value;
 
@@ -29,6 +29,10 @@ pub(crate) struct Replicas {
     pub pods: BTreeMap<String, Pods>,
     /// An autoscaler on a cluster sets the replicas there.
     pub is_scaled: bool,
+    /// A cluster has not reported the template to this process of the hub.
+    pub is_unreported: bool,
+    /// The number of claims that the hub had made when the capacity was counted.
+    pub claims: u64,
     /// The namespace's quota has no space for replicas that run twice.
     pub lacks_quota: bool,
 }
@@ -52,12 +56,12 @@ fn moves_waiting(seen: &Observed, placement: &Placement) -> bool {
 /// Returns why the replicas of a template follow only the ordinary division.
 fn obstacle(seen: &Observed, template: &Value) -> Option<&'static str> {
     let has_data = |volume: &Value| {
-        ["persistentVolumeClaim", "ephemeral"].iter().any(|it| volume.get(it).is_some())
+        ["persistentVolumeClaim", "ephemeral", "hostPath"].iter().any(|it| volume.get(it).is_some())
     };
     if template["apiVersion"] != "apps/v1" || template["kind"] != "Deployment" {
         Some("only the replicas of a Deployment move")
     } else if items(pod_template(template), "/spec/volumes").iter().any(has_data) {
-        Some("its pods have volume claims, and data never moves")
+        Some("its pods have a volume claim or a hostPath, and data never moves")
     } else if seen.replicas.is_scaled || object::label(template, RETAIN_REPLICAS) == Some("true") {
         Some("an autoscaler on the cluster sets its replicas")
     } else {
@@ -75,12 +79,17 @@ pub(super) fn correct(
     request: &Request<'_>,
     decided: &mut Decision,
 ) {
-    if !request.placement.is_divided() || obstacle(seen, template).is_some() {
+    if !request.placement.is_divided() {
+        return;
+    }
+    let last = seen.binding.as_ref().and_then(|it| it.spec.capacity_move.as_ref());
+    if obstacle(seen, template).is_some() {
+        decided.capacity_move = last.map(interrupted);
         return;
     }
     let (rules, replicas) = (request.placement.capacity.unwrap_or_default(), &seen.replicas);
     let mut pods = replicas.pods.clone();
-    if !moves_waiting(seen, request.placement) {
+    if replicas.is_unreported || !moves_waiting(seen, request.placement) {
         for it in pods.values_mut() {
             it.waiting = 0;
         }
@@ -90,11 +99,20 @@ pub(super) fn correct(
         prefers_paid: rules.prefer_paid,
         returns: rules.prefer_paid || rules.move_waiting_replicas == Some(true),
         may_run_twice: !replicas.lacks_quota,
+        return_time: return_time(seen),
         paid: &|it| replicas.paid.get(&it.name).copied().unwrap_or(0),
         pods: &pods,
-        last: seen.binding.as_ref().and_then(|it| it.spec.capacity_move.as_ref()),
+        last,
     };
     adjust(request, &spill, decided);
+}
+
+/// Replicas that do not become ready must be gone before the workload fails over for them.
+fn return_time(seen: &Observed) -> SignedDuration {
+    let failover =
+        seen.policy.as_ref().and_then(|it| it.spec.failover.as_ref()?.application.as_ref());
+    let seconds = failover.map(|it| i64::from(it.decision_conditions.toleration_seconds) / 2);
+    seconds.map_or(RETURN_TIME, |it| SignedDuration::from_secs(it).min(RETURN_TIME))
 }
 
 /// Returns the lines of the condition `Scheduled`: the last move, and the replicas that still wait.
@@ -114,7 +132,7 @@ pub(super) fn explain(
     };
     let full = decided.targets.iter().filter(|it| waits(&it.name, it.replicas));
     let full = kogge_model::text::list(full.map(|it| &it.name), 5);
-    if !full.is_empty() {
+    if !full.is_empty() && !seen.replicas.is_unreported {
         let why = obstacle.unwrap_or(if moves_waiting(seen, placement) {
             "no other cluster that the policy allows has capacity for them"
         } else {
@@ -132,7 +150,7 @@ pub(super) fn explain(
 pub(super) fn next_check(seen: &Observed, spec: &BindingSpec) -> Option<Duration> {
     let is_waiting = seen.replicas.pods.values().any(|it| 0 < it.waiting);
     match &spec.capacity_move {
-        Some(last) if 0 < last.returning => Some(RETURN_CHECK),
+        Some(last) if !last.returning.is_empty() => Some(RETURN_CHECK),
         last => (last.is_some() || is_waiting).then_some(CAPACITY_CHECK),
     }
 }

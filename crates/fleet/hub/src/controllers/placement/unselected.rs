@@ -29,6 +29,7 @@ use crate::{
 pub(super) fn decide(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Plan {
     leave(seen, template, binding)
         .or_else(|| rebalance(seen, template, binding))
+        .or_else(|| end_return(seen, template, binding))
         .or_else(|| rescale(seen, template, binding))
         .unwrap_or_else(|| stay(template, binding))
 }
@@ -94,6 +95,12 @@ fn rebalance(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Op
     place_again(seen, template, binding, (&policy, &policy), "it was rebalanced by its last policy")
 }
 
+fn end_return(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
+    let returns = !binding.spec.capacity_move.as_ref()?.returning.is_empty();
+    let policy = returns.then(|| last_policy(binding))??;
+    place_again(seen, template, binding, (&policy, &policy), "a return of replicas was taken back")
+}
+
 /// Divides the replicas again if their number changed or one of the clusters is gone. Only the
 /// clusters that run the template already get any.
 fn rescale(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
@@ -129,7 +136,8 @@ fn place_again(
     why: &str,
 ) -> Option<Plan> {
     let decided = place(seen, template, by);
-    let spec = spec(template, recorded, &decided.targets, Some(binding));
+    let mut spec = spec(template, recorded, &decided.targets, Some(binding));
+    spec.capacity_move.clone_from(&decided.capacity_move);
     // A division among its present clusters is not the requested rebalance.
     let is_rebalanced = rebalance::is_due(Some(binding)) && by.spec == recorded.spec;
     if decided.reason != Reason::Success || (binding.spec == spec && !is_rebalanced) {

@@ -144,7 +144,7 @@ async fn budget_follows_the_demand_and_holds_while_the_hub_is_down() {
     assert_eq!(nodes(&rig).await.iter().sum::<i64>(), 9);
     let message = condition(&rig, &AUTOSCALER.key("", "nodes"), "WithinBudget").await;
     assert!(
-        message.contains("9 of 20 nodes, 1.80 of 1.80 an hour; asia, eu, us needs"),
+        message.contains("9 of 20 nodes, 1.80 of 1.80 an hour; the rest is too little for asia"),
         "{message}"
     );
 }
@@ -187,4 +187,20 @@ async fn limits_of_cluster_autoscaler_count_as_capacity() {
     assert!(condition(&rig, &binding, "Scheduled").await.contains("1 of 3 clusters: us 20"));
     let cluster = rig.hub().unwrap().get(&cluster_key("us")).await.unwrap();
     assert_eq!(cluster["status"]["otherAutoscalers"], json!(["cluster-autoscaler"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_that_began_to_wait_without_the_hub_move_when_it_returns() {
+    let placement = json!({"clusterAffinity": {"exclude": ["asia"]}, "replicaScheduling": {},
+        "capacity": {"moveWaitingReplicas": true}});
+    let mut rig = start(json!({"minAvailable": 1}), placement).await;
+    set_stock(&rig, "eu", Some("1")).await;
+    apply(&rig, &deployment("web", 14)).await;
+    seconds(5).await;
+    rig.toggle_hub().await;
+    seconds(60).await;
+    assert_eq!(ready(&rig, "web").await, [0, 4, 7]);
+    rig.toggle_hub().await;
+    seconds(30).await;
+    assert_eq!(ready(&rig, "web").await, [0, 4, 10]);
 }

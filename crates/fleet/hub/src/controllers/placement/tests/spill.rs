@@ -61,3 +61,23 @@ fn return_waits_for_space_in_the_quota() {
         assert!(!life.check(want).contains("Quota"));
     }
 }
+
+#[test]
+fn suspension_or_a_deleted_policy_takes_a_return_back() {
+    let spec = divided("static", &json!({"moveWaitingReplicas": true}));
+    let suspension = json!({"suspension": {"dispatchingOnClusters": {"clusterNames": ["cn"]}}});
+    let suspended = policy("shop", "web", &with(spec.clone(), &suspension));
+    for policies in [vec![suspended], Vec::new()] {
+        let mut life = waiting(&spec);
+        life.check("eu=1 us=7");
+        let ready = |ready| Pods { ready, ..Pods::default() };
+        life.replicas.pods = [("eu".into(), ready(1)), ("us".into(), ready(7))].into();
+        life.replicas.now += jiff::SignedDuration::from_mins(5);
+        life.check("eu=4 us=7");
+        let original = std::mem::replace(&mut life.policies, policies);
+        life.check("eu=1 us=7");
+        life.policies = original;
+        life.replicas.now += jiff::SignedDuration::from_mins(5);
+        life.check("eu=4 us=7");
+    }
+}

@@ -112,7 +112,13 @@ mod tests {
         let mut free = Resources::new(cpus * 1_000, 0);
         free.set(&ResourceName::Pods, 110);
         let key = claimant("web").0.clone();
-        let web = pods.map(|pods| WorkloadPods { key, pods, waiting: 0, cause: String::new() });
+        let web = pods.map(|pods| WorkloadPods {
+            key,
+            pods,
+            waiting: 0,
+            rolling: false,
+            cause: String::new(),
+        });
         let node = FreeCapacity { free, nodes: 1, unpaid: false };
         capacity.record_report(Some(vec![node]), web.as_slice());
     }

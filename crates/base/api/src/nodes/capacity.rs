@@ -25,8 +25,10 @@ pub struct WorkloadPods {
     pub key: ObjectKey,
     /// All pods that are not being deleted.
     pub pods: u32,
-    /// The pods that have no node, and for which none is coming. 0 during a rollout.
+    /// The pods that have no node, and for which none is coming.
     pub waiting: u32,
+    /// The pods are of several versions.
+    pub rolling: bool,
     /// The reason why they get no node.
     pub cause: String,
 }

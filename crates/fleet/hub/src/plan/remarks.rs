@@ -11,7 +11,7 @@ use kogge_sync::prune::too_many;
 
 use super::reader::Reader;
 use crate::{
-    controllers::placement::{Observed, observe, preview},
+    controllers::placement::{LAST_MOVE, Observed, observe, preview},
     fleet::HubState,
     sandbox::{Sandbox, render::Rendered},
     state::{kinds::is_cluster, services::is_export_or_import},
@@ -88,6 +88,7 @@ fn placement(seen: &Observed, runs: bool) -> Option<String> {
         return Some(fold_reasons(&decided.message));
     }
     let details = decided.message.lines().skip(1).filter(|it| !it.starts_with("not on "));
+    let details = details.filter(|it| !it.starts_with(LAST_MOVE));
     Some(details.collect::<Vec<_>>().join("\n")).filter(|it| !it.is_empty())
 }
 

@@ -106,16 +106,14 @@ impl Situation<'_> {
     }
 
     fn count(&self, name: Workload<'_>, pods: &[&Pod]) -> WorkloadPods {
-        // Fewer replicas during a rollout would also stop running pods of the old version.
-        let is_rolling = pods.iter().any(|it| it.owner != pods[0].owner);
-        let causes: Vec<_> =
-            pods.iter().filter(|_| !is_rolling).filter_map(|it| self.cause(it)).collect();
+        let causes: Vec<_> = pods.iter().filter_map(|it| self.cause(it)).collect();
         let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         let cause = causes.first().map(ToString::to_string).unwrap_or_default();
         WorkloadPods {
             key: key(name),
             pods: count(pods.len()),
             waiting: count(causes.len()),
+            rolling: pods.iter().any(|it| it.owner != pods[0].owner),
             cause,
         }
     }

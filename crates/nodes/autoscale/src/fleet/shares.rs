@@ -101,8 +101,7 @@ fn targets(holders: &[Holder], unused: Amounts) -> Vec<(usize, Usage, Amounts)> 
     targets
 }
 
-/// Keeps the four highest bits, so that one new node seldom changes the grants of other clusters.
+/// Keeps the two highest digits, so that one new node seldom changes the grants of other clusters.
 fn rounded(amount: u64) -> u64 {
-    let dropped = (u64::BITS - amount.leading_zeros()).saturating_sub(4);
-    amount >> dropped << dropped
+    amount - amount % 10_u64.pow(amount.checked_ilog10().unwrap_or(0).saturating_sub(1))
 }

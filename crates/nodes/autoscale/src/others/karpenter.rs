@@ -63,7 +63,8 @@ impl NodePool {
         }
         rest.set(&count, 0);
         let name = object::name(pool);
-        let own = nodes.iter().filter(|it| it.labels.get(POOL_LABEL).is_some_and(|it| it == name));
+        let own =
+            nodes.iter().filter(|node| node.labels.get(POOL_LABEL).is_some_and(|it| it == name));
         let ready = own.filter(|it| it.labels.contains_key(INITIALIZED_LABEL)).count();
         let ready = i64::try_from(ready).ok()?;
         let taints = object::items(pool, "/spec/template/spec/taints").iter();

@@ -68,7 +68,7 @@ fn pod_takes_its_place_once_from_its_creation_until_it_runs() {
 }
 
 #[test]
-fn pods_wait_within_a_minute_of_a_stock_out_but_not_during_a_rollout() {
+fn pods_wait_within_a_minute_of_a_stock_out() {
     let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 1)]);
     world.group("g").behaviour.stock = Some(1);
     world.deploy(&plain("web", 1_000), 6);
@@ -82,7 +82,7 @@ fn pods_wait_within_a_minute_of_a_stock_out_but_not_during_a_rollout() {
         pod.owner.as_mut().unwrap().name = format!("web-{hash}");
     }
     let [web] = &world.report().1[..] else { panic!() };
-    assert_eq!((web.key.kind.as_str(), web.pods, web.waiting), ("Deployment", 6, 0));
+    assert_eq!((web.key.kind.as_str(), web.waiting, web.rolling), ("Deployment", 2, true));
 }
 
 #[test]

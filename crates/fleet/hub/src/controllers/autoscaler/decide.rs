@@ -157,7 +157,7 @@ fn ready(spec: &ClusterAutoscalerSpec, covered: &[&Cluster], silent: &[&str]) ->
         return Condition::new(condition::READY, true, reason::REPORT, message);
     }
     if silent.is_empty() {
-        let message = format!("active on {} clusters", covered.len());
+        let message = format!("active on {}", kogge_model::text::count(covered.len(), "cluster"));
         return Condition::new(condition::READY, true, "Active", message);
     }
     let message = format!("waiting for the first report of {}", silent.join(", "));

@@ -75,7 +75,7 @@ impl AutoscalerController {
         for cluster in self.policies.clusters().iter().filter(|it| coverage.has(it)) {
             // A lost cluster keeps its load until its replicas have moved.
             let free = || self.reports.free_capacity(&cluster.name, now);
-            let capacity = if cluster.ready { free()? } else { Arc::default() };
+            let capacity = if shares::takes_workloads(cluster) { free()? } else { Arc::default() };
             loads.insert(cluster.name.clone(), Load { capacity, ..Load::default() });
         }
         for binding in self.hub.cache.read_all::<ResourceBinding>(BINDING) {

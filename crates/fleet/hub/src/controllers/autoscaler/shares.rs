@@ -20,7 +20,7 @@ use crate::{controllers::placement::as_quantities, state::quotas::usage};
 pub(super) const WITHIN_BUDGET: &str = "WithinBudget";
 pub(super) const HAS_HEADROOM: &str = "HasHeadroom";
 
-/// A cluster, for the headroom. One that is not ready has no capacity.
+/// A cluster, for the headroom. One that takes no workloads has no capacity.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Load {
     /// The requests of the replicas that would move if the cluster were lost, with their number.
@@ -28,12 +28,19 @@ pub(super) struct Load {
     pub capacity: Arc<Vec<FreeCapacity>>,
 }
 
+/// Whether a cluster gets the replicas of a failover, also if their policy has no toleration.
+pub(super) fn takes_workloads(cluster: &Cluster) -> bool {
+    cluster.ready
+        && !cluster.deleting
+        && cluster.taints.iter().all(|it| it.effect == "PreferNoSchedule")
+}
+
 /// Adds the replicas of a binding to the loads of its clusters, if they can run elsewhere.
 pub(super) fn add_load(loads: &mut BTreeMap<String, Load>, spec: &BindingSpec) {
-    let can_move = |it: Placement| {
-        it.is_divided()
-            || 1 < it.cluster_affinities.len()
-            || it.spread_constraints.iter().any(|constraint| 0 < constraint.max_groups)
+    let can_move = |placement: Placement| {
+        placement.is_divided()
+            || 1 < placement.cluster_affinities.len()
+            || placement.spread_constraints.iter().any(|it| 0 < it.max_groups)
     };
     let placement = spec.placement.as_ref().and_then(|it| Placement::deserialize(it).ok());
     if spec.replica_requirements.is_none() || !placement.is_some_and(can_move) {
@@ -66,26 +73,27 @@ pub(super) fn budget(
     let shares = divide_budget(budget, &holders, now);
     let unknown = holders.iter().filter(|it| it.is_unknown()).map(|it| &it.share.name);
     let unknown = text::list(unknown, 5);
-    let used = holders.iter().filter_map(|it| it.usage.map(|it| it.used).or(it.share.held));
-    let used: Amounts = used.sum();
-    let lacks = |it: &&Holder| it.usage.is_some_and(|it| !budget.minus(used).covers(it.lacking));
+    let used = |holder: &Holder| holder.usage.map(|it| it.used).or(holder.share.held);
+    let used: Amounts = holders.iter().filter_map(used).sum();
+    let rest = budget.minus(used);
+    let lacks = |holder: &&Holder| holder.usage.is_some_and(|it| !rest.covers(it.lacking));
     let lacking = text::list(holders.iter().filter(lacks).map(|it| &it.share.name), 5);
     let usage = format!("the clusters use {}", describe(used, budget));
     let (holds, reason, message) = if !budget.covers(used) {
         (false, "AboveBudget", format!("{usage}; nodes are removed only when they are unneeded"))
     } else if !unknown.is_empty() {
+        let fix = "start or upgrade the agent, or exclude the cluster in spec.clusterAffinity";
         (
             false,
             "UsageUnknown",
-            format!(
-                "no share grows while the nodes of {unknown} are unknown; start or upgrade the agent, or \
-             exclude the cluster in spec.clusterAffinity"
-            ),
+            format!("the nodes of {unknown} are unknown, so no share grows; {fix}"),
         )
-    } else if lacking.is_empty() {
-        (true, "Available", usage)
-    } else {
+    } else if !lacking.is_empty() {
         (true, "UsedUp", format!("{usage}; the rest is too little for {lacking}"))
+    } else if rest.nodes == 0 || rest.price == 0 {
+        (true, "UsedUp", usage)
+    } else {
+        (true, "Available", usage)
     };
     (shares, Condition::new(WITHIN_BUDGET, holds, reason, message))
 }
@@ -132,7 +140,13 @@ pub(super) fn headroom(shares: &mut [Share], loads: &BTreeMap<String, Load>) -> 
     let exposed = by_name.iter().zip(&hosts).filter(|((_, part), host)| sum - **part < host.load);
     let exposed = text::list(exposed.map(|((name, _), _)| name), 5);
     let is_bought = parts.iter().zip(&hosts).all(|(part, host)| *part <= host.paid);
-    let (holds, reason, message) = if !exposed.is_empty() {
+    let (holds, reason, message) = if hosts.len() < 2 {
+        (
+            false,
+            "TooFewClusters",
+            "spec.clusterAffinity must select at least two clusters".to_owned(),
+        )
+    } else if !exposed.is_empty() {
         let message = format!(
             "the other clusters cannot take the workloads of {exposed}; raise their maxAvailable, \
              the maxSize of their node groups or the fleetBudget"
@@ -140,7 +154,7 @@ pub(super) fn headroom(shares: &mut [Share], loads: &BTreeMap<String, Load>) -> 
         (false, "TooLittleCapacity", message)
     } else if is_bought {
         let pods = text::count(sum, "pod");
-        (true, "Kept", format!("the clusters keep capacity for {pods} of average size"))
+        (true, "Kept", format!("present and requested nodes have space for {pods} of average size"))
     } else {
         (false, "Growing", "the clusters add nodes for the headroom".to_owned())
     };

@@ -31,6 +31,8 @@ pub(super) fn explain(
     decided: &kogge_placement::Decision,
 ) -> PlacementStatus {
     let mut lines = vec![format!("{}: {}", name_of(policy), decided.message)];
+    let placement = &older.unwrap_or(policy).spec.placement;
+    lines.extend(spill::explain(seen, template, placement, decided));
     for (cluster, why) in &decided.omitted {
         let stays = decided.targets.iter().any(|it| it.name == *cluster);
         lines.push(if stays {
@@ -49,8 +51,6 @@ pub(super) fn explain(
         );
     }
     let scheduled = decided.reason == Reason::Success;
-    let placement = &older.unwrap_or(policy).spec.placement;
-    lines.extend(spill::explain(seen, template, placement, decided));
     lines
         .extend(rebalance::explain(seen.binding.as_ref(), placement, scheduled).map(str::to_owned));
     lines.extend(seen.passed_over.iter().map(|other| {

@@ -53,6 +53,7 @@ pub(crate) use self::{
     place::{RUNS_EVERYWHERE, could_leave, fingerprint},
     preview::preview,
     requests::{as_quantities, requirements},
+    spill::LAST_MOVE,
 };
 use super::ignore_not_found;
 use crate::{

@@ -90,16 +90,22 @@ pub(super) fn count_capacity(reports: &Reports, seen: &mut Observed) {
 fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
     let Some(spec) = seen.binding.as_ref().map(|it| &it.spec) else { return };
     let has_rules = seen.policy.as_ref().is_some_and(|it| it.spec.placement.capacity.is_some());
-    for name in spec.clusters.iter().filter(|it| it.replicas.is_some()).map(|it| &it.name) {
-        let waiting = reports.waiting_pods(key, name);
-        if waiting.is_none() && !has_rules && spec.capacity_move.is_none() {
-            continue;
-        }
+    let names = spec.clusters.iter().filter(|it| it.replicas.is_some()).map(|it| &it.name);
+    let all: Vec<_> = names.map(|name| (name, reports.waiting_pods(key, name))).collect();
+    if !has_rules && spec.capacity_move.is_none() && all.iter().all(|it| it.1.is_none()) {
+        return;
+    }
+    let (mut is_rolling, mut is_complete) = (false, false);
+    for (name, waiting) in all {
         let report = reports.object_on(key, name);
         seen.replicas.is_unreported |= report.is_none() && waiting.is_some();
         let report = report.unwrap_or_default();
         seen.replicas.is_scaled |= report.scaled;
-        let ready = object::count(&report.status.unwrap_or_default(), "/availableReplicas");
+        let status = report.status.unwrap_or_default();
+        let [pods, updated, ready] = ["/replicas", "/updatedReplicas", "/availableReplicas"]
+            .map(|it| object::count(&status, it));
+        is_complete |= 0 < ready && pods == updated;
+        is_rolling |= waiting.as_ref().is_some_and(|it| it.rolling);
         let mut pods = Pods { ready: u32::try_from(ready).unwrap_or(0), ..Pods::default() };
         if let Some(it) = waiting {
             (pods.waiting, pods.placed) = (it.waiting, it.pods.saturating_sub(it.waiting));
@@ -107,4 +113,5 @@ fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
         }
         seen.replicas.pods.insert(name.clone(), pods);
     }
+    seen.replicas.is_unproven = is_rolling && !is_complete;
 }

@@ -16,6 +16,9 @@ use serde_json::Value;
 
 use super::{binding::last_placement, decide::Observed, suspended};
 
+/// The start of the line about the last move.
+pub(crate) const LAST_MOVE: &str = "last move, at ";
+
 /// The intervals of decisions while a return waits for its pods, and while one may become possible.
 const RETURN_CHECK: Duration = Duration::from_secs(2);
 const CAPACITY_CHECK: Duration = Duration::from_secs(15);
@@ -31,6 +34,9 @@ pub(crate) struct Replicas {
     pub is_scaled: bool,
     /// A cluster has not reported the template to this process of the hub.
     pub is_unreported: bool,
+    /// Pods wait during a rollout that no cluster has completed. The new version may fit nowhere,
+    /// and each move would then stop pods of the old one.
+    pub is_unproven: bool,
     /// The number of claims that the hub had made when the capacity was counted.
     pub claims: u64,
     /// The namespace's quota has no space for replicas that run twice.
@@ -89,7 +95,7 @@ pub(super) fn correct(
     }
     let (rules, replicas) = (request.placement.capacity.unwrap_or_default(), &seen.replicas);
     let mut pods = replicas.pods.clone();
-    if replicas.is_unreported || !moves_waiting(seen, request.placement) {
+    if replicas.is_unreported || replicas.is_unproven || !moves_waiting(seen, request.placement) {
         for it in pods.values_mut() {
             it.waiting = 0;
         }
@@ -122,7 +128,11 @@ pub(super) fn explain(
     placement: &Placement,
     decided: &Decision,
 ) -> Vec<String> {
-    let mut lines: Vec<_> = decided.capacity_move.iter().map(|it| it.message.clone()).collect();
+    let mut lines: Vec<_> = decided
+        .capacity_move
+        .iter()
+        .map(|it| format!("{LAST_MOVE}{:.0}: {}", it.time, it.message))
+        .collect();
     if !placement.is_divided() || decided.reason != Reason::Success {
         return lines;
     }
@@ -133,10 +143,12 @@ pub(super) fn explain(
     let full = decided.targets.iter().filter(|it| waits(&it.name, it.replicas));
     let full = kogge_model::text::list(full.map(|it| &it.name), 5);
     if !full.is_empty() && !seen.replicas.is_unreported {
-        let why = obstacle.unwrap_or(if moves_waiting(seen, placement) {
-            "no other cluster that the policy allows has capacity for them"
-        } else {
+        let why = obstacle.unwrap_or(if !moves_waiting(seen, placement) {
             "to move them, set placement.capacity.moveWaitingReplicas in the policy"
+        } else if seen.replicas.is_unproven {
+            "they move when another cluster has completed the rollout"
+        } else {
+            "no other cluster that the policy allows has capacity for them"
         });
         lines.push(format!("replicas wait for a node on {full}; {why}"));
     } else if let Some(why) = obstacle.filter(|_| placement.capacity.is_some()) {

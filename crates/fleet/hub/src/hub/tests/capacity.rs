@@ -161,7 +161,7 @@ async fn headroom_takes_the_replicas_of_the_largest_cluster_without_a_new_node()
     seconds(50).await;
     assert_eq!(nodes(&rig).await, [3, 4, 3]);
     let message = condition(&rig, &AUTOSCALER.key("", "nodes"), "HasHeadroom").await;
-    assert_eq!(message, "the clusters keep capacity for 16 pods of average size");
+    assert_eq!(message, "present and requested nodes have space for 16 pods of average size");
     set_stock(&rig, "asia", Some("3")).await;
     set_stock(&rig, "us", Some("3")).await;
     let outage = json!({"spec": {"taints": [{"key": "outage", "effect": "NoExecute"}]}});
@@ -169,6 +169,9 @@ async fn headroom_takes_the_replicas_of_the_largest_cluster_without_a_new_node()
     seconds(15).await;
     let [asia, _, us] = ready(&rig, "web").await[..] else { panic!() };
     assert_eq!((asia, us), (12, 12));
+    seconds(15).await;
+    let status = &rig.hub().unwrap().get(&AUTOSCALER.key("", "nodes")).await.unwrap()["status"];
+    assert_eq!(status["shares"][1], json!({"name": "eu"}), "a tainted cluster keeps no headroom");
 }
 
 #[tokio::test(start_paused = true)]
@@ -203,4 +206,22 @@ async fn replicas_that_began_to_wait_without_the_hub_move_when_it_returns() {
     rig.toggle_hub().await;
     seconds(30).await;
     assert_eq!(ready(&rig, "web").await, [0, 4, 10]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_leave_during_a_rollout_only_if_the_new_version_runs_elsewhere() {
+    for (selector, want) in [(json!({}), [0, 4, 10]), (json!({"no": "node"}), [0, 4, 6])] {
+        let placement = json!({"clusterAffinity": {"exclude": ["asia"]}, "replicaScheduling": {},
+            "capacity": {"moveWaitingReplicas": true}});
+        let rig = start(json!({"minAvailable": 1}), placement).await;
+        set_stock(&rig, "eu", Some("1")).await;
+        let mut web = deployment("web", 14);
+        apply(&rig, &web).await;
+        seconds(10).await;
+        web["spec"]["template"]["spec"]["containers"][0]["image"] = "new".into();
+        web["spec"]["template"]["spec"]["nodeSelector"] = selector;
+        apply(&rig, &web).await;
+        seconds(100).await;
+        assert_eq!(ready(&rig, "web").await, want);
+    }
 }

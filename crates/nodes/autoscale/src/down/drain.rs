@@ -1,11 +1,14 @@
 //! The steps of one drain: cordon, evict, wait for the moved pods, remove. A drain that hangs ends.
 
+use std::sync::Arc;
+
 use jiff::SignedDuration;
 use kogge_api::{nodes::NodeChange, reason};
 use kogge_model::Pod;
 
 use super::holds::Candidate;
 use crate::{
+    input::Observed,
     memory::{Drain, Pause},
     plan::{Effect, has_to_move},
     round::{LOWEST_PRIORITY, Round, Stage},
@@ -96,6 +99,7 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
 fn update(round: &mut Round<'_>, candidate: &Candidate) -> Drain {
     let (now, pods) = (round.now, candidate.pods.len() + candidate.terminating);
     let machine = &mut round.machines[candidate.at];
+    let is_new = machine.memory.drain.is_none();
     let fresh = || Drain { since: now, progress: now, pods, ..Drain::default() };
     let drain = machine.memory.drain.get_or_insert_with(fresh);
     if pods < drain.pods {
@@ -105,7 +109,21 @@ fn update(round: &mut Round<'_>, candidate: &Candidate) -> Drain {
     let moving =
         machine.pods.iter().map(|it| &round.observed.pods[*it]).filter(|it| has_to_move(it));
     drain.owners.extend(moving.filter_map(|pod| Some(pod.owner.as_ref()?.uid.clone())));
+    if is_new {
+        drain.waiting = unready(round.observed, drain).filter(|it| it.node.is_none()).count();
+    }
     drain.clone()
+}
+
+/// Returns the pods of the drained node's controllers that are not ready.
+fn unready<'a>(observed: &'a Observed, drain: &Drain) -> impl Iterator<Item = &'a Pod> {
+    let is_unready = |pod: &&Pod| {
+        !pod.ready
+            && !pod.deleting()
+            && LOWEST_PRIORITY <= pod.priority
+            && pod.owner.as_ref().is_some_and(|it| drain.owners.contains(&it.uid))
+    };
+    observed.pods.iter().map(Arc::as_ref).filter(is_unready)
 }
 
 /// Returns a replacement of an evicted pod that is not ready, if possible one without a node.
@@ -113,21 +131,18 @@ fn unsettled<'a>(round: &Round<'a>, drain: &Drain) -> Option<&'a Pod> {
     if drain.owners.is_empty() {
         return None;
     }
+    // A pod that was waiting before may take the place of the replacement, which then waits instead.
+    let waiting = unready(round.observed, drain).filter(|it| it.node.is_none()).count();
     let is_unsettled = |pod: &&Pod| {
-        !pod.ready
-            && !pod.deleting()
-            && LOWEST_PRIORITY <= pod.priority
-            // A creation time has whole seconds, and comes from another clock.
-            && -CORDON_TIME <= pod.created.duration_since(drain.since)
-            && pod.owner.as_ref().is_some_and(|it| drain.owners.contains(&it.uid))
+        // A creation time has whole seconds, and comes from another clock.
+        let is_new = -CORDON_TIME <= pod.created.duration_since(drain.since);
+        if pod.node.is_some() {
+            is_new || 0 < drain.waiting
+        } else {
+            is_new && drain.waiting < waiting
+        }
     };
-    round
-        .observed
-        .pods
-        .iter()
-        .map(|it| &**it)
-        .filter(is_unsettled)
-        .min_by_key(|it| it.node.is_some())
+    unready(round.observed, drain).filter(is_unsettled).min_by_key(|it| it.node.is_some())
 }
 
 fn cause_of_removal(round: &Round<'_>, owner: usize, at: usize, moves_pods: bool) -> String {

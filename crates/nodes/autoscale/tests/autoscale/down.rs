@@ -307,3 +307,14 @@ fn report_judges_the_nodes_of_another_autoscaler() {
     assert_eq!((world.outcome().status.down, world.log.len()), (1, 0));
     assert_eq!(world.why("g-2"), "is unneeded, and would be removed now");
 }
+
+#[test]
+fn drain_ends_although_a_waiting_replica_takes_the_place_of_the_moved_one() {
+    let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 2)]);
+    let web = pod("web", 500, &affinity("podAntiAffinity", ZONE, "web", &json!({})));
+    world.run_on("g-1", &web);
+    world.run_on("g-2", &plain("api", 3_000));
+    world.deploy(&web, 2);
+    world.run(20);
+    assert_eq!((world.machines(), world.evictions(), world.pending()), (1, 1, 1));
+}

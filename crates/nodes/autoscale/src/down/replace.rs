@@ -121,6 +121,13 @@ fn cheaper(
     cheaper.sort_unstable();
     let left = if is_requested { Amounts::UNLIMITED } else { round.left(owner) };
     cheaper.retain(|it| left.covers(round.supplies[supplies[it.2]].cost()));
+    // A pod that gets no node of its own, for example past maxPods, would fill the new one.
+    let refused = || round.verdicts.iter().filter(|it| it.target.is_none());
+    let is_wanted = |offer: usize| {
+        refused()
+            .any(|it| round.snapshot.may_take(round.classes[it.pods[0]], &offers[offer].pattern))
+    };
+    cheaper.retain(|it| !is_wanted(it.2));
     for (_, new_price, at) in cheaper {
         let (pattern, mark) = (&offers[at].pattern, round.snapshot.mark());
         let capacity = others.saturating_add(pod_capacity(pattern.node(), &simulation.average));

@@ -274,6 +274,15 @@ fn half_empty_node_is_replaced_where_the_user_allows_it() {
 }
 
 #[test]
+fn no_replacement_is_bought_that_pods_past_the_limit_would_fill() {
+    let mut world = half_empty(&json!({"replaceUnderusedNodes": true, "maxPods": 1}));
+    let selector = json!({"nodeSelector": {"kogge.dev/node-group": "medium"}});
+    world.deploy(&pod("more", 500, &selector), 20);
+    world.run(30);
+    assert_eq!(world.bought(), 0);
+}
+
+#[test]
 fn report_changes_nothing_and_sums_the_savings() {
     let spec = json!({"mode": "Report", "replaceUnderusedNodes": true});
     let mut world = half_empty(&spec);

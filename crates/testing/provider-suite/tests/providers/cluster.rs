@@ -80,7 +80,8 @@ async fn groups_are_discovered_resized_and_refused() {
     wait(&client, "workers", |group| group["spec"]["removeInstances"] == json!([])).await;
     assert!(client.get(&Resource::nodes(), "", "two").await.unwrap_err().is_not_found());
 
-    let status = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"status": "- name: workers"},
+    let status = json!({"apiVersion": "v1", "kind": "ConfigMap",
+        "data": {"status": "nodeGroups:\n- name: workers"},
         "metadata": {"name": "cluster-autoscaler-status", "namespace": "kube-system"}});
     client.create(&Resource::config_maps(), &status).await.unwrap();
     patch(&client, json!({"desiredSize": 9})).await;

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use kogge_git::KUSTOMIZATIONS;
-use kogge_model::glob;
+use kogge_model::{
+    glob,
+    yaml::{self, Document, Reading},
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -129,6 +132,9 @@ pub fn check_manifests(source: &mut Fields, origin: &Origin<'_>, part: &mut Part
         if text.lines().any(|it| ["kind: Application", "kind: ApplicationSet"].contains(&it)) {
             part.obstacles.insert("its path contains Applications; import these instead");
         }
+        if has_generated_name(text) {
+            part.obstacles.insert("an object has generateName, and a Kustomization needs a name");
+        }
     }
     for name in &found {
         source.note("path", &format!("the annotation argocd.argoproj.io/{name} has no effect"));
@@ -138,9 +144,25 @@ pub fn check_manifests(source: &mut Fields, origin: &Origin<'_>, part: &mut Part
     }
 }
 
+fn has_generated_name(text: &str) -> bool {
+    let lacks_name = |document: &Document| {
+        let metadata = &document.value["metadata"];
+        metadata["generateName"].is_string() && metadata["name"].is_null()
+    };
+    text.contains("generateName")
+        && yaml::documents(text, Reading::Kustomize).is_ok_and(|all| all.iter().any(lacks_name))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_object_without_a_name_has_a_generated_one() {
+        assert!(has_generated_name("kind: Service\n---\nmetadata: {generateName: a-}"));
+        assert!(!has_generated_name("metadata: {name: a, generateName: a-}"));
+        assert!(!has_generated_name("spec: {template: {metadata: {generateName: a-}}}"));
+    }
 
     #[test]
     fn image_has_the_parts_of_its_argument() {

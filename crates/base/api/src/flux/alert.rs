@@ -13,8 +13,8 @@ use crate::{
 
 pub const NOTIFICATION_GROUP: &str = "notification.toolkit.fluxcd.io";
 
-/// The kinds that Flux's Alerts and Receivers may refer to.
-const KINDS: [&str; 12] = [
+/// The kinds that Flux's Alerts and Receivers may refer to. The Flux Operator adds the last three.
+const KINDS: [&str; 15] = [
     "Bucket",
     "GitRepository",
     "Kustomization",
@@ -27,6 +27,9 @@ const KINDS: [&str; 12] = [
     "OCIRepository",
     "ArtifactGenerator",
     "ExternalArtifact",
+    "FluxInstance",
+    "ResourceSet",
+    "ResourceSetInputProvider",
 ];
 
 pub type Alert = Object<AlertSpec, NotificationStatus>;

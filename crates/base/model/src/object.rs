@@ -104,6 +104,24 @@ pub fn is_ready(object: &Value) -> bool {
     is_true(object, "Ready")
 }
 
+/// Returns the kind and the name of a pod's controller, or of the Deployment of that. `hash` is the
+/// pod's label `pod-template-hash`.
+pub fn workload_of<'a>((kind, name): (&'a str, &'a str), hash: Option<&str>) -> (&'a str, &'a str) {
+    let hash = hash.filter(|_| kind == "ReplicaSet");
+    let deployment = hash.and_then(|it| name.strip_suffix(it)?.strip_suffix('-'));
+    deployment.map_or((kind, name), |it| ("Deployment", it))
+}
+
+/// The group of a kind of Kubernetes that is a pod or controls pods.
+pub fn workload_group(kind: &str) -> Option<&'static str> {
+    match kind {
+        "Pod" => Some(""),
+        "Job" => Some("batch"),
+        "DaemonSet" | "Deployment" | "ReplicaSet" | "StatefulSet" => Some("apps"),
+        _ => None,
+    }
+}
+
 /// The fields that lead to the pod template in a workload of Kubernetes. A Pod is its own template.
 pub fn pod_template_path(group: &str, kind: &str) -> Option<&'static [&'static str]> {
     match (group, kind) {

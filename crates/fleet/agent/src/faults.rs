@@ -15,16 +15,6 @@ use crate::{
     watches::GroupKind,
 };
 
-/// The groups and kinds whose pods are followed.
-const WORKLOADS: [(&str, &str); 6] = [
-    ("apps", "Deployment"),
-    ("apps", "StatefulSet"),
-    ("apps", "DaemonSet"),
-    ("apps", "ReplicaSet"),
-    ("batch", "Job"),
-    ("", "Pod"),
-];
-
 #[derive(Default)]
 pub(crate) struct Faults {
     /// The pods with signs, by namespace and name. A workload may become kogge's later.
@@ -44,7 +34,7 @@ struct Signs {
 impl Faults {
     /// Handles an event of the watch of a kind that kogge applies.
     pub fn update_owned(&mut self, (group, kind): &GroupKind, event: &WatchEvent) {
-        if !WORKLOADS.contains(&(group.as_str(), kind.as_str())) {
+        if object::workload_group(kind) != Some(group.as_str()) {
             return;
         }
         match event {
@@ -143,8 +133,7 @@ fn needed(workload: &ObjectKey, sign: &Sign) -> Option<ObjectKey> {
 /// A pod without a controller is its own workload.
 fn workload(pod: &Value) -> Option<ObjectKey> {
     let (kind, name) = fault::workload(pod).unwrap_or(("Pod", object::name(pod)));
-    let (group, _) = WORKLOADS.iter().find(|it| it.1 == kind)?;
-    Some(ObjectKey::new(group, kind, object::namespace(pod), name))
+    Some(ObjectKey::new(object::workload_group(kind)?, kind, object::namespace(pod), name))
 }
 
 pub(crate) fn pod_key(pod: &Value) -> (String, String) {

@@ -141,11 +141,14 @@ impl<'a> Round<'a> {
     /// node that this autoscaler drains counts, since its drain ends if the headroom needs it.
     pub fn headroom_on(&self, owner: usize, at: usize) -> usize {
         let (pods, one) = &self.autoscalers[owner].spec.headroom;
+        if *pods == 0 {
+            return 0;
+        }
         let (machine, node) = (self.machines.get(at), self.snapshot.node(at));
         let is_open = || takes_any_pod(node.node()) || machine.is_some_and(|it| it.is_draining);
         let goes = |it: &Machine<'_>| it.is_draining || it.memory.unneeded_since.is_some();
         let is_lost = machine.is_some_and(|it| it.owner != Some(owner) && goes(it));
-        if *pods == 0 || is_lost || !is_open() {
+        if is_lost || !is_open() {
             return 0;
         }
         usize::try_from(node.free().capacity_for(one)).unwrap_or(0)

@@ -51,12 +51,8 @@ pub fn of_template(template: &Value) -> Option<&str> {
 pub fn workload(pod: &Value) -> Option<(&str, &str)> {
     let owners = items(pod, "/metadata/ownerReferences");
     let owner = owners.iter().find(|it| it["controller"] == true)?;
-    let (kind, name) = (text(owner, "/kind"), text(owner, "/name"));
     let hash = pod["metadata"]["labels"]["pod-template-hash"].as_str();
-    let deployment = hash
-        .filter(|_| kind == "ReplicaSet")
-        .and_then(|it| name.strip_suffix(it)?.strip_suffix('-'));
-    Some(deployment.map_or((kind, name), |it| ("Deployment", it)))
+    Some(kogge_model::object::workload_of((text(owner, "/kind"), text(owner, "/name")), hash))
 }
 
 /// Returns a controller's message as one short line with a full stop.

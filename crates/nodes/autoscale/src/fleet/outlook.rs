@@ -7,7 +7,7 @@ use kogge_api::{
     nodes::{FreeCapacity, MAX_WORKLOADS, WorkloadPods},
     reason,
 };
-use kogge_model::{Node, ObjectKey, Pod, Resources};
+use kogge_model::{Node, ObjectKey, Pod, Resources, object};
 
 use crate::{
     input::Observed,
@@ -141,19 +141,13 @@ type Workload<'a> = (&'a str, &'a str, &'a str);
 
 /// Returns the controller of a pod, or the Deployment of that. A pod without one is its own.
 fn workload(pod: &Pod) -> Workload<'_> {
-    let Some(owner) = &pod.owner else { return (&pod.namespace, "Pod", &pod.name) };
-    let hash = pod.labels.get("pod-template-hash").filter(|_| owner.kind == "ReplicaSet");
-    match hash.and_then(|it| owner.name.strip_suffix(it.as_str())?.strip_suffix('-')) {
-        Some(deployment) => (&pod.namespace, "Deployment", deployment),
-        None => (&pod.namespace, &owner.kind, &owner.name),
-    }
+    let owner = pod.owner.as_ref().map_or(("Pod", &*pod.name), |it| (&it.kind, &it.name));
+    let (kind, name) =
+        object::workload_of(owner, pod.labels.get("pod-template-hash").map(String::as_str));
+    (&pod.namespace, kind, name)
 }
 
 fn key((namespace, kind, name): Workload<'_>) -> ObjectKey {
-    let group = match kind {
-        "Pod" => "",
-        "Job" => "batch",
-        _ => "apps",
-    };
+    let group = object::workload_group(kind).unwrap_or("apps");
     ObjectKey::new(group, kind, namespace, name)
 }

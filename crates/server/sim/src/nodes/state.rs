@@ -1,5 +1,7 @@
 //! The observed groups and nodes, and the writes that carry out their plans.
 
+mod kubelets;
+
 use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 
 use futures::{FutureExt as _, StreamExt as _, stream};
@@ -8,7 +10,7 @@ use kogge_cloud::Registered;
 use kogge_model::{
     Resource,
     object::{self, is_ready},
-    well_known::{KUBE_NODE_LEASE, NODE_GROUP_LABEL},
+    well_known::NODE_GROUP_LABEL,
 };
 use serde_json::{Value, json};
 
@@ -16,7 +18,6 @@ use super::{
     Objects, PROVIDER, RETRY, behaviour,
     errors::{GroupError, LoggedErrors, check_template},
     first_taint::{self, Tainted},
-    heartbeats::Due,
     ignore_conflict,
     machines::{Machines, NewNode, Observed, Plan},
     objects, startup, status,
@@ -25,7 +26,6 @@ use crate::{
     config::NodesConfig,
     kinds,
     kubelet::{Kubelet, Recorder, SimulatedNodes},
-    time::micros,
 };
 
 /// Concurrent requests. To a real cluster each opens a connection, which then stays open.
@@ -318,58 +318,6 @@ impl State {
             group["status"] = written["status"].clone();
         }
         Ok(written["status"]["instances"].is_array())
-    }
-
-    /// Renews the leases of these nodes, and reports the status of some.
-    pub async fn send_heartbeats(&self, due: Vec<Due>) {
-        let requests = due.iter().filter_map(|it| {
-            Some(self.send_heartbeat(self.nodes.as_ref()?.get(&it.node)?, it).boxed())
-        });
-        let requests: Vec<_> = requests.collect();
-        stream::iter(requests).buffer_unordered(CONCURRENCY).collect::<()>().await;
-    }
-
-    async fn send_heartbeat(&self, node: &Value, due: &Due) {
-        self.renew_lease(node).await;
-        // A node of an earlier run has that run's port. Only the first heartbeat checks this, so
-        // that two simulators on one cluster do not overwrite each other all the time.
-        let reported = &node["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"];
-        let has_old_port = due.is_first && self.port.is_some_and(|it| *reported != it);
-        // A node that was marked as not ready reports at once that it is back.
-        if due.with_status || has_old_port || !is_ready(node) {
-            self.report_conditions(node).await;
-        }
-    }
-
-    async fn renew_lease(&self, node: &Value) {
-        let (name, now) = (object::name(node), (self.config.now)());
-        let patch = json!({"spec": {"renewTime": micros(now)}});
-        let client = &self.config.client;
-        let renewed = client.merge(&kinds::leases(), KUBE_NODE_LEASE, name, None, &patch).await;
-        let renewed = match renewed {
-            Err(error) if error.is_not_found() => {
-                let lease = objects::lease(name, object::uid(node), now);
-                client.create(&kinds::leases(), &lease).await
-            }
-            renewed => renewed,
-        };
-        if let Err(error) = renewed {
-            tracing::debug!(error = %error.chain(), "could not renew a lease");
-        }
-    }
-
-    async fn report_conditions(&self, node: &Value) {
-        let now = (self.config.now)();
-        let since = node["metadata"]["creationTimestamp"].as_str().and_then(|it| it.parse().ok());
-        let since = since.filter(|_| is_ready(node)).unwrap_or(now);
-        let status = json!({"conditions": objects::conditions(now, since)});
-        match self.report_status(object::name(node), address(node), status).await {
-            Ok(_) if is_ready(node) => {}
-            Ok(_) => self.recorder.node_ready(node),
-            Err(error) => {
-                tracing::debug!(error = %error.chain(), "could not report a node's status");
-            }
-        }
     }
 
     /// Returns the names of simulated nodes whose kubelet runs.
